@@ -113,7 +113,7 @@ function converge(nodes: number, reflectors: number): { simulated: number; cpu: 
     const neighbors = others.map((o) => neighbor(ip(o), { passive: o > n, client: isReflector(n) && !isReflector(o) }));
     network.add(ip(n), { neighbors, routes: [own(`10.${100 + (n >> 8)}.${n & 255}.0/26`)], ...(isReflector(n) ? { clusterId: 1 } : {}) });
   }
-  while ([...network.nodes.values()].some((node) => node.speaker.ribs[0].taken < nodes)) network.run(10);
+  while ([...network.nodes.values()].some((node) => node.speaker.ribs[0].selectedCount < nodes)) network.run(10);
   return { simulated: network.now / 1000, cpu: process.cpuUsage(before).user / 1e6 };
 }
 

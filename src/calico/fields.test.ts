@@ -1,14 +1,13 @@
-// No field of Calico's resources is passed over: a source of the folders that heed the
-// kind uses it, or this file says why none does, or the schema marks it as ignored
-// or unsupported.
+// Checks that no field of Calico's resources is silently ignored. Each must be used in the source, be listed here with
+// a reason, or be marked as ignored or unsupported in the schema.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { allDefinitions } from "./resources/all.ts";
 import { isInert } from "./resources/schema.ts";
 
-/** The folders whose business each kind is. */
-const heededBy: Record<string, readonly string[]> = {
+/** The directories that implement each kind. */
+const implementedBy: Record<string, readonly string[]> = {
   NetworkPolicy: ["felix"],
   GlobalNetworkPolicy: ["felix"],
   StagedNetworkPolicy: ["felix"],
@@ -35,8 +34,8 @@ const heededBy: Record<string, readonly string[]> = {
   ClusterInformation: ["install.ts"],
 };
 
-/** By how their paths end: why no source there has to use them. */
-const elsewhere: Record<string, string> = {
+/** Exempt fields by path suffix, with the reason. */
+const exemptions: Record<string, string> = {
   "metadata.annotations": "of a rule, for people",
   matchLabels: "read with the whole selector, by api/rules",
   matchExpressions: "read with the whole selector, by api/rules",
@@ -47,9 +46,9 @@ const elsewhere: Record<string, string> = {
   alternateOwnerAttrs: "of virtual machines that move, written by upstream's IPAM and left as it is",
 };
 
-/** Sources of a folder, without what only says which fields there are. */
-function sources(folder: string): string {
-  const files = folder.endsWith(".ts") ? [folder] : [...new Bun.Glob(`${folder}/**/*.ts`).scanSync(import.meta.dirname)];
+/** Returns a directory's source, without the files that only declare fields. */
+function sources(directory: string): string {
+  const files = directory.endsWith(".ts") ? [directory] : [...new Bun.Glob(`${directory}/**/*.ts`).scanSync(import.meta.dirname)];
   return files
     .filter((file) => !file.endsWith(".test.ts") && !file.includes("testing"))
     .map((file) => readFileSync(join(import.meta.dirname, file), "utf8"))
@@ -62,29 +61,29 @@ interface Schema {
   items?: Schema;
 }
 
-test("each field of Calico's resources is heeded", () => {
+test("each field of Calico's resources is implemented", () => {
   const forgotten: string[] = [];
   const used = new Set<string>();
   for (const { spec } of allDefinitions) {
     const { kind } = spec.names;
-    const words = new Set(heededBy[kind]!.flatMap((folder) => sources(folder).match(/\w+/g) ?? []));
-    const look = ({ properties = {}, items }: Schema, path: string) => {
-      if (items) look(items, path);
+    const words = new Set(implementedBy[kind]!.flatMap((directory) => sources(directory).match(/\w+/g) ?? []));
+    const visit = ({ properties = {}, items }: Schema, path: string) => {
+      if (items) visit(items, path);
       for (const [field, schema] of Object.entries(properties)) {
         const name = `${path}.${field}`;
         if (isInert(schema)) continue;
-        const other = Object.keys(elsewhere).find((end) => name.endsWith(`.${end}`));
+        const other = Object.keys(exemptions).find((end) => name.endsWith(`.${end}`));
         if (other) {
           used.add(other);
           continue;
         }
         if (!words.has(field)) forgotten.push(name);
-        look(schema, name);
+        visit(schema, name);
       }
     };
     const { properties } = spec.versions[0]!.schema.openAPIV3Schema as Schema;
-    for (const part of ["spec", "status"]) look(properties![part] ?? {}, `${kind}.${part}`);
+    for (const part of ["spec", "status"]) visit(properties![part] ?? {}, `${kind}.${part}`);
   }
   expect(forgotten).toEqual([]);
-  expect(Object.keys(elsewhere).filter((name) => !used.has(name))).toEqual([]);
+  expect(Object.keys(exemptions).filter((name) => !used.has(name))).toEqual([]);
 });

@@ -75,7 +75,7 @@ test("both groups serve one object, with their own forms, and reject or warn of 
 test.each([
   ["after", [ours("GlobalNetworkSet"), theirs], V3],
   ["before", [theirs, ours("GlobalNetworkSet")], V1],
-] as const)("upstream's CRD %s kubun's shares its objects, which go with the last CRD", async (_, [first, second], version) => {
+] as const)("upstream's CRD %s kubun's shares its objects, which are deleted with the last CRD", async (_, [first, second], version) => {
   await using s = await startApiServer();
   const counts = () => Promise.all([V1, V3].map(async (v) => (await s.call("GET", sets(v))).body.items?.length));
   const remove = async (name: string) => {

@@ -5,7 +5,7 @@ import { ipPools } from "./ipam/model/resources.ts";
 
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-test("a cluster gets a pool for each of its networks once, and keeps what somebody has made of them and of the definitions", async () => {
+test("default pools are created once, and users' changes to pools and CRDs are kept", async () => {
   await using cluster = await startApiServer();
   const api = cluster.api.transport({ name: "admin", groups: ["system:masters"] } as never);
   const wanted = { podNetworks: ["10.244.0.0/16", "fd00::/64"], reserved: ["10.244.0.0/26"] };
@@ -16,7 +16,7 @@ test("a cluster gets a pool for each of its networks once, and keeps what somebo
   const { clusterGUID, ...rest } = await information();
   expect(rest).toEqual({ clusterType: "k8s,bgp", datastoreReady: true });
   await api.delete({ ...ipPools, name: "default-ipv6-ippool" });
-  // As an earlier version had it, and as somebody has replaced it.
+  // Simulates a CRD from an earlier version, or one that a user replaced.
   const change = async (name: string, metadata: object) => {
     const { body } = await cluster.call("GET", `${CRDS}/${name}`);
     const [version] = body.spec.versions;

@@ -1,5 +1,4 @@
-// What a cluster has to have before its first node can use Calico: the definitions of
-// its resources, and a pool for each of the cluster's pod networks.
+// Installs Calico's CRDs, and an IPPool for each of the cluster's pod networks.
 
 import { createHash, randomUUID } from "node:crypto";
 import type { KubeObject } from "../api/object.ts";
@@ -16,36 +15,36 @@ import { kubeControllersConfigurations } from "./resources/kube-controllers.ts";
 const clusterInformations = collection<KubeObject>("projectcalico.org", "v3", "clusterinformations", "ClusterInformation", "Cluster");
 const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
 
-/** Milliseconds between looks whether a definition is served, which takes the apiserver a moment. */
+/** Milliseconds between checks whether a new CRD is served. */
 const POLL = 10;
 
 export interface Installation {
-  /** Of pods: "10.244.0.0/16", and with dual stack one of IPv6. */
+  /** For example "10.244.0.0/16", and an IPv6 network with dual stack. */
   podNetworks: readonly string[];
-  /** Networks among them whose addresses something else than pods has. */
+  /** Subnets that must not be assigned to pods. */
   reserved: readonly string[];
 }
 
-const orThere = async (made: Promise<unknown>): Promise<void> => {
-  await made.catch((error: unknown) => {
+const ignoreAlreadyExists = async (creation: Promise<unknown>): Promise<void> => {
+  await creation.catch((error: unknown) => {
     if (!isAlreadyExists(error)) throw error;
   });
 };
 
-/** Has a digest of definitions that no one else has brought, which a newer kubun may replace. */
-const MARK = "kubun.dev/installed";
+/** Marks the CRDs that kubun installed and may replace. Its value is a digest. */
+const INSTALLED_ANNOTATION = "kubun.dev/installed";
 
 async function define(api: ApiTransport, definition: (typeof allDefinitions)[number]): Promise<void> {
   const all = resource(api, definitions);
   const { metadata, ...rest } = definition;
   const digest = createHash("sha256").update(JSON.stringify(definition)).digest("hex").slice(0, 16);
-  const marked = { ...rest, metadata: { ...metadata, annotations: { ...annotationsOf(definition), [MARK]: digest } } };
+  const marked = { ...rest, metadata: { ...metadata, annotations: { ...annotationsOf(definition), [INSTALLED_ANNOTATION]: digest } } };
   try {
     await all.create(marked as never);
   } catch (error) {
     if (!isAlreadyExists(error)) throw error;
     const found = await all.get(metadata.name);
-    const before = found.metadata.annotations?.[MARK];
+    const before = found.metadata.annotations?.[INSTALLED_ANNOTATION];
     if (before === undefined || before === digest) return;
     await all.update({ ...marked, metadata: { ...marked.metadata, resourceVersion: found.metadata.resourceVersion } } as never);
   }
@@ -53,11 +52,11 @@ async function define(api: ApiTransport, definition: (typeof allDefinitions)[num
 
 const annotationsOf = ({ metadata }: { metadata: object }) => (metadata as KubeObject["metadata"]).annotations;
 
-/** Asks for something of a kind that has just been defined, until the apiserver serves it. */
-async function onceServed<T>(clock: Clock, ask: () => Promise<T>): Promise<T> {
+/** Retries a request until the API server serves its new CRD. */
+async function onceServed<T>(clock: Clock, request: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
-      return await ask();
+      return await request();
     } catch (error) {
       if (!isNotFound(error)) throw error;
       await wait(clock, POLL);
@@ -65,29 +64,29 @@ async function onceServed<T>(clock: Clock, ask: () => Promise<T>): Promise<T> {
   }
 }
 
-function make<T extends KubeObject>(api: ApiTransport, of: Collection<T>, name: string, spec: object): Promise<void> {
+function ensureExists<T extends KubeObject>(api: ApiTransport, of: Collection<T>, name: string, spec: object): Promise<void> {
   const object = { apiVersion: `${of.group}/${of.version}`, kind: of.kind, metadata: { name }, spec };
-  return orThere(resource(api, of).create(object as unknown as T & object));
+  return ignoreAlreadyExists(resource(api, of).create(object as unknown as T & object));
 }
 
 /** Does nothing if it exists. */
 export const createControllersConfiguration = (api: ApiTransport): Promise<void> =>
-  make(api, kubeControllersConfigurations, "default", { controllers: { node: {} } });
+  ensureExists(api, kubeControllersConfigurations, "default", { controllers: { node: {} } });
 
-/** Creates what is missing. Where there is any pool, somebody has decided which there are. */
+/** Creates what is missing. Default pools are only created if there is no pool at all. */
 export async function install(api: ApiTransport, { podNetworks, reserved }: Installation, clock = realClock): Promise<void> {
   await Promise.all(allDefinitions.map((definition) => define(api, definition)));
   const information = { clusterGUID: randomUUID().replaceAll("-", ""), clusterType: "k8s,bgp", datastoreReady: true };
-  await onceServed(clock, () => make(api, clusterInformations, "default", information));
+  await onceServed(clock, () => ensureExists(api, clusterInformations, "default", information));
   // Without one, upstream's `calicoctl ipam check` gives up.
   await onceServed(clock, () => createControllersConfiguration(api));
-  if (reserved.length > 0) await onceServed(clock, () => make(api, ipReservations, "kubun-node", { reservedCIDRs: reserved }));
+  if (reserved.length > 0) await onceServed(clock, () => ensureExists(api, ipReservations, "kubun-node", { reservedCIDRs: reserved }));
   const { items } = await onceServed(clock, () => resource<IpPool>(api, ipPools).list());
   if (items.length > 0) return;
   for (const cidr of podNetworks) {
     const isV6 = cidr.includes(":");
     const spec = { cidr, natOutgoing: true, vxlanMode: "Never", ipipMode: "Never" };
-    await make(api, ipPools, `default-ipv${isV6 ? 6 : 4}-ippool`, spec);
+    await ensureExists(api, ipPools, `default-ipv${isV6 ? 6 : 4}-ippool`, spec);
   }
 }
 
@@ -100,7 +99,7 @@ export async function switchWireGuard(api: ApiTransport, isOn: boolean, clock: C
   const { items } = await onceServed(clock, () => configurations.list());
   const found = items.find(({ metadata }) => metadata.name === "default");
   if (!isOn && !found?.metadata.annotations?.[WIREGUARD_MARK]) return;
-  if (!found) await make(api, felixConfigurations, "default", {});
+  if (!found) await ensureExists(api, felixConfigurations, "default", {});
   const wireguardKeepAlive = isOn ? (found?.spec?.wireguardKeepAlive ?? `${NAT_KEEPALIVE}s`) : null;
   await configurations.patch("default", "merge", {
     metadata: { annotations: { [WIREGUARD_MARK]: isOn ? "true" : null } },

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { formatNetwork, parseNetwork } from "../api/rules/ip.ts";
 import { protocolFor, reservedIn } from "./pod-network.ts";
 
-test("a cluster marks its routes as no other on the host does, and finds its own again", () => {
+test("a cluster picks an unused route protocol, and finds it again", () => {
   const [ours, theirs] = [[parseNetwork("10.1.0.0/16")], [parseNetwork("10.2.0.0/16")]];
   const first = protocolFor("00000001", theirs, []);
   const taken = [{ dst: "10.2.3.0/26", type: "blackhole", protocol: String(first) }];
@@ -12,7 +12,7 @@ test("a cluster marks its routes as no other on the host does, and finds its own
   expect([protocolFor("00000001", ours, both), protocolFor("00000001", theirs, both)]).toEqual([second, first]);
 });
 
-test("no pod has an address that the first node or its bridge means something else by", () => {
+test("the first node's addresses and its bridge's broadcast address are reserved", () => {
   expect(reservedIn(parseNetwork("10.244.0.0/16")).map(formatNetwork)).toEqual(["10.244.0.0/26", "10.244.0.255/32"]);
   expect(reservedIn(parseNetwork("fd44::/56")).map(formatNetwork)).toEqual(["fd44::/122"]);
 });

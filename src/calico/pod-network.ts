@@ -1,6 +1,6 @@
-// Calico as a cluster's pod network: addresses from IPPools, a link for each pod, and
-// routes over BGP. All that it makes carries the cluster's id, so that another Calico
-// of the machine is left alone.
+// Calico as a cluster's pod network. Start here: cni/ connects pods with addresses from ipam/, and node/ runs bgp/ and
+// overlay/. felix/ enforces policies, also with other pod networks. Device and table names contain the cluster's ID, so
+// that several clusters can share a machine.
 
 import { join } from "node:path";
 import { contains, familyOf, formatNetwork, type Network, parseAddress, parseNetwork } from "../api/rules/ip.ts";
@@ -12,7 +12,7 @@ import { install, switchWireGuard } from "./install.ts";
 import { CalicoNode } from "./node/node.ts";
 import { removeWireGuard } from "./overlay/wireguard.ts";
 
-/** Of the host's ends of pods' links: six characters are left for the pod. */
+/** The prefix of host-side veth names. It leaves six characters for the pod. */
 const prefixOf = (clusterId: string) => `c${clusterId}`;
 
 const linksOf = (clusterId: string) => ({ IPv4: `cv-${clusterId}`, IPv6: `cv6-${clusterId}`, ipip: `ci-${clusterId}` });
@@ -22,7 +22,7 @@ const wireguardOf = (clusterId: string) => ({
   table: (Number.parseInt(clusterId, 16) & 0x0fff_ffff) | 0x2000_0000,
 });
 const tableOf = (clusterId: string) => `kubun-calico-${clusterId}`;
-/** The kernel takes one device of a number and port. */
+/** The kernel allows one device per VNI and port. */
 const vniOf = (clusterId: string) => 1 + (Number.parseInt(clusterId, 16) % 0xfffffe);
 
 /** Numbers for routes (rtm_protocol) that no routing daemon has in iproute2's rt_protos. */
@@ -42,7 +42,7 @@ const isWithin = (networks: readonly Network[], { dst }: MarkedRoute) => {
   return address !== undefined && networks.some((network) => contains(network, address));
 };
 
-/** What marks this cluster's routes: the number that they have already, else one that nobody on this host has. */
+/** Returns the protocol of this cluster's existing routes, or else one that is unused on this host. */
 export function protocolFor(clusterId: string, networks: readonly Network[], routes: readonly MarkedRoute[]): number {
   const start = Number.parseInt(clusterId, 16) % protocols.count;
   const all = Array.from({ length: protocols.count }, (_, i) => protocols.first + ((start + i) % protocols.count));
@@ -53,10 +53,7 @@ export function protocolFor(clusterId: string, networks: readonly Network[], rou
 const routesHere = async (): Promise<readonly MarkedRoute[]> =>
   (await new IpRoute().list<MarkedRoute>("ip", ["route show table all"]))[0]!.rows;
 
-/**
- * What pods can't have of a network: the first block, in which the first node has its own address, and what
- * that node's bridge takes for its broadcast address.
- */
+/** Reserves the first block, which has the first node's address, and the broadcast address of that node's bridge. */
 export const reservedIn = ({ family, base }: Network): Network[] =>
   family === "IPv6"
     ? [{ family, base, prefix: 122 }]
@@ -76,7 +73,7 @@ export const calicoNetwork: PodNetwork = {
   sysctls: {},
   checkKernel: async () => undefined,
   links: (clusterId) => [`${prefixOf(clusterId)}*`, ...Object.values(linksOf(clusterId)), ...Object.values(wireguardOf(clusterId).links)],
-  // The speakers make them.
+  // BGP provides the routes.
   routes: () => [],
   async install(api, cluster) {
     const networks = networksOf(cluster);
@@ -126,6 +123,6 @@ export const calicoNetwork: PodNetwork = {
     ]);
     for (const family of ["ip", "ip6"] as const) await new Nft().delete({ family, name: tableOf(cluster.clusterId) });
   },
-  // A pod's link goes with its namespace, and its address is taken back when the cluster runs again.
+  // A pod's veth disappears with its namespace, and garbage collection releases its address after the next start.
   teardownPrograms: new Map([["calico", async () => undefined]]),
 };

@@ -1,17 +1,16 @@
-// Whether neighbours on the same link are alive, within a fraction of a second (RFC
-// 5880 and 5881): the routing daemon's side of the thread that watches them.
+// Single-hop BFD (RFC 5880 and 5881), which detects dead neighbours within a second. This is the main thread's side of worker.ts.
 import { logger } from "../../platform/log.ts";
 import { threadFile } from "../../platform/threads.ts";
 import { Diagnostic, State, stateNames } from "./packet.ts";
 import type { BfdNeighbor } from "./sessions.ts";
-import type { Order, Report } from "./worker.ts";
+import type { Command, Report } from "./worker.ts";
 
 export interface BfdEvents {
-  /** A neighbour is alive. */
+  /** A session came up. */
   found(address: string): void;
   /**
-   * It is so no longer, and hasn't left on purpose.
-   * @param independent its BFD goes on without its routing daemon: so it is no mere restart of that
+   * A session went down, other than by AdminDown.
+   * @param independent the peer's Control Plane Independent bit: if set, this is more than a restart of its routing daemon
    */
   lost(address: string, independent: boolean): void;
 }
@@ -19,9 +18,9 @@ export interface BfdEvents {
 export interface BfdStatus {
   neighbor: BfdNeighbor;
   state: string;
-  /** Of performance.now(). */
+  /** A performance.now() timestamp. */
   since: number;
-  /** Milliseconds between packets, and of silence after which it is dead; 0 while the neighbour says nothing. */
+  /** The transmit interval and the detection time in milliseconds. Both are 0 before the first packet. */
   interval: number;
   timeout: number;
 }
@@ -32,7 +31,7 @@ export class Bfd {
   #worker: Worker | undefined;
   #ended: Promise<void> = Promise.resolve();
   readonly #sessions = new Map<string, BfdStatus>();
-  #ordered = "[]";
+  #lastConfig = "[]";
 
   constructor(events: BfdEvents) {
     this.#events = events;
@@ -42,11 +41,11 @@ export class Bfd {
     return this.#sessions.values();
   }
 
-  /** Takes the neighbours that are to be watched from now on. */
+  /** Replaces the set of monitored neighbours. */
   watch(neighbors: readonly BfdNeighbor[]): void {
-    const order = JSON.stringify(neighbors);
-    if (order === this.#ordered) return;
-    this.#ordered = order;
+    const config = JSON.stringify(neighbors);
+    if (config === this.#lastConfig) return;
+    this.#lastConfig = config;
     const wanted = new Set(neighbors.map(({ address }) => address));
     for (const address of this.#sessions.keys()) if (!wanted.has(address)) this.#sessions.delete(address);
     for (const neighbor of neighbors) {
@@ -62,12 +61,12 @@ export class Bfd {
         });
     }
     this.#worker ??= this.#start();
-    this.#worker.postMessage(neighbors satisfies Order);
+    this.#worker.postMessage(neighbors satisfies Command);
   }
 
-  /** Tells the neighbours that this side leaves on purpose. */
+  /** Sends AdminDown to all neighbours, and stops the worker. */
   async stop(): Promise<void> {
-    this.#worker?.postMessage("end" satisfies Order);
+    this.#worker?.postMessage("end" satisfies Command);
     await this.#ended;
   }
 
@@ -82,11 +81,11 @@ export class Bfd {
     worker.onmessage = ({ data: report }: MessageEvent<Report>) => {
       if (report.type === "ended") end();
       else if (report.type === "changed") this.#changed(report);
-      else if (report.type === "agreed") this.#agreed(report);
+      else if (report.type === "agreed") this.#onTimersNegotiated(report);
       else {
         this.#log.warn(`BFD: ${report.message}`);
         // The next call of `watch` tries again.
-        if (report.type === "refused") this.#ordered = "";
+        if (report.type === "refused") this.#lastConfig = "";
       }
     };
     worker.onerror = ({ message }) => {
@@ -96,7 +95,7 @@ export class Bfd {
     return worker;
   }
 
-  #agreed({ address, interval, timeout }: Report & { type: "agreed" }): void {
+  #onTimersNegotiated({ address, interval, timeout }: Report & { type: "agreed" }): void {
     const session = this.#sessions.get(address);
     if (session) Object.assign(session, { interval, timeout });
   }

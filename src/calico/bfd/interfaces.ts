@@ -1,14 +1,14 @@
-// Which times hold for a neighbour, by the link that leads to it.
+// Selects a neighbour's BFD timers by its interface.
 import type { BfdTimers } from "./session.ts";
 
-/** The times of links whose names match: "eth0", "eth*", or "*" for all. */
+/** The timers for interfaces that match a pattern: "eth0", "eth*" or "*". */
 export interface BfdInterface {
   pattern: string;
   timers: BfdTimers;
 }
 
-/** Where nobody says otherwise: as Calico has them, but that a neighbour which is back is found within a second, and not a minute. */
-export const usualTimers: BfdTimers = {
+/** Calico's defaults, except that the idle interval is a second instead of a minute. */
+export const defaultTimers: BfdTimers = {
   minimumRecvInterval: 10,
   minimumSendInterval: 100,
   idleSendInterval: 1000,
@@ -18,4 +18,4 @@ export const usualTimers: BfdTimers = {
 const matches = (pattern: string, link: string) => (pattern.endsWith("*") ? link.startsWith(pattern.slice(0, -1)) : link === pattern);
 
 export const timersFor = (interfaces: readonly BfdInterface[], link: string): BfdTimers =>
-  interfaces.find(({ pattern }) => matches(pattern, link))?.timers ?? usualTimers;
+  interfaces.find(({ pattern }) => matches(pattern, link))?.timers ?? defaultTimers;

@@ -4,11 +4,11 @@ import { rounds, seeded } from "../../testing/seed.ts";
 import { type ControlPacket, decodePacket, encodePacket, State } from "./packet.ts";
 
 const packet: ControlPacket = {
-  ...{ diagnostic: 1, state: State.up, multiplier: 3, mine: 7, yours: 9, desiredTx: 300_000, requiredRx: 200_000 },
+  ...{ diagnostic: 1, state: State.up, multiplier: 3, myDiscriminator: 7, yourDiscriminator: 9, desiredTx: 300_000, requiredRx: 200_000 },
   ...{ poll: true, final: false, independent: true, demand: false },
 };
 
-test("any packet is read as what it would be written as, or discarded", () => {
+test("any packet either round-trips or is discarded", () => {
   const random = seeded();
   const sent = encodePacket(packet);
   expect(decodePacket(sent)).toEqual(packet);

@@ -14,16 +14,16 @@ export interface ControlPacket {
   /** Asks for an answer with `final`. */
   poll: boolean;
   final: boolean;
-  /** The sender's BFD doesn't end with its routing daemon. */
+  /** The Control Plane Independent bit: the sender's BFD outlives its routing daemon. */
   independent: boolean;
-  /** It wants no packets while the session is up. */
+  /** The sender wants no periodic packets while the session is up. */
   demand: boolean;
-  /** As many packets may be lost. */
+  /** Detect Mult: the session fails after this many missed packets. */
   multiplier: number;
-  /** Numbers of the session, at the sender's side and at the other one; 0: not known yet. */
-  mine: number;
-  yours: number;
-  /** Microseconds between packets: what it would like to send, and the least that it can take; 0: none at all. */
+  /** `yourDiscriminator` is 0 until the peer's is known. */
+  myDiscriminator: number;
+  yourDiscriminator: number;
+  /** Desired Min TX and Required Min RX Interval, in microseconds. A `requiredRx` of 0 asks for no packets. */
   desiredTx: number;
   requiredRx: number;
 }
@@ -38,25 +38,33 @@ export function encodePacket(p: ControlPacket): Uint8Array {
   const flags =
     (p.poll ? Flag.poll : 0) | (p.final ? Flag.final : 0) | (p.independent ? Flag.independent : 0) | (p.demand ? Flag.demand : 0);
   bytes.set([(VERSION << 5) | p.diagnostic, (p.state << 6) | flags, p.multiplier, LENGTH]);
-  // The last one is for echo packets, which this side doesn't take.
-  [p.mine, p.yours, p.desiredTx, p.requiredRx, 0].forEach((word, i) => {
+  // The last field is Required Min Echo RX Interval. Echo is not supported.
+  [p.myDiscriminator, p.yourDiscriminator, p.desiredTx, p.requiredRx, 0].forEach((word, i) => {
     view.setUint32(4 + i * 4, word);
   });
   return bytes;
 }
 
-/** Undefined for what RFC 5880 section 6.8.6 has everybody discard. */
+/** Returns undefined for a packet that must be discarded (RFC 5880 section 6.8.6). */
 export function decodePacket(bytes: Uint8Array): ControlPacket | undefined {
   if (bytes.length < LENGTH) return undefined;
   const [first, second, multiplier, length] = bytes as unknown as [number, number, number, number];
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const has = (flag: number) => (second & flag) !== 0;
-  const [mine, yours] = [view.getUint32(4), view.getUint32(8)];
+  const [myDiscriminator, yourDiscriminator] = [view.getUint32(4), view.getUint32(8)];
   const state = (second >> 6) as State;
-  const isSound = first >> 5 === VERSION && length >= LENGTH && length <= bytes.length && multiplier > 0 && mine !== 0;
-  if (!isSound || has(Flag.multipoint) || has(Flag.authentication) || (yours === 0 && state > State.down)) return undefined;
+  const isValid = first >> 5 === VERSION && length >= LENGTH && length <= bytes.length && multiplier > 0 && myDiscriminator !== 0;
+  if (!isValid || has(Flag.multipoint) || has(Flag.authentication) || (yourDiscriminator === 0 && state > State.down)) return undefined;
   return {
-    ...{ diagnostic: first & 0x1f, state, multiplier, mine, yours, desiredTx: view.getUint32(12), requiredRx: view.getUint32(16) },
+    ...{
+      diagnostic: first & 0x1f,
+      state,
+      multiplier,
+      myDiscriminator,
+      yourDiscriminator,
+      desiredTx: view.getUint32(12),
+      requiredRx: view.getUint32(16),
+    },
     ...{ poll: has(Flag.poll), final: has(Flag.final), independent: has(Flag.independent), demand: has(Flag.demand) },
   };
 }

@@ -1,45 +1,41 @@
-// A session of BFD in asynchronous mode (RFC 5880 section 6). A core: packets and
-// time go in; packets come out, and what the session has become.
+// The state machine of a BFD session in asynchronous mode (RFC 5880 section 6). It does no I/O.
 import { type ControlPacket, Diagnostic, State } from "./packet.ts";
 
-/** Milliseconds, but for the multiplier. */
+/** Intervals are in milliseconds. */
 export interface BfdTimers {
-  /** The least between packets that this side takes. */
   minimumRecvInterval: number;
-  /** Between those that it sends while the session is up, and while it is not. */
+  /** The transmit intervals while the session is up, and while it is not. */
   minimumSendInterval: number;
   idleSendInterval: number;
-  /** Intervals without a packet after which the other side takes this one for dead. */
+  /** The peer declares the session down after this many intervals without a packet. */
   multiplier: number;
 }
 
-/** What a session asks for. */
 export interface SessionEffects {
   send(packet: ControlPacket): void;
-  /** It is up, or no longer. @param why a diagnostic; administrativelyDown where the peer has left on purpose */
-  changed(state: State, why: number): void;
+  /** Called when the session enters or leaves Up. `diagnostic` is administrativelyDown if the peer sent AdminDown. */
+  changed(state: State, diagnostic: number): void;
 }
 
-/** Without a session nobody sends more often than once a second (section 6.8.3). */
-const LEAST_IDLE = 1000;
-/** Packets leave up to a quarter earlier, so that those of many hosts don't meet; with a multiplier of 1 they need a tenth of the time to arrive (section 6.8.7). */
-const jitter = { most: 0.25, least: 0.1 } as const;
+/** The transmit interval must be at least a second while the session is not up (section 6.8.3). */
+const MIN_IDLE_INTERVAL = 1000;
+/** Intervals are shortened by up to 25%, and by at least 10% if the multiplier is 1 (section 6.8.7). */
+const jitter = { max: 0.25, min: 0.1 } as const;
 
 const micro = (ms: number) => Math.round(ms * 1000);
 
 export class BfdSession {
-  /** This side's number for the session. */
   readonly discriminator: number;
   readonly #effects: SessionEffects;
   readonly #random: () => number;
   #timers: BfdTimers;
   #state: State = State.down;
   #diagnostic: number = Diagnostic.none;
-  /** What the peer has said last; undefined while it says nothing. */
-  #theirs: ControlPacket | undefined;
-  /** Packets ask for an answer until one comes. */
-  #polls = false;
-  /** What this side goes by until the peer has answered that it knows of others (section 6.8.3). */
+  /** The peer's last packet, until the detection time expires. */
+  #remote: ControlPacket | undefined;
+  /** Whether a Poll Sequence is in progress. */
+  #isPolling = false;
+  /** The intervals in effect. Unsafe changes wait for the end of the Poll Sequence (section 6.8.3). */
   #tx: number;
   #rx: number;
   #sentAt: number;
@@ -64,25 +60,25 @@ export class BfdSession {
 
   /** Whether the peer's BFD goes on without its routing daemon. */
   get isIndependent(): boolean {
-    return this.#theirs?.independent ?? false;
+    return this.#remote?.independent ?? false;
   }
 
-  /** Milliseconds between packets of this side, but for the jitter; 0: the peer wants none. */
+  /** In milliseconds, before jitter. It is 0 if the peer wants no packets. */
   get sendInterval(): number {
-    const theirs = this.#theirs;
-    if (!theirs) return this.#tx;
-    const isDemand = theirs.demand && theirs.state === State.up && this.#state === State.up;
-    return isDemand || theirs.requiredRx === 0 ? 0 : Math.max(this.#tx, theirs.requiredRx / 1000);
+    const remote = this.#remote;
+    if (!remote) return this.#tx;
+    const isDemand = remote.demand && remote.state === State.up && this.#state === State.up;
+    return isDemand || remote.requiredRx === 0 ? 0 : Math.max(this.#tx, remote.requiredRx / 1000);
   }
 
-  /** Milliseconds of silence after which the peer is dead; 0 while there is none. */
+  /** In milliseconds, or 0 if nothing has been received. */
   get detectionTime(): number {
-    return this.#theirs ? this.#theirs.multiplier * Math.max(this.#rx, this.#theirs.desiredTx / 1000) : 0;
+    return this.#remote ? this.#remote.multiplier * Math.max(this.#rx, this.#remote.desiredTx / 1000) : 0;
   }
 
   get #wantedTx(): number {
     const { minimumSendInterval: up, idleSendInterval: idle } = this.#timers;
-    return this.#state === State.up ? up : Math.max(idle, LEAST_IDLE);
+    return this.#state === State.up ? up : Math.max(idle, MIN_IDLE_INTERVAL);
   }
 
   next(): number {
@@ -92,70 +88,70 @@ export class BfdSession {
   tick(now: number): void {
     if (now >= this.#expiresAt) {
       this.#expiresAt = Number.POSITIVE_INFINITY;
-      this.#theirs = undefined;
+      this.#remote = undefined;
       if (this.#state !== State.down) this.#become(State.down, Diagnostic.timeExpired, now);
     }
     if (now >= this.#sendAt) this.#send(now);
   }
 
-  /** Takes other timers; a session that is up goes on. */
+  /** Changes the timers without interrupting the session. */
   configure(timers: BfdTimers, now: number): void {
     this.#timers = timers;
     this.#renegotiate();
     this.#send(now);
   }
 
-  /** Tells the peer that this side leaves on purpose, which is no failure. */
-  leave(): void {
+  /** Sends AdminDown, which the peer does not treat as a failure. */
+  adminDown(): void {
     this.#state = State.adminDown;
     this.#diagnostic = Diagnostic.administrativelyDown;
     this.#effects.send(this.#packet(false));
   }
 
   received(packet: ControlPacket, now: number): void {
-    this.#theirs = packet;
-    if (packet.final && this.#polls) this.#agree();
-    this.#follow(packet, now);
+    this.#remote = packet;
+    if (packet.final && this.#isPolling) this.#commitTimers();
+    this.#updateState(packet, now);
     this.#expiresAt = now + this.detectionTime;
     if (packet.poll) this.#effects.send(this.#packet(true));
     if (this.sendInterval !== this.#interval) this.#schedule();
   }
 
   /** The state machine of section 6.8.6. */
-  #follow({ state }: ControlPacket, now: number): void {
-    const mine = this.#state;
+  #updateState({ state }: ControlPacket, now: number): void {
+    const local = this.#state;
     if (state === State.adminDown) {
-      if (mine !== State.down) this.#become(State.down, Diagnostic.administrativelyDown, now);
-    } else if (mine === State.down) {
+      if (local !== State.down) this.#become(State.down, Diagnostic.administrativelyDown, now);
+    } else if (local === State.down) {
       if (state === State.down) this.#become(State.init, Diagnostic.none, now);
       else if (state === State.init) this.#become(State.up, Diagnostic.none, now);
-    } else if (mine === State.init) {
+    } else if (local === State.init) {
       if (state !== State.down) this.#become(State.up, Diagnostic.none, now);
     } else if (state === State.down) this.#become(State.down, Diagnostic.neighborDown, now);
   }
 
-  /** @param why a diagnostic; of the peer where that has left on purpose */
-  #become(state: State, why: number, now: number): void {
+  /** @param diagnostic administrativelyDown if the peer sent AdminDown */
+  #become(state: State, diagnostic: number, now: number): void {
     const before = this.#state;
     this.#state = state;
-    this.#diagnostic = why === Diagnostic.administrativelyDown ? Diagnostic.neighborDown : why;
+    this.#diagnostic = diagnostic === Diagnostic.administrativelyDown ? Diagnostic.neighborDown : diagnostic;
     this.#renegotiate();
-    // The peer knows at once what has become of the session.
+    // Send the new state immediately.
     this.#send(now);
-    if (before === State.up || state === State.up) this.#effects.changed(state, why);
+    if (before === State.up || state === State.up) this.#effects.changed(state, diagnostic);
   }
 
   #renegotiate(): void {
-    if (this.#state !== State.up) return this.#agree();
+    if (this.#state !== State.up) return this.#commitTimers();
     const [tx, rx] = [this.#wantedTx, this.#timers.minimumRecvInterval];
-    this.#polls ||= tx !== this.#tx || rx !== this.#rx;
-    // Packets that come sooner than the peer thinks do no harm.
+    this.#isPolling ||= tx !== this.#tx || rx !== this.#rx;
+    // Sending faster and waiting longer are safe before the peer has confirmed the change.
     this.#tx = Math.min(tx, this.#tx);
     this.#rx = Math.max(rx, this.#rx);
   }
 
-  #agree(): void {
-    this.#polls = false;
+  #commitTimers(): void {
+    this.#isPolling = false;
     [this.#tx, this.#rx] = [this.#wantedTx, this.#timers.minimumRecvInterval];
   }
 
@@ -166,16 +162,20 @@ export class BfdSession {
   }
 
   #schedule(): void {
-    const least = this.#timers.multiplier === 1 ? jitter.least : 0;
-    const part = 1 - least - (jitter.most - least) * this.#random();
+    const minJitter = this.#timers.multiplier === 1 ? jitter.min : 0;
+    const part = 1 - minJitter - (jitter.max - minJitter) * this.#random();
     this.#interval = this.sendInterval;
     this.#sendAt = this.#interval === 0 ? Number.POSITIVE_INFINITY : this.#sentAt + this.#interval * part;
   }
 
   #packet(final: boolean): ControlPacket {
     return {
-      ...{ diagnostic: this.#diagnostic, state: this.#state, poll: this.#polls && !final, final, independent: false, demand: false },
-      ...{ multiplier: this.#timers.multiplier, mine: this.discriminator, yours: this.#theirs?.mine ?? 0 },
+      ...{ diagnostic: this.#diagnostic, state: this.#state, poll: this.#isPolling && !final, final, independent: false, demand: false },
+      ...{
+        multiplier: this.#timers.multiplier,
+        myDiscriminator: this.discriminator,
+        yourDiscriminator: this.#remote?.myDiscriminator ?? 0,
+      },
       ...{ desiredTx: micro(this.#wantedTx), requiredRx: micro(this.#timers.minimumRecvInterval) },
     };
   }

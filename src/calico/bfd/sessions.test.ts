@@ -11,7 +11,7 @@ class Link {
   now = 0;
   readonly log: string[] = [];
   isCut = false;
-  /** Packets that were sent since the last look. */
+  /** The number of packets sent. Tests reset it. */
   sent = 0;
   readonly #random = seeded(Number(process.env.KUBUN_SEED ?? 1));
   #flying: { at: number; to: string; from: string; bytes: Uint8Array }[] = [];
@@ -45,13 +45,13 @@ class Link {
     }
   }
 
-  /** What was told since the last look, without its time. */
+  /** Returns the state changes since the last call, without their times. */
   take(): string[] {
     return this.log.splice(0).map((line) => line.replace(/^\d+ /, ""));
   }
 }
 
-test("two hosts find each other at once, whoever comes first, and a silent one is dead after as many intervals as it says", () => {
+test("a session comes up quickly in either order, and goes down after the detection time", () => {
   const link = new Link();
   link.watch("a");
   link.run(5000);
@@ -60,7 +60,7 @@ test("two hosts find each other at once, whoever comes first, and a silent one i
   expect(link.take().sort()).toEqual(["a: b Up", "b: a Up"]);
   link.run(10_000);
   expect(link.take()).toEqual([]);
-  // Each a tenth of a second or up to a quarter sooner.
+  // Each host sends every 75 to 100 ms.
   link.sent = 0;
   link.run(10_000);
   expect(link.sent).toBeWithin(200, 270);
@@ -70,13 +70,13 @@ test("two hosts find each other at once, whoever comes first, and a silent one i
   const times = link.log.map((line) => Number.parseInt(line, 10) - cutAt);
   for (const time of times) expect(time).toBeWithin(200, 302);
   expect(link.take().sort()).toEqual(["a: b Down 1", "b: a Down 1"]);
-  // They ask once a second whether it is back.
+  // While down, they send once a second.
   link.isCut = false;
   link.run(1010);
   expect(link.take().sort()).toEqual(["a: b Up", "b: a Up"]);
 });
 
-test("other times come into force without an end of the session", () => {
+test("timers change without interrupting the session", () => {
   const link = new Link();
   link.watch("a");
   link.watch("b");
@@ -90,7 +90,7 @@ test("other times come into force without an end of the session", () => {
   expect(link.take()).toEqual([]);
 });
 
-test("one that leaves says so, and one that was started anew is noticed by its first packet", () => {
+test("AdminDown is announced, and a restarted peer is detected by its first packet", () => {
   const link = new Link();
   link.watch("a");
   link.watch("b");
@@ -108,10 +108,10 @@ test("one that leaves says so, and one that was started anew is noticed by its f
   expect(link.take()).toEqual(["a: b Down 3", "a: b Up", "b: a Up"]);
 });
 
-test("packets that the RFC has everybody discard are no packets", () => {
+test("packets that the RFC declares invalid are discarded", () => {
   const packet = {
     ...{ diagnostic: 0, state: State.down, poll: true, final: false, independent: true, demand: false, multiplier: 3 },
-    ...{ mine: 7, yours: 0, desiredTx: 100_000, requiredRx: 2 ** 32 - 1 },
+    ...{ myDiscriminator: 7, yourDiscriminator: 0, desiredTx: 100_000, requiredRx: 2 ** 32 - 1 },
   };
   const bytes = encodePacket(packet);
   expect(decodePacket(bytes)).toEqual(packet);
@@ -121,7 +121,7 @@ test("packets that the RFC has everybody discard are no packets", () => {
   expect([...short, ...rest]).toEqual(Array(9).fill(undefined));
 });
 
-test("whatever arrives, in whatever order, costs no more than a session", () => {
+test("arbitrary packets can at most reset a session", () => {
   const random = seeded(Number(process.env.KUBUN_SEED ?? 1));
   const link = new Link();
   link.watch("a");
@@ -132,7 +132,7 @@ test("whatever arrives, in whatever order, costs no more than a session", () => 
     link.hosts.get("a")!.received(random() < 0.5 ? "b" : "c", bytes, link.now);
     if (i % 100 === 0) link.run(1);
   }
-  // Whoever forges a neighbour's packets can also say that it sends one in an hour.
+  // A forged packet may have announced a huge interval, so start a new session.
   link.hosts.get("a")!.configure([], link.now);
   link.watch("a");
   link.run(1000);

@@ -1,15 +1,13 @@
-// All sessions of a host, and which of them a packet is for (RFC 5880 section 6.3,
-// RFC 5881 section 3). A core.
+// Holds a host's BFD sessions, and demultiplexes packets to them (RFC 5880 section 6.3, RFC 5881 section 3).
 import { decodePacket, encodePacket, type State } from "./packet.ts";
 import { BfdSession, type BfdTimers } from "./session.ts";
 
-/** A neighbour that is watched. */
 export interface BfdNeighbor {
-  /** Its address; there is one session for each. */
+  /** There is one session per address. */
   address: string;
-  /** This host's; without it the kernel chooses. */
+  /** The local address. By default the kernel chooses it. */
   source?: string;
-  /** The name of the link that leads there. */
+  /** The interface name. */
   link: string;
   timers: BfdTimers;
 }
@@ -18,7 +16,7 @@ export interface SessionsOptions {
   send(neighbor: BfdNeighbor, bytes: Uint8Array): void;
   /** @param independent whether the neighbour's BFD goes on without its routing daemon */
   changed(address: string, state: State, why: number, independent: boolean): void;
-  /** Both sides go by these now. @param interval milliseconds between packets of this side @param timeout milliseconds of silence after which the neighbour is dead */
+  /** Called when the negotiated transmit interval or detection time changes. Both are in milliseconds. */
   agreed(address: string, interval: number, timeout: number): void;
   /** From 0 up to 1. */
   random(): number;
@@ -27,28 +25,28 @@ export interface SessionsOptions {
 interface Entry {
   neighbor: BfdNeighbor;
   session: BfdSession;
-  /** What was told of its times last. */
+  /** The timers that were last reported. */
   times: string;
 }
 
 export class BfdSessions {
   readonly #o: SessionsOptions;
   readonly #byAddress = new Map<string, Entry>();
-  readonly #byNumber = new Map<number, Entry>();
+  readonly #byDiscriminator = new Map<number, Entry>();
 
   constructor(options: SessionsOptions) {
     this.#o = options;
   }
 
-  /** Takes the neighbours that are to be watched from now on. */
+  /** Replaces the set of monitored neighbours. */
   configure(neighbors: readonly BfdNeighbor[], now: number): void {
     const wanted = new Map(neighbors.map((n) => [n.address, n]));
     for (const [address, { neighbor, session }] of this.#byAddress) {
       const next = wanted.get(address);
       if (next?.source === neighbor.source && next) continue;
-      session.leave();
+      session.adminDown();
       this.#byAddress.delete(address);
-      this.#byNumber.delete(session.discriminator);
+      this.#byDiscriminator.delete(session.discriminator);
     }
     for (const neighbor of neighbors) {
       const known = this.#byAddress.get(neighbor.address);
@@ -62,23 +60,23 @@ export class BfdSessions {
 
   #add(neighbor: BfdNeighbor, now: number): void {
     const { random, send, changed } = this.#o;
-    let number = 0;
-    while (number === 0 || this.#byNumber.has(number)) number = Math.floor(random() * 2 ** 32);
+    let discriminator = 0;
+    while (discriminator === 0 || this.#byDiscriminator.has(discriminator)) discriminator = Math.floor(random() * 2 ** 32);
     const effects = {
       send: (packet: Parameters<typeof encodePacket>[0]) => send(entry.neighbor, encodePacket(packet)),
       changed: (state: State, why: number) => changed(neighbor.address, state, why, entry.session.isIndependent),
     };
-    const entry: Entry = { neighbor, session: new BfdSession(number, neighbor.timers, effects, random, now), times: "" };
+    const entry: Entry = { neighbor, session: new BfdSession(discriminator, neighbor.timers, effects, random, now), times: "" };
     this.#byAddress.set(neighbor.address, entry);
-    this.#byNumber.set(number, entry);
+    this.#byDiscriminator.set(discriminator, entry);
   }
 
   /** A datagram that has come from a host on the same link. */
   received(address: string, bytes: Uint8Array, now: number): void {
     const packet = decodePacket(bytes);
     if (!packet) return;
-    const entry = packet.yours === 0 ? this.#byAddress.get(address) : this.#byNumber.get(packet.yours);
-    // Nobody else speaks for a neighbour.
+    const entry = packet.yourDiscriminator === 0 ? this.#byAddress.get(address) : this.#byDiscriminator.get(packet.yourDiscriminator);
+    // The source address must match the session.
     if (entry?.neighbor.address !== address) return;
     entry.session.received(packet, now);
     const { sendInterval, detectionTime } = entry.session;
@@ -98,10 +96,10 @@ export class BfdSessions {
     for (const { session } of this.#byAddress.values()) if (session.next() <= now) session.tick(now);
   }
 
-  /** Tells all neighbours that this side leaves on purpose. */
+  /** Sends AdminDown to all neighbours. */
   end(): void {
-    for (const { session } of this.#byAddress.values()) session.leave();
+    for (const { session } of this.#byAddress.values()) session.adminDown();
     this.#byAddress.clear();
-    this.#byNumber.clear();
+    this.#byDiscriminator.clear();
   }
 }

@@ -1,50 +1,49 @@
-// The thread that watches neighbours: packets have to leave in time, however long
-// the routing daemon takes for a table of routes.
+// Runs BFD on its own thread, so that packets are sent on time while the main thread processes routes.
 import { bindNearUdp } from "../../platform/linux/near-datagrams.ts";
 import type { UdpSocket } from "../../platform/sockets.ts";
 import { type BfdNeighbor, BfdSessions } from "./sessions.ts";
 
-/** Neighbours to watch from now on; "end": none any more. */
-export type Order = readonly BfdNeighbor[] | "end";
+/** The new set of neighbours, or "end" to stop. */
+export type Command = readonly BfdNeighbor[] | "end";
 
 export type Report =
   | { type: "changed"; address: string; state: number; why: number; independent: boolean }
   | { type: "agreed"; address: string; interval: number; timeout: number }
-  /** A packet can't leave, in words. */
+  /** A packet could not be sent. */
   | { type: "trouble"; message: string }
-  /** It could not do as it was told. */
+  /** A command failed. */
   | { type: "refused"; message: string }
   | { type: "ended" };
 
 const PORT = 3784;
-/** Where packets come from (RFC 5881 section 4). */
-const sources = { first: 49_152, last: 65_535 } as const;
+/** The source port range (RFC 5881 section 4). */
+const sourcePorts = { first: 49_152, last: 65_535 } as const;
 const IPV4_ANY = "0.0.0.0";
 const IPV6_ANY = "::";
 
-const tell = (report: Report) => postMessage(report);
+const post = (report: Report) => postMessage(report);
 
 const familyOf = (address: string) => (address.includes(":") ? IPV6_ANY : IPV4_ANY);
-/** An IPv4 address as a socket of both families has it. */
-const plain = (address: string) => address.replace(/^::ffff:(?=\d+\.)/, "").split("%")[0]!;
+/** Strips the IPv4-mapped prefix and the zone from an address. */
+const normalizeAddress = (address: string) => address.replace(/^::ffff:(?=\d+\.)/, "").split("%")[0]!;
 
 const handler = (received: (address: string, data: Uint8Array) => void) => ({
-  data: (_: UdpSocket, data: Buffer, __: number, address: string) => received(plain(address), data),
-  // A neighbour that doesn't listen is one that says nothing.
+  data: (_: UdpSocket, data: Buffer, __: number, address: string) => received(normalizeAddress(address), data),
+  // Ignore ICMP errors. The session times out instead.
   error: () => undefined,
 });
 
-class Watch {
+class BfdServer {
   #listener: UdpSocket | undefined;
   /** A socket for each session, by the addresses of both ends. */
   #senders = new Map<string, UdpSocket>();
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #trouble = "";
+  #lastError = "";
   readonly #sessions = new BfdSessions({
     random: Math.random,
     send: (neighbor, bytes) => this.#send(neighbor, bytes),
-    changed: (address, state, why, independent) => tell({ type: "changed", address, state, why, independent }),
-    agreed: (address, interval, timeout) => tell({ type: "agreed", address, interval, timeout }),
+    changed: (address, state, why, independent) => post({ type: "changed", address, state, why, independent }),
+    agreed: (address, interval, timeout) => post({ type: "agreed", address, interval, timeout }),
   });
 
   async configure(neighbors: readonly BfdNeighbor[]): Promise<void> {
@@ -62,7 +61,7 @@ class Watch {
       sender.close();
       this.#senders.delete(key);
     }
-    this.#wait();
+    this.#scheduleTick();
   }
 
   end(): void {
@@ -74,7 +73,7 @@ class Watch {
   async #listen(): Promise<UdpSocket> {
     const take = handler((address, data) => {
       this.#sessions.received(address, data, performance.now());
-      this.#wait();
+      this.#scheduleTick();
     });
     try {
       return await bindNearUdp({ host: IPV6_ANY, port: PORT }, take);
@@ -90,21 +89,21 @@ class Watch {
     try {
       this.#senders.get(keyOf(neighbor))!.send(bytes, PORT, neighbor.address);
     } catch (error) {
-      // Such as that the link is down. The session finds out by itself; people are told once.
+      // The link may be down, which the session detects by itself. Report each error once.
       const message = `${neighbor.address}: ${(error as Error).message}`;
-      if (message !== this.#trouble) tell({ type: "trouble", message });
-      this.#trouble = message;
+      if (message !== this.#lastError) post({ type: "trouble", message });
+      this.#lastError = message;
     }
   }
 
-  #wait(): void {
+  #scheduleTick(): void {
     clearTimeout(this.#timer);
     const next = this.#sessions.next();
     if (!Number.isFinite(next)) return;
     this.#timer = setTimeout(
       () => {
         this.#sessions.tick(performance.now());
-        this.#wait();
+        this.#scheduleTick();
       },
       Math.max(0, next - performance.now()),
     );
@@ -113,14 +112,14 @@ class Watch {
 
 const keyOf = ({ address, source = "" }: BfdNeighbor) => `${source} ${address}`;
 
-/** A socket at a free port of those that BFD sends from. */
+/** Binds a socket to a free port in the source range. */
 async function openSender({ address, source = familyOf(address) }: BfdNeighbor): Promise<UdpSocket> {
-  const count = sources.last - sources.first + 1;
+  const count = sourcePorts.last - sourcePorts.first + 1;
   const start = Math.floor(Math.random() * count);
   for (let i = 0; ; i++) {
     try {
       return await bindNearUdp(
-        { host: source, port: sources.first + ((start + i) % count) },
+        { host: source, port: sourcePorts.first + ((start + i) % count) },
         handler(() => undefined),
       );
     } catch (error) {
@@ -129,12 +128,12 @@ async function openSender({ address, source = familyOf(address) }: BfdNeighbor):
   }
 }
 
-const watch = new Watch();
-/** One order after the other. */
-let turn: Promise<void> = Promise.resolve();
-self.onmessage = ({ data: order }: MessageEvent<Order>) => {
-  turn = turn
-    .then(() => (order === "end" ? watch.end() : watch.configure(order)))
-    .catch((error: Error) => tell({ type: "refused", message: error.message }))
-    .then(() => (order === "end" ? tell({ type: "ended" }) : undefined));
+const server = new BfdServer();
+/** Serializes the commands. */
+let queue: Promise<void> = Promise.resolve();
+self.onmessage = ({ data: command }: MessageEvent<Command>) => {
+  queue = queue
+    .then(() => (command === "end" ? server.end() : server.configure(command)))
+    .catch((error: Error) => post({ type: "refused", message: error.message }))
+    .then(() => (command === "end" ? post({ type: "ended" }) : undefined));
 };

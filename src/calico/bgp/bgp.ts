@@ -1,17 +1,16 @@
-// The daemon of a host: it drives the speaker by sockets and a clock, and keeps the
-// kernel's routes as the speaker has them.
+// The BGP daemon. It connects the speaker to sockets and timers, and programs its routes into the kernel.
 import { deepEqual } from "../../api/equal.ts";
 import { contains, type Network } from "../../api/rules/ip.ts";
 import type { Component } from "../../platform/component.ts";
 import type { RouteEvents } from "../../platform/linux/route-events.ts";
 import { type Logger, logger } from "../../platform/log.ts";
+import { BfdMonitor } from "./bfd-monitor.ts";
 import { Connections } from "./connections.ts";
-import type { Asked } from "./control/asked.ts";
-import { Detection } from "./detection.ts";
+import type { ControlContext } from "./control/context.ts";
 import { Kernel } from "./kernel/kernel.ts";
 import { Origin } from "./model/attributes.ts";
 import { families } from "./model/family.ts";
-import type { Hop } from "./rib/hops.ts";
+import type { NextHop } from "./rib/hops.ts";
 import type { SpeakerConfig, Transport } from "./speaker/config.ts";
 import { Speaker } from "./speaker/speaker.ts";
 
@@ -19,33 +18,33 @@ export interface BgpConfig {
   speaker: SpeakerConfig;
   /** How each neighbour is reached, by name. */
   transports: ReadonlyMap<string, Transport>;
-  /** Where pods have their addresses from: peers are told of each of this host's that is in none of its own networks. */
+  /** The IP pools. Local pods in them are advertised individually if they are outside this node's blocks. */
   pools: readonly Network[];
 }
 
 export interface BgpOptions {
   config: BgpConfig;
   port: number;
-  /** Where it takes connections; all of the host's addresses without it. */
+  /** The addresses to listen on. All by default. */
   listen?: readonly string[];
-  /** What routes in the kernel are marked with (rtm_protocol); false leaves the kernel alone. */
+  /** The rtm_protocol of the kernel routes. With false, no routes are programmed. */
   protocol: number | false;
 }
 
-/** Milliseconds between questions whether somebody has changed links or routes. */
-const LOOK = 250;
-/** Milliseconds after which the kernel's routes are compared whatever it says. */
-const RESYNC = 60_000;
-/** How many times as long as a comparison took no other follows. */
-const REST = 19;
-/** Milliseconds for which routes of an earlier run stay, at most, until all peers have told theirs. */
-const RESTART = 15_000;
-/** Refused routes that the log names, of those since the last comparison. */
-const SHOWN = 5;
-/** Milliseconds after which a timer is late, and those that sockets have then to be read. */
-const LATE = 200;
-const READ = 10;
-const FOREVER = 2 ** 31 - 1;
+/** Milliseconds between checks for link and route changes. */
+const POLL_INTERVAL = 250;
+/** Milliseconds between unconditional resyncs with the kernel. */
+const RESYNC_INTERVAL = 60_000;
+/** After a resync, wait this many times its duration before the next. */
+const RESYNC_BACKOFF_FACTOR = 19;
+/** After a restart, keep the old routes for at most this many milliseconds while waiting for End-of-RIB. */
+const SELECTION_DEFERRAL = 15_000;
+/** The number of rejected routes that are logged per resync. */
+const MAX_LOGGED_FAILURES = 5;
+/** If a timer fires more than LATE_THRESHOLD ms late, sockets get READ_GRACE ms to be read first. */
+const LATE_THRESHOLD = 200;
+const READ_GRACE = 10;
+const MAX_TIMER_DELAY = 2 ** 31 - 1;
 
 export class Bgp implements Component {
   readonly name = "bgp";
@@ -54,42 +53,43 @@ export class Bgp implements Component {
   readonly #log: Logger = logger("bgp");
   readonly #connections: Connections;
   readonly #kernel: Kernel | undefined;
-  readonly #detection: Detection;
+  readonly #bfd: BfdMonitor;
   #events: RouteEvents | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #late: ReturnType<typeof setTimeout> | undefined;
   #watch: ReturnType<typeof setInterval> | undefined;
-  #turn: ReturnType<typeof setImmediate> | undefined;
+  #immediate: ReturnType<typeof setImmediate> | undefined;
   #isRunning = false;
-  /** When the kernel's routes are compared next. */
   #resyncAt = 0;
   #resyncNotBefore = 0;
-  /** Routes that the kernel has refused, since the last comparison. */
+  /** The number of routes that the kernel has rejected since the last resync. */
   refused = 0;
   #config: BgpConfig;
-  /** Networks of single pods, such as that have borrowed an address from another node. */
+  /** The routes of individual pods, such as those with a borrowed address. */
   #pods: readonly Network[] = [];
 
   constructor(options: BgpOptions) {
     this.#o = options;
     this.#config = options.config;
     this.#kernel = options.protocol === false ? undefined : new Kernel(options.protocol);
-    const isBack = this.#kernel?.hasRoutes() ?? false;
+    const isRestart = this.#kernel?.hasRoutes() ?? false;
     this.speaker = new Speaker(options.config.speaker, {
       now: () => performance.now(),
       random: Math.random,
       localAddress: (connection) => this.#connections.localAddress(connection),
-      ...(isBack ? { restart: RESTART, unfound: [...options.config.transports.values()].filter((t) => t.bfd).map((t) => t.address) } : {}),
+      ...(isRestart
+        ? { restart: SELECTION_DEFERRAL, awaitingBfd: [...options.config.transports.values()].filter((t) => t.bfd).map((t) => t.address) }
+        : {}),
     });
-    this.#connections = new Connections(this.speaker, () => this.#soon());
-    this.#detection = new Detection((address) => this.#wayTo(address)?.ways, {
+    this.#connections = new Connections(this.speaker, () => this.#schedule());
+    this.#bfd = new BfdMonitor((address) => this.#routeTo(address)?.gateways, {
       found: (address) => {
-        this.speaker.found(address);
-        this.#soon();
+        this.speaker.bfdUp(address);
+        this.#schedule();
       },
       lost: (address, independent) => {
-        this.speaker.lost(address, independent);
-        this.#soon();
+        this.speaker.bfdDown(address, independent);
+        this.#schedule();
       },
     });
   }
@@ -100,43 +100,42 @@ export class Bgp implements Component {
     this.#connections.configure(this.#o.config.transports);
     if (this.#kernel) {
       this.#events = this.#kernel.events();
-      this.#look();
-      this.#watch = setInterval(() => this.#look(), LOOK);
-    } else this.#detection.watch(this.#config.transports.values());
-    for (const { address } of this.#config.transports.values()) if (!this.#detection.watches(address)) this.speaker.found(address);
-    this.#soon();
+      this.#maybeResync();
+      this.#watch = setInterval(() => this.#maybeResync(), POLL_INTERVAL);
+    } else this.#bfd.watch(this.#config.transports.values());
+    for (const { address } of this.#config.transports.values()) if (!this.#bfd.watches(address)) this.speaker.bfdUp(address);
+    this.#schedule();
   }
 
   notReady(): string | undefined {
     return this.speaker.isRestarting ? "waiting for the routes of peers after a restart" : undefined;
   }
 
-  /** What commands of the control socket ask. */
-  asked(): Asked {
+  /** Returns the context for control socket commands. */
+  controlContext(): ControlContext {
     return {
       speaker: this.speaker,
       epoch: performance.timeOrigin,
       now: Date.now,
-      changed: () => this.#soon(),
-      watched: () => this.#detection.sessions,
+      changed: () => this.#schedule(),
+      bfdSessions: () => this.#bfd.sessions,
     };
   }
 
-  /** Takes another configuration. */
   configure(config: BgpConfig): void {
     this.#config = config;
     this.#connections.configure(config.transports);
-    this.#detection.watch(config.transports.values());
-    this.#tell(this.#pods);
+    this.#bfd.watch(config.transports.values());
+    this.#advertise(this.#pods);
   }
 
-  /** Has the speaker tell of the configured routes, and of those to single pods. */
-  #tell(pods: readonly Network[]): void {
+  /** Advertises the configured routes and those of individual pods. */
+  #advertise(pods: readonly Network[]): void {
     this.#pods = pods;
     const { speaker } = this.#config;
     const single = pods.map((network) => ({ network, attributes: { origin: Origin.igp, asPath: [], nextHop: new Uint8Array(0) } }));
     this.speaker.configure({ ...speaker, routes: [...speaker.routes, ...single] });
-    this.#soon();
+    this.#schedule();
   }
 
   /** Looks for pods outside of this host's own networks. */
@@ -145,7 +144,7 @@ export class Bgp implements Component {
     const isWithin = (outer: Network, { family, base, prefix }: Network) =>
       outer.prefix <= prefix && contains(outer, { family, value: base });
     const pods = kernel.podRoutes(pools).filter((pod) => !speaker.routes.some(({ network }) => isWithin(network, pod)));
-    if (!deepEqual(pods, this.#pods)) this.#tell(pods);
+    if (!deepEqual(pods, this.#pods)) this.#advertise(pods);
   }
 
   /** Leaves the kernel's routes where they are: the next run takes them over. */
@@ -155,20 +154,20 @@ export class Bgp implements Component {
     clearInterval(this.#watch);
     clearTimeout(this.#timer);
     clearTimeout(this.#late);
-    clearImmediate(this.#turn);
+    clearImmediate(this.#immediate);
     this.#connections[Symbol.dispose]();
     this.#events?.[Symbol.dispose]();
     this.#kernel?.[Symbol.dispose]();
-    await this.#detection.stop();
+    await this.#bfd.stop();
   }
 
-  /** Has the speaker settle once what has arrived by now is in. */
-  #soon(): void {
-    if (this.#isRunning) this.#turn ??= setImmediate(() => this.#settle());
+  /** Schedules the speaker's work for after the pending I/O. */
+  #schedule(): void {
+    if (this.#isRunning) this.#immediate ??= setImmediate(() => this.#settle());
   }
 
   #settle(): void {
-    this.#turn = undefined;
+    this.#immediate = undefined;
     const { speaker } = this;
     for (const hop of speaker.attributes.hops.takeFresh()) this.#resolve(hop);
     speaker.settle();
@@ -179,40 +178,40 @@ export class Bgp implements Component {
       else this.#log.info(effect.message, { peer: effect.neighbor });
     }
     this.#program();
-    this.#wait();
+    this.#scheduleTick();
   }
 
-  #wait(): void {
+  #scheduleTick(): void {
     if (this.#late) return;
     clearTimeout(this.#timer);
     const due = this.speaker.next();
     const expired = () => {
-      // After a long absence, peers' messages may lie in the sockets: they are read before anybody is taken for dead.
-      if (performance.now() - due < LATE) this.#tick();
-      else this.#late = setTimeout(() => this.#tick(), READ);
+      // After a stall, read the sockets first, so that hold timers do not expire wrongly.
+      if (performance.now() - due < LATE_THRESHOLD) this.#tick();
+      else this.#late = setTimeout(() => this.#tick(), READ_GRACE);
     };
-    this.#timer = setTimeout(expired, Math.min(FOREVER, Math.max(0, Math.ceil(due - performance.now()))));
+    this.#timer = setTimeout(expired, Math.min(MAX_TIMER_DELAY, Math.max(0, Math.ceil(due - performance.now()))));
   }
 
   #tick(): void {
     this.#late = undefined;
     this.speaker.tick();
-    this.#soon();
+    this.#schedule();
   }
 
-  #wayTo(address: Uint8Array): ReturnType<Kernel["wayTo"]> {
-    // Without a kernel every peer is a neighbour.
-    return this.#kernel ? this.#kernel.wayTo(address) : { ways: [{ gateway: address, link: 0, name: "" }], cost: 0 };
+  #routeTo(address: Uint8Array): ReturnType<Kernel["routeTo"]> {
+    // Without a kernel, every address counts as directly connected.
+    return this.#kernel ? this.#kernel.routeTo(address) : { gateways: [{ gateway: address, link: 0, name: "" }], cost: 0 };
   }
 
-  #resolve(hop: Hop): void {
-    const way = this.#wayTo(hop.address);
-    const before = hop.ways && JSON.stringify([hop.ways.map((w) => [[...w.gateway], w.link]), hop.cost]);
-    const after = way && JSON.stringify([way.ways.map((w) => [[...w.gateway], w.link]), way.cost]);
-    if (before !== after) this.speaker.resolved(hop, way?.ways, way?.cost ?? 0);
+  #resolve(hop: NextHop): void {
+    const route = this.#routeTo(hop.address);
+    const before = hop.gateways && JSON.stringify([hop.gateways.map((w) => [[...w.gateway], w.link]), hop.cost]);
+    const after = route && JSON.stringify([route.gateways.map((w) => [[...w.gateway], w.link]), route.cost]);
+    if (before !== after) this.speaker.resolved(hop, route?.gateways, route?.cost ?? 0);
   }
 
-  /** Brings some routes into the kernel; the rest follows after what else waits. */
+  /** Programs one batch of routes, and schedules the next. */
   #program(): void {
     const kernel = this.#kernel;
     if (!kernel || this.speaker.isRestarting) return;
@@ -221,34 +220,34 @@ export class Bgp implements Component {
       for (const { change, errno } of kernel.apply(fib, prefixes) ?? []) {
         fib.failed(change);
         // The metric counts them all.
-        if (++this.refused <= SHOWN)
+        if (++this.refused <= MAX_LOGGED_FAILURES)
           this.#log.warn("Failed to program route into the kernel", { route: prefixes.textOf(change.prefix), errno });
       }
-      if (!fib.isSettled) this.#soon();
+      if (!fib.isSettled) this.#schedule();
     }
-    // The kernel tells of each change, and keeps only so many words for those who don't listen.
-    this.#hear();
+    // Drain the netlink events, because each change produces one and the buffer is limited.
+    this.#drainEvents();
   }
 
-  /** After a change of the kernel's links, addresses or routes by others, next hops and routes may be others. */
-  #hear(): void {
+  /** Schedules a resync if another program has changed links, addresses or routes. */
+  #drainEvents(): void {
     if (this.#events!.changed()) this.#resyncAt = Math.min(this.#resyncAt, performance.now());
   }
 
-  #look(): void {
-    this.#hear();
+  #maybeResync(): void {
+    this.#drainEvents();
     const now = performance.now();
     if (now < Math.max(this.#resyncAt, this.#resyncNotBefore)) return;
     const kernel = this.#kernel!;
     kernel.readLinks();
-    this.#detection.watch(this.#config.transports.values());
+    this.#bfd.watch(this.#config.transports.values());
     for (const hop of this.speaker.attributes.hops.all()) this.#resolve(hop);
     this.refused = 0;
     this.#findPods(kernel);
     for (const family of families) kernel.resync(this.speaker.fibs[family], this.speaker.ribs[family].prefixes);
     const took = performance.now() - now;
-    this.#resyncAt = now + took + RESYNC;
-    this.#resyncNotBefore = now + took * (1 + REST);
-    this.#soon();
+    this.#resyncAt = now + took + RESYNC_INTERVAL;
+    this.#resyncNotBefore = now + took * (1 + RESYNC_BACKOFF_FACTOR);
+    this.#schedule();
   }
 }

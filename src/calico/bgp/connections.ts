@@ -1,4 +1,4 @@
-// The speaker's connections as sockets.
+// Manages the speaker's TCP sockets.
 
 import { bytesOf, parseAddress } from "../../api/rules/ip.ts";
 import { answerWithAllHops, connectPeer, listenForPeers, type PeerListener, setHops, setPassword } from "../../platform/linux/tcp-peers.ts";
@@ -8,12 +8,12 @@ import type { Transport } from "./speaker/config.ts";
 import type { Speaker } from "./speaker/speaker.ts";
 
 interface Connection {
-  /** 0 once the speaker has let go of it. */
+  /** 0 once the speaker has closed it. */
   id: number;
   socket?: TcpSocket<Connection>;
-  /** What the socket hasn't taken yet. */
+  /** Bytes that are not written yet. */
   backlog: Uint8Array[];
-  /** What has arrived and waits for its turn. */
+  /** Received bytes that are not processed yet. */
   inbox: Uint8Array;
   attempt: AbortController;
   /** The address that the kernel chose for this end, if no source address is configured. */
@@ -22,13 +22,13 @@ interface Connection {
 
 /** Seconds for which a closed connection waits for the peer to do the same. */
 const LINGER = 5;
-/** Bytes that are read of a connection before others have their turn: some 10 000 routes. */
-const TURN = 65_536;
+/** The bytes that are processed per connection and event loop turn: about 10 000 routes. */
+const READ_BUDGET = 65_536;
 const nothing = new Uint8Array(0);
 const IPV4_ANY = "0.0.0.0";
 const IPV6_ANY = "::";
 
-/** The bytes of an address as the system writes it; one of a link has its name behind it. */
+/** Parses a socket address, without its zone. */
 const bytesOfText = (text: string) => bytesOf(parseAddress(text.split("%")[0]!)!);
 
 /** Undefined for a link-local address, which cannot be a route's only next hop. */
@@ -39,13 +39,13 @@ function chosenSource(socket: TcpSocket<Connection>, transport: Transport | unde
 
 export class Connections {
   readonly #speaker: Speaker;
-  /** Something has changed that the speaker has to settle. */
+  /** Called when the speaker has work to do. */
   readonly #changed: () => void;
   readonly #connections = new Map<number, Connection>();
   #transports = new Map<string, Transport>();
   /** Those with something in their inbox. */
   readonly #waiting = new Set<Connection>();
-  #turn: ReturnType<typeof setImmediate> | undefined;
+  #immediate: ReturnType<typeof setImmediate> | undefined;
   #listeners: { width: 4 | 16; listener: PeerListener }[] = [];
   readonly #log = logger("bgp");
 
@@ -54,7 +54,7 @@ export class Connections {
     this.#changed = changed;
   }
 
-  /** Takes connections at the port. Throws an Error that says what is in the way. */
+  /** Throws a descriptive error if the port cannot be opened. */
   listen(port: number, addresses: readonly string[] = [IPV4_ANY, IPV6_ANY]): void {
     for (const address of addresses) {
       const width = address.includes(":") ? 16 : 4;
@@ -72,7 +72,7 @@ export class Connections {
     }
   }
 
-  /** Tells how neighbours are reached, by name. */
+  /** Sets the neighbours' transport options, by name. */
   configure(transports: ReadonlyMap<string, Transport>): void {
     const before = this.#transports;
     this.#transports = new Map(transports);
@@ -109,7 +109,7 @@ export class Connections {
     this.#write(connection);
   }
 
-  /** Ends a connection after what was sent, as far as the peer takes it. */
+  /** Closes a connection gracefully, or resets it if the peer is not reading. */
   close(id: number): void {
     const connection = this.#connections.get(id);
     if (!connection) return;
@@ -125,7 +125,7 @@ export class Connections {
   }
 
   [Symbol.dispose](): void {
-    clearImmediate(this.#turn);
+    clearImmediate(this.#immediate);
     for (const id of [...this.#connections.keys()]) this.close(id);
     for (const { listener } of this.#listeners) listener[Symbol.dispose]();
     this.#listeners = [];
@@ -137,7 +137,7 @@ export class Connections {
     drain: (socket) => this.#write(socket.data),
     timeout: (socket) => socket.terminate(),
     close: (socket) => {
-      // One that was refused has no data.
+      // A rejected socket has no data.
       if (socket.data) this.#ended(socket.data);
     },
     error: (socket, error) => {
@@ -176,30 +176,30 @@ export class Connections {
     this.#changed();
   }
 
-  /** One that floods waits for the others, whose sessions would end else. */
+  /** Large input is processed in steps, so that one peer cannot starve the other sessions. */
   #arrived(connection: Connection, data: Buffer): void {
     if (connection.id === 0) return;
-    if (connection.inbox.length === 0 && data.length <= TURN) this.#speaker.received(connection.id, data);
+    if (connection.inbox.length === 0 && data.length <= READ_BUDGET) this.#speaker.received(connection.id, data);
     else {
       connection.inbox = Buffer.concat([connection.inbox, data]);
       connection.socket?.pause();
       this.#waiting.add(connection);
-      this.#turn ??= setImmediate(() => this.#readOn());
+      this.#immediate ??= setImmediate(() => this.#readPending());
     }
     this.#changed();
   }
 
-  #readOn(): void {
-    this.#turn = undefined;
-    for (const connection of this.#waiting) this.#read(connection, TURN);
-    if (this.#waiting.size > 0) this.#turn = setImmediate(() => this.#readOn());
+  #readPending(): void {
+    this.#immediate = undefined;
+    for (const connection of this.#waiting) this.#read(connection, READ_BUDGET);
+    if (this.#waiting.size > 0) this.#immediate = setImmediate(() => this.#readPending());
     this.#changed();
   }
 
-  #read(connection: Connection, most: number): void {
+  #read(connection: Connection, maxBytes: number): void {
     const { id, inbox, socket } = connection;
-    connection.inbox = inbox.subarray(most);
-    if (id !== 0) this.#speaker.received(id, inbox.subarray(0, most));
+    connection.inbox = inbox.subarray(maxBytes);
+    if (id !== 0) this.#speaker.received(id, inbox.subarray(0, maxBytes));
     if (connection.inbox.length > 0) return;
     this.#waiting.delete(connection);
     socket?.resume();
@@ -223,7 +223,7 @@ export class Connections {
   }
 
   #ended(connection: Connection, why?: string): void {
-    // Its last message may say why.
+    // The remaining input may contain a NOTIFICATION.
     if (this.#waiting.has(connection)) this.#read(connection, connection.inbox.length);
     const { id } = connection;
     connection.id = 0;

@@ -5,20 +5,20 @@ import { families } from "./model/family.ts";
 
 const versions = ["4", "6"] as const;
 
-/** Prometheus text format. Everything is counted when it is asked for. */
+/** Collects the metrics in the Prometheus text format. */
 export function bgpMetrics({ speaker, refused }: Bgp): string {
   const set = new MetricSet();
   const peers = set.gauge("bgp_peers", "Number of BGP peers by session state.");
   const imported = set.gauge("bgp_routes_imported", "Number of routes received from peers.");
   const exported = set.gauge("bgp_routes_exported", "Number of routes advertised to peers.");
   const messages = set.counter("bgp_messages_total", "Number of BGP messages by direction.");
-  const taken = set.gauge("bgp_routes_selected", "Number of prefixes with a selected route.");
+  const selected = set.gauge("bgp_routes_selected", "Number of prefixes with a selected route.");
   const kernel = set.gauge("bgp_kernel_routes", "Number of routes installed in the kernel.");
   const failed = set.gauge("bgp_kernel_routes_refused", "Number of routes that the kernel has rejected since the last resync.");
   for (const { peer, received, sent } of [...speaker.neighbors].map((n) => ({
     peer: n.peer,
     received: n.received,
-    sent: (f: 0 | 1) => n.sent(f),
+    sent: (f: 0 | 1) => n.advertisedCount(f),
   }))) {
     peers.inc(1, { status: peer.state });
     messages.inc(peer.counts.received, { direction: "received" });
@@ -29,7 +29,7 @@ export function bgpMetrics({ speaker, refused }: Bgp): string {
     }
   }
   for (const family of families) {
-    taken.set(speaker.ribs[family].taken, { ip_version: versions[family] });
+    selected.set(speaker.ribs[family].selectedCount, { ip_version: versions[family] });
     kernel.set(speaker.fibs[family].count, { ip_version: versions[family] });
   }
   failed.set(refused);

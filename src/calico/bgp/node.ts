@@ -1,4 +1,4 @@
-// calico/node's part that speaks BGP: a daemon that does what resources say.
+// The BGP part of calico-node. It runs the daemon, and reconfigures it when resources change.
 import { type Settings, withDefaults } from "../../api/options/settings.ts";
 import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
@@ -13,7 +13,7 @@ import { bgpMetrics } from "./metrics.ts";
 import { bgpOptions } from "./settings.ts";
 
 export interface BgpNodeOptions extends Partial<Settings<typeof bgpOptions>>, CompileOptions {
-  /** The node that this host is. */
+  /** This node's name. */
   node: string;
   source: ResourceSource;
   /** Marks the kernel's routes as this speaker's, where several share a host. */
@@ -29,11 +29,11 @@ export class BgpNode implements Component {
   readonly #log: Logger = logger("bgp");
   #bgp: Bgp | undefined;
   #control: { close(): Promise<void> } | undefined;
-  /** What was wrong with the last resources. */
-  #trouble: string | undefined;
-  /** One configuration comes into force after the other. */
-  #turn: Promise<void> = Promise.resolve();
-  /** What a speaker has for life. */
+  /** The error of the last reconfiguration. */
+  #error: string | undefined;
+  /** Serializes reconfigurations. */
+  #queue: Promise<void> = Promise.resolve();
+  /** The settings that need a restart to change. */
   #identity = "";
 
   constructor(options: BgpNodeOptions) {
@@ -42,19 +42,19 @@ export class BgpNode implements Component {
 
   async start(): Promise<void> {
     const resources = await this.#o.source.open((next) => {
-      this.#turn = this.#turn.then(() => this.#configure(next));
+      this.#queue = this.#queue.then(() => this.#configure(next));
     });
-    this.#turn = this.#run(this.#compile(resources));
-    await this.#turn;
+    this.#queue = this.#run(this.#compile(resources));
+    await this.#queue;
   }
 
   notReady(): string | undefined {
-    return this.#trouble ?? this.#o.source.trouble() ?? (this.#bgp ? this.#bgp.notReady() : "waiting for resources");
+    return this.#error ?? this.#o.source.trouble() ?? (this.#bgp ? this.#bgp.notReady() : "waiting for resources");
   }
 
-  /** What a CalicoNodeStatus asks; undefined while no speaker runs. */
+  /** Returns the status for a CalicoNodeStatus, or undefined while no speaker runs. */
   report(classes: readonly ReportClass[]): NodeReport | undefined {
-    return this.#bgp && nodeReport(this.#bgp.asked(), classes);
+    return this.#bgp && nodeReport(this.#bgp.controlContext(), classes);
   }
 
   metrics(): string {
@@ -63,7 +63,7 @@ export class BgpNode implements Component {
 
   async stop(): Promise<void> {
     await this.#o.source.close();
-    await this.#turn.catch(() => {});
+    await this.#queue.catch(() => {});
     await this.#end();
   }
 
@@ -81,7 +81,7 @@ export class BgpNode implements Component {
     const { port, listen } = compiled;
     this.#bgp = new Bgp({ config: compiled, port, ...(listen ? { listen } : {}), protocol: this.#o.protocol ?? PROTOCOL });
     await this.#bgp.start();
-    if (this.#o.controlSocket !== "") this.#control = await serveControl(this.#o.controlSocket, this.#bgp.asked());
+    if (this.#o.controlSocket !== "") this.#control = await serveControl(this.#o.controlSocket, this.#bgp.controlContext());
   }
 
   async #end(): Promise<void> {
@@ -99,9 +99,9 @@ export class BgpNode implements Component {
         await this.#end();
         await this.#run(compiled);
       }
-      this.#trouble = undefined;
+      this.#error = undefined;
     } catch (error) {
-      this.#trouble = (error as Error).message;
+      this.#error = (error as Error).message;
       this.#log.error("Failed to apply BGP configuration; keeping the previous configuration", error);
     }
   }

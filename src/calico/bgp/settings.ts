@@ -1,4 +1,4 @@
-// What the daemon can be told beside resources.
+// The daemon's flags.
 import { integer, text } from "../../api/options/option.ts";
 
 export const bgpOptions = {

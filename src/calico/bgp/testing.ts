@@ -1,5 +1,4 @@
-// What tests and benchmarks of the speaker share: many of them on a network that is
-// only arithmetic, with a clock of its own and chance from a seed.
+// A deterministic network simulation for the speaker's tests and benchmarks.
 import { bytesOf, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { seeded } from "../../testing/seed.ts";
 import type { Attributes } from "./model/attributes.ts";
@@ -12,7 +11,7 @@ export const address = (text: string): Uint8Array => bytesOf(parseAddress(text)!
 
 const all = new Filter([]);
 
-/** A neighbour with the settings that most have. */
+/** Returns a neighbour with default settings. */
 export const neighbor = (ip: string, more: Partial<NeighborConfig> = {}): NeighborConfig => ({
   name: ip,
   address: address(ip),
@@ -79,7 +78,7 @@ export class Node {
     this.speaker = new Speaker(config, options);
   }
 
-  /** Its next hop for each prefix that it has a way to; "own" for its own. */
+  /** Returns the next hop of each selected route, or "own" for local ones. */
   routes(family: 0 | 1 = IPV4): Map<string, string> {
     const rib = this.speaker.ribs[family];
     const found = new Map<string, string>();
@@ -100,7 +99,7 @@ export class Simulation {
   readonly nodes = new Map<string, Node>();
   readonly #cut = new Set<string>();
   readonly #silent = new Set<string>();
-  /** In order of time, because all take equally long. */
+  /** It stays sorted, because all events have the same delay. */
   readonly #queue: Event[] = [];
   #first = 0;
 
@@ -108,8 +107,8 @@ export class Simulation {
     this.random = seeded(seed);
   }
 
-  add(ip: string, config: Partial<SpeakerConfig>, restart?: number, unfound: readonly Uint8Array[] = []): Node {
-    const options = { now: () => this.now, random: this.random, unfound, ...(restart === undefined ? {} : { restart }) };
+  add(ip: string, config: Partial<SpeakerConfig>, restart?: number, awaitingBfd: readonly Uint8Array[] = []): Node {
+    const options = { now: () => this.now, random: this.random, awaitingBfd, ...(restart === undefined ? {} : { restart }) };
     const node = new Node(ip, speakerConfig(ip, config), options);
     this.nodes.set(ip, node);
     this.#after(node);
@@ -122,7 +121,7 @@ export class Simulation {
     for (const [id, connection] of [...node.connections]) this.#break(node, id, connection);
   }
 
-  /** Ends a speaker's host: nobody hears that its connections are gone. */
+  /** Stops a speaker's host, without closing its connections. */
   vanish(node: Node): void {
     this.nodes.delete(node.ip);
     for (const { to, peer } of node.connections.values()) {
@@ -144,7 +143,7 @@ export class Simulation {
     for (const ip of [a, b]) this.#resolve(this.nodes.get(ip), true);
   }
 
-  /** Loses all that two speakers send each other, without a word to either. */
+  /** Silently drops all traffic between two speakers. */
   silence(a: string, b: string): void {
     this.#silent.add(this.#key(a, b));
   }
@@ -156,20 +155,19 @@ export class Simulation {
     this.#after(to);
   }
 
-  mend(a: string, b: string): void {
+  heal(a: string, b: string): void {
     this.#cut.delete(this.#key(a, b));
     this.#silent.delete(this.#key(a, b));
     for (const ip of [a, b]) this.#resolve(this.nodes.get(ip), true);
   }
 
-  /** Changes what a speaker has been told. */
   configure(node: Node, config: Partial<Pick<SpeakerConfig, "neighbors" | "routes">>): void {
     Object.assign(node.config, config);
     node.speaker.configure(node.config);
     this.#after(node);
   }
 
-  /** Does something to a speaker, and what follows from it. */
+  /** Runs an action on a speaker, and processes its effects. */
   act(node: Node, act: () => void): void {
     act();
     this.#after(node);
@@ -210,15 +208,15 @@ export class Simulation {
         const { connection: id, bytes } = effect;
         const connection = node.connections.get(id);
         const { to, peer } = connection ?? {};
-        const isHeard = to && !this.#silent.has(this.#key(node.ip, to.ip));
-        if (isHeard) this.#later(to, () => to.speaker.received(peer!, bytes));
+        const isDelivered = to && !this.#silent.has(this.#key(node.ip, to.ip));
+        if (isDelivered) this.#later(to, () => to.speaker.received(peer!, bytes));
         if (!node.isStuck) this.#later(node, () => node.speaker.written(id));
       } else {
         const connection = node.connections.get(effect.connection);
         node.connections.delete(effect.connection);
         const { to, peer } = connection ?? {};
-        const isHeard = to && !this.#silent.has(this.#key(node.ip, to.ip));
-        if (isHeard) this.#later(to, () => to.connections.delete(peer!) && to.speaker.closed(peer!));
+        const isDelivered = to && !this.#silent.has(this.#key(node.ip, to.ip));
+        if (isDelivered) this.#later(to, () => to.connections.delete(peer!) && to.speaker.closed(peer!));
       }
     }
     node.next = node.speaker.next();

@@ -1,5 +1,4 @@
-// How a pod is connected: by a link of its own, over which the host answers for all
-// other addresses. There is no bridge, so each packet is routed and meets its policies.
+// Connects a pod with a routed veth pair. There is no bridge, so every packet passes the host's policies.
 import { createHash } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { type Address, formatAddress, widthOf } from "../../api/rules/ip.ts";
@@ -7,19 +6,19 @@ import { IpRoute } from "../../network/iproute.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
 import { type Limits, shape } from "./bandwidth.ts";
 
-/** Of the host's end of every link, so that nobody has to look for it. */
+/** The host side of every veth has this MAC address. */
 const HOST_MAC = "ee:ee:ee:ee:ee:ee";
-/** Whom pods send everything to. Nobody has the first; the host answers for it (proxy ARP). The second follows from the MAC. */
+/** The pods' default gateways. The host answers the first by proxy ARP, and the second is derived from HOST_MAC. */
 const GATEWAY = "169.254.1.1";
 const GATEWAY_V6 = "fe80::ecee:eeff:feee:eeee";
-const LONGEST_NAME = 15;
+const MAX_NAME_LENGTH = 15;
 const UPSTREAM = "cali";
 
-/** The host's end of a pod's link. With upstream's prefix it is named as upstream's Felix expects. */
+/** Returns the host-side interface name. With the prefix "cali", it matches upstream's. */
 export function hostLink(prefix: string, namespace: string, pod: string): string {
   const hash = createHash("sha1").update(`${namespace}.${pod}`).digest("hex");
   const text = prefix === UPSTREAM ? hash : BigInt(`0x${hash}`).toString(36);
-  return prefix + text.slice(0, LONGEST_NAME - prefix.length);
+  return prefix + text.slice(0, MAX_NAME_LENGTH - prefix.length);
 }
 
 export interface PodLink {
@@ -30,15 +29,15 @@ export interface PodLink {
   netns: string;
   addresses: readonly Address[];
   mtu: number;
-  /** The pod's; any without it. */
+  /** The pod's MAC address. It is random by default. */
   mac?: string;
   limits?: Limits;
 }
 
-const alone = (address: Address) => `${formatAddress(address)}/${widthOf(address.family)}`;
+const hostCidr = (address: Address) => `${formatAddress(address)}/${widthOf(address.family)}`;
 
-/** So that no pod has to ask who that is: the host doesn't answer while it has no way to the address itself, as without a default route. */
-const known = (gateway: string, ifName: string) => `neigh replace ${gateway} lladdr ${HOST_MAC} dev ${ifName} nud permanent`;
+/** A static entry is needed, because proxy ARP only answers if the host has a route to the gateway, such as a default route. */
+const staticNeighbor = (gateway: string, ifName: string) => `neigh replace ${gateway} lladdr ${HOST_MAC} dev ${ifName} nud permanent`;
 
 /** Commands inside the pod. Pure. */
 export function insidePod({ ifName, addresses, mac }: PodLink): string[] {
@@ -46,11 +45,11 @@ export function insidePod({ ifName, addresses, mac }: PodLink): string[] {
   return [
     ...(mac ? [`link set ${ifName} address ${mac}`] : []),
     `link set ${ifName} up`,
-    ...addresses.map((a) => `addr add ${alone(a)} dev ${ifName}${a.family === "IPv6" ? " nodad" : ""}`),
+    ...addresses.map((a) => `addr add ${hostCidr(a)} dev ${ifName}${a.family === "IPv6" ? " nodad" : ""}`),
     ...(has("IPv4")
-      ? [`route add ${GATEWAY} dev ${ifName} scope link`, `route add default via ${GATEWAY} dev ${ifName}`, known(GATEWAY, ifName)]
+      ? [`route add ${GATEWAY} dev ${ifName} scope link`, `route add default via ${GATEWAY} dev ${ifName}`, staticNeighbor(GATEWAY, ifName)]
       : []),
-    ...(has("IPv6") ? [`route add ::/0 via ${GATEWAY_V6} dev ${ifName}`, known(GATEWAY_V6, ifName)] : []),
+    ...(has("IPv6") ? [`route add ::/0 via ${GATEWAY_V6} dev ${ifName}`, staticNeighbor(GATEWAY_V6, ifName)] : []),
   ];
 }
 
@@ -66,7 +65,7 @@ export const hostSettings = ({ host, addresses }: PodLink): [path: string, value
   ...(addresses.some(({ family }) => family === "IPv6")
     ? ([
         [`ipv6/conf/${host}/disable_ipv6`, "0"],
-        // Nobody else can have an address of this link.
+        // Duplicate addresses are impossible on this link.
         [`ipv6/conf/${host}/accept_dad`, "0"],
         [`ipv6/conf/${host}/proxy_ndp`, "1"],
         [`ipv6/conf/${host}/forwarding`, "1"],
@@ -75,15 +74,15 @@ export const hostSettings = ({ host, addresses }: PodLink): [path: string, value
     : []),
 ];
 
-const isThere = (link: string) => existsSync(`/proc/sys/net/ipv4/conf/${link}`);
+const linkExists = (link: string) => existsSync(`/proc/sys/net/ipv4/conf/${link}`);
 const within = (netns: string) => ["nsenter", `--net=${netns}`, "--"];
 
 export async function connect(link: PodLink): Promise<{ mac: string }> {
   const { host, ifName, netns, mtu, addresses, limits = {} } = link;
   const ip = new IpRoute();
   await ip.must("ip", [
-    // Of an earlier sandbox of this pod, which still ends.
-    ...(isThere(host) ? [`link del ${host}`] : []),
+    // The pod's previous sandbox may still be terminating.
+    ...(linkExists(host) ? [`link del ${host}`] : []),
     `link add ${host} address ${HOST_MAC} mtu ${mtu} type veth peer name ${ifName} mtu ${mtu} netns "${netns}"`,
   ]);
   for (const [path, value] of hostSettings(link)) writeFileSync(`/proc/sys/net/${path}`, value);
@@ -95,23 +94,23 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
   await inside.must("ip", insidePod(link));
   if (limits.ingress) await ip.must("tc", [shape(host, limits.ingress)]);
   if (limits.egress) await inside.must("tc", [shape(ifName, limits.egress)]);
-  await ip.must("ip", [`link set ${host} up`, ...addresses.map((a) => `route replace ${alone(a)} dev ${host} scope link`)]);
+  await ip.must("ip", [`link set ${host} up`, ...addresses.map((a) => `route replace ${hostCidr(a)} dev ${host} scope link`)]);
   const [shown] = await inside.list<{ address: string }>("ip", [`link show dev ${ifName}`]);
   return { mac: shown!.rows[0]!.address };
 }
 
-/** Takes the link away from inside, so that it can't be that of the pod's next sandbox. Fine if it is gone. */
+/** Deletes the veth from inside the pod, because the host-side name may already belong to its next sandbox. Idempotent. */
 export async function disconnect({ ifName, netns }: Pick<PodLink, "ifName" | "netns">): Promise<void> {
   if (netns !== "" && existsSync(netns)) await new IpRoute(within(netns)).apply("ip", [`link del ${ifName}`]);
 }
 
-/** Throws an Error that says what of a link is missing. */
+/** Throws if the interface, an address or a route is missing. */
 export async function check({ host, ifName, netns, addresses }: Omit<PodLink, "mtu">): Promise<void> {
-  if (!isThere(host)) throw new Error(`link ${host} not found`);
+  if (!linkExists(host)) throw new Error(`link ${host} not found`);
   const [listed] = await new IpRoute(within(netns)).list<{ addr_info: { local: string }[] }>("ip", [`addr show dev ${ifName}`]);
-  const there = listed!.rows.flatMap(({ addr_info }) => addr_info.map(({ local }) => local));
-  const lacks = addresses.map(formatAddress).filter((address) => !there.includes(address));
-  if (lacks.length > 0) throw new Error(`${ifName} of the pod has no address ${lacks.join(", ")}`);
+  const present = listed!.rows.flatMap(({ addr_info }) => addr_info.map(({ local }) => local));
+  const missing = addresses.map(formatAddress).filter((address) => !present.includes(address));
+  if (missing.length > 0) throw new Error(`${ifName} of the pod has no address ${missing.join(", ")}`);
   const routes = await new IpRoute().list<{ dev?: string }>(
     "ip",
     addresses.map((a) => `route get ${formatAddress(a)}`),

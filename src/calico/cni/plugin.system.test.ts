@@ -9,7 +9,7 @@ import { hostLink } from "./link.ts";
 import { podRequest } from "./request.ts";
 
 test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
-  "pods that a runtime connects by the plugins reach each other and the host, and give all back",
+  "the plugins connect pods to each other and the host, and release everything on DEL",
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "kubun-calico-cni-"));
     try {
@@ -44,7 +44,7 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
   60_000,
 );
 
-test("a host's links have upstream's names, or as many letters as fit", () => {
+test("host interface names match upstream's, and fit the length limit", () => {
   expect(hostLink("cali", "default", "one")).toMatch(/^cali[0-9a-f]{11}$/);
   expect(hostLink("c0a1b2c3d", "default", "one")).toMatch(/^c0a1b2c3d[0-9a-z]{6}$/);
 });

@@ -13,16 +13,16 @@ import { type PodRequest, podRequest } from "./request.ts";
 export interface CalicoCniOptions {
   transport: ApiTransport;
   nodeName: string;
-  /** Of the host's end of each pod's link; "cali" is upstream's. */
+  /** The prefix of host-side interface names. Upstream's is "cali". */
   linkPrefix: string;
-  /** Of pods, where the configuration names none. */
+  /** The pods' MTU if the configuration has none. */
   mtu?: () => number;
 }
 
 const MTU = 1500;
 
 const handleOf = ({ config, containerId }: CniCall) => containerHandle(config.name ?? "", containerId);
-const alone = (address: Address) => `${formatAddress(address)}/${widthOf(address.family)}`;
+const hostCidr = (address: Address) => `${formatAddress(address)}/${widthOf(address.family)}`;
 
 class Plugins {
   readonly #o: CalicoCniOptions;
@@ -33,7 +33,7 @@ class Plugins {
     this.#ipam = new Ipam(options.transport);
   }
 
-  /** The addresses that a pod asks for: all or none. */
+  /** Assigns all of a pod's addresses, or none. */
   async #assign(call: CniCall, request: PodRequest): Promise<Address[]> {
     const { K8S_POD_NAMESPACE: namespace, K8S_POD_NAME: pod } = call.args;
     const handle = handleOf(call);
@@ -112,10 +112,13 @@ class Plugins {
   };
 }
 
-/** Versions before 1.0.0 say of each address which family it is of. */
+/** Results before version 1.0.0 include each address's IP version. */
 const resultOf = (addresses: readonly Address[], cniVersion = "0.2.0"): CniResult => ({
   cniVersion,
-  ips: addresses.map((a) => ({ ...(cniVersion.startsWith("0.") ? { version: a.family === "IPv4" ? "4" : "6" } : {}), address: alone(a) })),
+  ips: addresses.map((a) => ({
+    ...(cniVersion.startsWith("0.") ? { version: a.family === "IPv4" ? "4" : "6" } : {}),
+    address: hostCidr(a),
+  })),
 });
 
 export function calicoPlugins(options: CalicoCniOptions): CniPrograms {

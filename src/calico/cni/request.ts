@@ -1,13 +1,11 @@
-// What a pod asks of its network: by annotations of its own or of its namespace, else
-// as the plugin's configuration has it. Pure.
+// Reads a pod's network settings from its annotations, its namespace's, and the plugin configuration, in that order.
 import { type Address, type Family, parseAddress } from "../../api/rules/ip.ts";
 import type { CniPlugin } from "../../network/cni.ts";
 import { type Limits, limitsOf } from "./bandwidth.ts";
 
 const PREFIX = "cni.projectcalico.org/";
 
-/** What upstream has behind switches that are off, and what needs parts of it that aren't here. */
-const refused = ["ipAddrsNoIpam", "floatingIPs", "allowedSourcePrefixes"];
+const unsupportedAnnotations = ["ipAddrsNoIpam", "floatingIPs", "allowedSourcePrefixes"];
 
 type Annotations = Readonly<Record<string, string>>;
 
@@ -20,37 +18,36 @@ export interface IpamConfig {
 }
 
 export interface PodRequest {
-  /** These very addresses, or any where there are none. */
+  /** Specific addresses. If it is empty, IPAM chooses. */
   addresses: Address[];
   families: Family[];
   /** Names or networks of pools; empty for those that select the pod. */
   pools: Readonly<Record<Family, readonly string[]>>;
-  /** Of the pod's interface. */
   mac?: string;
   limits?: Limits;
 }
 
-/** Reads a list of texts as annotations have it. Throws an Error that names the annotation. */
+/** Parses a JSON list of strings, and throws an error that names the annotation. */
 function listIn(name: string, text: string): string[] {
   try {
     const value: unknown = JSON.parse(text);
     if (Array.isArray(value) && value.every((v) => typeof v === "string")) return value;
   } catch {
-    // Told below, as any other text that is no list.
+    // The error is thrown below.
   }
   throw new Error(`annotation ${PREFIX}${name} must be a JSON list of strings, not ${JSON.stringify(text)}`);
 }
 
-/** Throws an Error that says which annotation can't be followed, and why. */
+/** Throws for an invalid or unsupported annotation. */
 export function podRequest(pod: Annotations, namespace: Annotations, config: CniPlugin["ipam"]): PodRequest {
   const ipam = (config ?? {}) as IpamConfig;
-  const no = refused.find((name) => pod[PREFIX + name]);
-  if (no) throw new Error(`annotation ${PREFIX}${no} is not supported`);
-  const said = (name: string) => {
+  const unsupported = unsupportedAnnotations.find((name) => pod[PREFIX + name]);
+  if (unsupported) throw new Error(`annotation ${PREFIX}${unsupported} is not supported`);
+  const listAnnotation = (name: string) => {
     const text = pod[PREFIX + name] || namespace[PREFIX + name];
     return text ? listIn(name, text) : undefined;
   };
-  const families = said("ipFamilies") ?? [
+  const families = listAnnotation("ipFamilies") ?? [
     ...(ipam.assign_ipv4 === "false" ? [] : ["IPv4"]),
     ...(ipam.assign_ipv6 === "true" ? ["IPv6"] : []),
   ];
@@ -71,7 +68,7 @@ export function podRequest(pod: Annotations, namespace: Annotations, config: Cni
   return {
     ...(limits.ingress || limits.egress ? { limits } : {}),
     ...{ addresses, families: families as Family[] },
-    pools: { IPv4: said("ipv4pools") ?? ipam.ipv4_pools ?? [], IPv6: said("ipv6pools") ?? ipam.ipv6_pools ?? [] },
+    pools: { IPv4: listAnnotation("ipv4pools") ?? ipam.ipv4_pools ?? [], IPv6: listAnnotation("ipv6pools") ?? ipam.ipv6_pools ?? [] },
     ...(mac ? { mac } : {}),
   };
 }

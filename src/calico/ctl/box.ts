@@ -1,4 +1,4 @@
-/** Rows with lines around them, as calicoctl draws them: headings in the middle. */
+/** Draws a table with borders and centered headings, as calicoctl does. */
 export function boxed(header: readonly string[], rows: readonly (readonly string[])[]): string[] {
   const widths = header.map((title, i) => Math.max(title.length, ...rows.map((r) => r[i]!.length)));
   const rule = `+${widths.map((w) => "-".repeat(w + 2)).join("+")}+`;

@@ -7,10 +7,10 @@ type Column = readonly [heading: string, text: (object: KubeObject) => string];
 
 export interface CalicoKind {
   of: Collection;
-  /** As people write it: "pool" and "ippools". */
+  /** The accepted names, such as "pool" and "ippools". */
   names: readonly string[];
   columns: readonly Column[];
-  /** Of `-o wide`. */
+  /** The columns of `-o wide`. */
   wide: readonly Column[];
 }
 
@@ -113,7 +113,7 @@ export const calicoKinds: readonly CalicoKind[] = [
   kind("Tier", "tiers", "", [field("ORDER", "order")]),
 ];
 
-/** Throws an Error that lists what there is. */
+/** Throws an error that lists the supported types. */
 export function kindNamed(word: string): CalicoKind {
   const found = calicoKinds.find(({ names }) => names.includes(word.toLowerCase()));
   if (found) return found;

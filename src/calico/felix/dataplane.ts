@@ -1,5 +1,4 @@
-// The tables of policies in the kernel: brings them to what the graph says, in one
-// transaction, and finds what others did to them.
+// Programs the policy tables in one nftables transaction, and detects changes by other programs.
 import { existsSync } from "node:fs";
 import { Nft } from "../../network/nft.ts";
 import { NftTable } from "../../network/table.ts";
@@ -23,24 +22,24 @@ export class Dataplane {
   readonly #log: Logger;
   /** Takes the place of the IPv6 policies until something has an IPv6 address. */
   #noIPv6: NftTable | undefined;
-  /** What is in the kernel, with its listing, which is taken some time after the last change. */
-  readonly #kept = new Map<NftTable, string | undefined>();
-  /** How many changes there were. */
-  #applied = 0;
+  /** The applied tables, with their listings from the first check after the last change. */
+  readonly #listings = new Map<NftTable, string | undefined>();
+  /** Incremented by every change. */
+  #generation = 0;
 
   constructor({ tableName: name, podNetworks, bridge, ipv4Only, failsafe, commandPrefix, log }: DataplaneOptions) {
     this.#log = log;
     this.#nft = new Nft(commandPrefix);
     const options = { name, podNetworks, bridge, ipv4Only, failsafe };
-    // A kernel without IPv6 refuses tables for it, and with them all that they come with.
+    // A kernel without IPv6 would reject the whole transaction.
     const known = existsSync("/proc/net/if_inet6") ? (["IPv4", "IPv6"] as const) : (["IPv4"] as const);
     this.#policies = known.map((family) => new PolicyTable(family, options));
     if (bridge && known.length > 1) this.#noIPv6 = new NftTable({ family: "ip6", name }, noIPv6Base(bridge));
   }
 
-  /** Takes over what has changed in the graph; the kernel has it after the next apply(). */
-  follow(graph: Graph, changes: Changes): void {
-    for (const table of this.#policies) table.follow(graph, changes);
+  /** Records the graph's changes for the next apply(). */
+  update(graph: Graph, changes: Changes): void {
+    for (const table of this.#policies) table.update(graph, changes);
   }
 
   setGuards(guards: PodGuards): void {
@@ -51,7 +50,7 @@ export class Dataplane {
     for (const table of this.#policies) table.setFailsafe(failsafe);
   }
 
-  /** Brings the kernel to what is wanted; returns how much changed. One that fails has the next make all anew. */
+  /** Returns the number of changes. After a failure, the next call recreates the tables. */
   async apply(): Promise<number> {
     await this.#blockUnusedIPv6();
     const scripts = this.#policies.flatMap(({ needed, table }) => {
@@ -60,11 +59,11 @@ export class Dataplane {
       return script ? [{ table, script }] : [];
     });
     if (scripts.length === 0) return 0;
-    this.#applied++;
+    this.#generation++;
     await this.#nft.applyScripts(scripts.map(({ script }) => script));
     for (const { table, script } of scripts) {
       script.commit();
-      this.#kept.set(table, undefined);
+      this.#listings.set(table, undefined);
     }
     return scripts.reduce((sum, { script }) => sum + script.changes, 0);
   }
@@ -74,17 +73,17 @@ export class Dataplane {
     const table = this.#noIPv6;
     if (!table) return;
     if (this.#policies.some(({ family, needed }) => family === "IPv6" && needed)) {
-      this.#kept.delete(table);
+      this.#listings.delete(table);
       this.#noIPv6 = undefined;
       return;
     }
     const script = table.script();
     if (!script) return;
-    this.#applied++;
+    this.#generation++;
     try {
       await this.#nft.apply(script.text);
       script.commit();
-      this.#kept.set(table, undefined);
+      this.#listings.set(table, undefined);
     } catch (error) {
       const err = (error as Error).message;
       if (!/not supported|No such file or directory/.test(err)) throw error;
@@ -96,32 +95,32 @@ export class Dataplane {
     }
   }
 
-  /** Whether the kernel still has what was applied; the first look after a change takes note. Where it differs, the next apply() makes all anew. */
+  /** Returns whether the tables are unchanged. If not, the next apply() recreates them. */
   async check(): Promise<boolean> {
-    const before = this.#applied;
-    const tables = [...this.#kept.keys()];
+    const before = this.#generation;
+    const tables = [...this.#listings.keys()];
     const found = await Promise.all(tables.map((t) => this.#nft.list(t.id)));
-    // It may be from before a change, or from within it.
-    if (this.#applied !== before) return true;
-    let well = true;
+    // The listing raced with a change.
+    if (this.#generation !== before) return true;
+    let isIntact = true;
     tables.forEach((table, i) => {
-      const known = this.#kept.get(table) ?? found[i];
-      this.#kept.set(table, known);
+      const known = this.#listings.get(table) ?? found[i];
+      this.#listings.set(table, known);
       if (found[i] !== undefined && found[i] === known) return;
       table.invalidate();
-      well = false;
+      isIntact = false;
     });
-    return well;
+    return isIntact;
   }
 
-  /** Takes the tables away, until the next apply(). */
+  /** Deletes the tables until the next apply(). */
   async clear(): Promise<void> {
-    this.#applied++;
-    for (const table of this.#kept.keys()) {
+    this.#generation++;
+    for (const table of this.#listings.keys()) {
       table.invalidate();
       await this.#nft.delete(table.id);
     }
-    this.#kept.clear();
+    this.#listings.clear();
   }
 }
 
@@ -130,7 +129,7 @@ export async function cleanup(tableName: string, commandPrefix: readonly string[
   const nft = new Nft(commandPrefix);
   for (const { ip } of Object.values(families)) {
     const id = { family: ip, name: tableName };
-    // A kernel without IPv6 says that it has no such table, and refuses to delete one.
+    // List first, because deleting fails on a kernel without IPv6.
     if ((await nft.list(id)) !== undefined) await nft.delete(id);
   }
 }

@@ -1,5 +1,4 @@
-// Follows the cluster's pods into the graph, and Calico's sets of networks, with
-// what they inherit from namespaces and service accounts.
+// Feeds pods (upstream's WorkloadEndpoints) and network sets into the graph, with their inherited labels.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { InformerFactory } from "../../client/informer.ts";
@@ -15,13 +14,13 @@ export class Endpoints {
   readonly #graph: Graph;
   readonly #nodeName: string | undefined;
   readonly #changed: () => void;
-  readonly #undo: (() => void)[] = [];
+  readonly #unsubscribers: (() => void)[] = [];
   readonly #namespaces = new Map<string, Readonly<Record<string, string>>>();
   /** By namespace and name. */
   readonly #accounts = new Map<string, Readonly<Record<string, string>>>();
   readonly #networkSets = new Map<string, CalicoNetworkSet>();
-  /** Addresses that the runtime has told of, until the pod's status has them. */
-  readonly #early = new Map<string, readonly string[]>();
+  /** Addresses from the runtime that are not in the pod's status yet. */
+  readonly #earlyAddresses = new Map<string, readonly string[]>();
 
   /** @param nodeName the node whose pods are the graph's endpoints; undefined for all nodes */
   constructor(informers: InformerFactory, graph: Graph, nodeName: string | undefined, changed: () => void) {
@@ -31,7 +30,7 @@ export class Endpoints {
     this.#changed = changed;
   }
 
-  /** Resolves when the graph has all that there is. */
+  /** Resolves after the initial sync. */
   async start(): Promise<void> {
     const namespaceInformer = this.#informers.for(namespaces);
     const accountInformer = this.#informers.for(serviceAccounts);
@@ -52,7 +51,7 @@ export class Endpoints {
       for (const pod of podInformer.lister.list(namespace)) if (pod.spec.serviceAccountName === name) this.#put(pod);
       this.#changed();
     };
-    this.#undo.push(
+    this.#unsubscribers.push(
       namespaceInformer.on({
         add: relabel,
         update: (before, now) => isRelabelled(before, now) && relabel(now),
@@ -63,7 +62,7 @@ export class Endpoints {
         update: (before, now) => isRelabelled(before, now) && relabelAccount(now),
         delete: (account) => void this.#accounts.delete(keyOf(account)),
       }),
-      podInformer.on({ add: (pod) => this.#follow(pod), update: (_, pod) => this.#follow(pod), delete: (pod) => this.#remove(pod) }),
+      podInformer.on({ add: (pod) => this.#update(pod), update: (_, pod) => this.#update(pod), delete: (pod) => this.#remove(pod) }),
     );
     await podInformer.synced;
   }
@@ -82,38 +81,38 @@ export class Endpoints {
   }
 
   stop(): void {
-    for (const undo of this.#undo) undo();
+    for (const undo of this.#unsubscribers) undo();
   }
 
-  /** A pod of this node has got addresses, and starts when its policies hold. */
+  /** Adds a local pod as soon as it has addresses, so that its policies apply before it starts. */
   admit(pod: coreV1.Pod, addresses: readonly string[]): void {
-    this.#early.set(keyOf(pod), podAddresses({ ...pod, status: { podIPs: addresses.map((ip) => ({ ip })) } }));
-    this.#follow(pod);
+    this.#earlyAddresses.set(keyOf(pod), podAddresses({ ...pod, status: { podIPs: addresses.map((ip) => ({ ip })) } }));
+    this.#update(pod);
   }
 
-  #follow(pod: coreV1.Pod): void {
+  #update(pod: coreV1.Pod): void {
     this.#put(pod);
     this.#changed();
   }
 
   #put(pod: coreV1.Pod): void {
     const key = keyOf(pod);
-    const told = podAddresses(pod);
-    const early = this.#early.get(key);
-    if (early && (early.every((a) => told.includes(a)) || pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed"))
-      this.#early.delete(key);
-    const addresses = this.#early.get(key) ?? told;
+    const statusAddresses = podAddresses(pod);
+    const early = this.#earlyAddresses.get(key);
+    if (early && (early.every((a) => statusAddresses.includes(a)) || pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed"))
+      this.#earlyAddresses.delete(key);
+    const addresses = this.#earlyAddresses.get(key) ?? statusAddresses;
     const isLocal = this.#nodeName === undefined || pod.spec.nodeName === this.#nodeName;
     this.#graph.setMember(memberKey(pod), memberOfPod(pod, this.#inherited(pod), addresses), isLocal);
   }
 
   #remove(pod: coreV1.Pod): void {
-    this.#early.delete(keyOf(pod));
+    this.#earlyAddresses.delete(keyOf(pod));
     this.#graph.setMember(memberKey(pod), undefined);
     this.#changed();
   }
 
-  /** Shared by all that inherit the same. */
+  /** The label objects are shared between pods. */
   #inherited({ metadata, spec }: coreV1.Pod) {
     const namespace = metadata.namespace!;
     const account = spec.serviceAccountName || "default";

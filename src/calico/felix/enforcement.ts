@@ -1,5 +1,4 @@
-// What runs while there are policies: the graph, fed by the cluster's pods, and
-// the tables in the kernel that follow it.
+// Runs the calculation graph and the dataplane. It only exists while there is something to enforce.
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
@@ -10,16 +9,16 @@ import { Conntrack } from "../../network/conntrack.ts";
 import { Resync } from "../../network/resync.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import type { Logger } from "../../platform/log.ts";
+import { watchClusterDns } from "./cluster-dns.ts";
 import { type CalicoHostEndpoint, type CalicoNetworkSet, hostEndpointMember, type Interfaces } from "./convert/calico.ts";
-import { type Outlet, withOutlets } from "./convert/outlets.ts";
+import { type HostBackend, withHostBackends } from "./convert/host-backends.ts";
 import { memberOfSlice, namesServices } from "./convert/services.ts";
 import { Dataplane, type DataplaneOptions } from "./dataplane.ts";
 import { Endpoints } from "./endpoints.ts";
-import { endRefused } from "./flows.ts";
+import { deleteDeniedFlows } from "./flows.ts";
 import { Graph } from "./graph/graph.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Policy, Tier } from "./model/types.ts";
-import { followNameServer } from "./name-server.ts";
 import type { PodGuards } from "./rules/guards.ts";
 import type { Failsafe } from "./rules/hosts.ts";
 
@@ -34,17 +33,17 @@ export interface EnforcementOptions extends DataplaneOptions {
   metrics: Metrics;
 }
 
-/** Milliseconds in which changes that belong together come. */
+/** In milliseconds. */
 const DEBOUNCE = 2;
 const FIRST_RETRY = 100;
 const MAX_RETRY = 30_000;
-/** After a change, until connections are looked at: several changes have one look. */
+/** The delay before conntrack is scanned, which batches several changes. */
 const FLOWS_DELAY = 20;
 /** Milliseconds between checks of which interface has a host endpoint's address. */
 const INTERFACE_POLL = 1000;
 
 export class Enforcement {
-  /** Resolves when the kernel has what was there at the start. */
+  /** Resolves after the first sync with the kernel. */
   ready: Promise<void> = Promise.resolve();
   readonly #o: EnforcementOptions;
   readonly #graph = new Graph();
@@ -52,18 +51,18 @@ export class Enforcement {
   readonly #endpoints: Endpoints;
   readonly #conntrack: Conntrack;
   readonly #end = new AbortController();
-  /** As they were given. */
+  /** The policies before host backends are added. */
   readonly #policies = new Map<string, Policy>();
   /** This node's host endpoints that name no interface. */
   readonly #byAddress = new Map<string, CalicoHostEndpoint>();
   #interfacePoll: Timer | undefined;
-  #outlets: readonly Outlet[] = [];
-  /** False until the graph knows all pods: what it says before would cut them off. */
-  #complete = false;
+  #hostBackends: readonly HostBackend[] = [];
+  /** False until all pods are known. Applying rules earlier would cut them off. */
+  #isInSync = false;
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
   #failures = 0;
-  #trouble: string | undefined = "waiting for the pod cache to sync";
+  #problem: string | undefined = "waiting for the pod cache to sync";
   #flows: Promise<void> | undefined;
   #resync: Resync | undefined;
 
@@ -75,17 +74,17 @@ export class Enforcement {
   }
 
   get trouble(): string | undefined {
-    return this.#trouble ?? this.#o.informers.trouble;
+    return this.#problem ?? this.#o.informers.trouble;
   }
 
-  /** `after`: what has to end first. */
+  /** The first sync waits for `after`. */
   start(after: Promise<void>): void {
     this.ready = (async () => {
       const known = Promise.all([
         this.#endpoints.start(),
         this.#services,
-        followNameServer(this.#o.informers, (outlets) => {
-          this.#outlets = outlets;
+        watchClusterDns(this.#o.informers, (backends) => {
+          this.#hostBackends = backends;
           for (const [name, policy] of this.#policies) this.setPolicy(name, policy);
         }),
       ]);
@@ -93,7 +92,7 @@ export class Enforcement {
       await Promise.race([known, this.#ended()]);
       await after;
       if (this.#end.signal.aborted) return;
-      this.#complete = true;
+      this.#isInSync = true;
       await this.#sync();
       this.#watchKernel();
     })();
@@ -104,7 +103,7 @@ export class Enforcement {
     return new Promise((resolve) => (signal.aborted ? resolve() : signal.addEventListener("abort", () => resolve(), { once: true })));
   }
 
-  /** The kernel keeps what it has. */
+  /** Stops, and leaves the tables in place. */
   async stop(): Promise<void> {
     this.#end.abort();
     this.#interfacePoll?.cancel();
@@ -113,7 +112,7 @@ export class Enforcement {
     await Promise.all([this.ready, this.#next, this.#running, this.#flows, this.#resync?.ended]);
   }
 
-  /** There are no policies any more. */
+  /** Stops, and deletes the tables. */
   async end(): Promise<void> {
     await this.stop();
     try {
@@ -127,11 +126,11 @@ export class Enforcement {
     if (policy) this.#policies.set(name, policy);
     else this.#policies.delete(name);
     if (policy && namesServices(policy)) this.#followServices();
-    this.#graph.setPolicy(name, policy && withOutlets(policy, this.#outlets));
+    this.#graph.setPolicy(name, policy && withHostBackends(policy, this.#hostBackends));
     this.#changed();
   }
 
-  /** Only once a rule has named one, for a cluster has as many slices as Services. */
+  /** EndpointSlices are numerous, so they are only watched once a rule names a Service. */
   #followServices(): void {
     if (this.#o.informers.has(endpointSlices)) return;
     const put = (slice: discoveryV1.EndpointSlice, member = memberOfSlice(slice)) => {
@@ -196,10 +195,10 @@ export class Enforcement {
   }
 
   #changed(): void {
-    if (this.#complete) void this.#sync();
+    if (this.#isInSync) void this.#sync();
   }
 
-  /** Resolves when the kernel was told all that the graph knows now, or refused it. One round at a time. */
+  /** Resolves once the graph's current state was applied, or the attempt failed. Syncs do not overlap. */
   #sync(): Promise<void> {
     this.#next ??= (async () => {
       await this.#running;
@@ -218,27 +217,27 @@ export class Enforcement {
     const { clock, metrics, log } = this.#o;
     try {
       const began = clock.elapsed();
-      this.#dataplane.follow(this.#graph, this.#graph.takeChanges());
+      this.#dataplane.update(this.#graph, this.#graph.takeChanges());
       const calculated = clock.elapsed();
       metrics.calculated((calculated - began) / 1000, this.#graph);
       const changes = await this.#dataplane.apply();
       this.#failures = 0;
-      this.#trouble = undefined;
+      this.#problem = undefined;
       if (changes === 0) return;
       const ms = clock.elapsed() - calculated;
       metrics.applied(ms / 1000);
       log.info("Applied network policies", { changes, ms: Math.round(ms) }, 3);
-      this.#endFlows();
+      this.#scheduleConntrackScan();
     } catch (error) {
       this.#failures++;
       metrics.failed();
-      this.#trouble = `failed to apply network policies: ${error instanceof Error ? error.message : String(error)}`;
+      this.#problem = `failed to apply network policies: ${error instanceof Error ? error.message : String(error)}`;
       log.error("Failed to apply network policies; will retry", error, { table: this.#o.tableName });
     }
   }
 
-  /** Some time after a change; what changes during a look has another one. */
-  #endFlows(): void {
+  /** Schedules the deletion of denied connections. A change during a scan triggers another. */
+  #scheduleConntrackScan(): void {
     const { clock, ownAddresses, log, metrics } = this.#o;
     const before = this.#flows;
     if (before && this.#flowsDue) return;
@@ -250,7 +249,7 @@ export class Enforcement {
       if (this.#end.signal.aborted || this.#graph.counts.activePolicies === 0) return;
       try {
         for (const family of ["IPv4", "IPv6"] as const)
-          metrics.endedFlows(await endRefused(this.#conntrack, this.#graph, family, ownAddresses()));
+          metrics.endedFlows(await deleteDeniedFlows(this.#conntrack, this.#graph, family, ownAddresses()));
       } catch (error) {
         log.error("Failed to delete conntrack entries for connections that policies now deny", error);
       }
@@ -267,7 +266,7 @@ export class Enforcement {
       generation = now;
       return true;
     };
-    const look = async () => {
+    const check = async () => {
       try {
         await this.#running;
         if (await this.#dataplane.check()) return;
@@ -279,6 +278,6 @@ export class Enforcement {
       metrics.repaired();
       await this.#sync();
     };
-    this.#resync = new Resync({ clock, changed, period: nftablesRefreshInterval }, look, this.#end.signal);
+    this.#resync = new Resync({ clock, changed, period: nftablesRefreshInterval }, check, this.#end.signal);
   }
 }

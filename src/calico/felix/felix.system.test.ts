@@ -9,7 +9,6 @@ import { lacks } from "../../testing/needs.ts";
 import { cleanup } from "./dataplane.ts";
 import { Felix } from "./mod.ts";
 
-/** Until it is so. */
 async function eventually(what: string, check: () => Promise<boolean> | boolean): Promise<void> {
   const end = performance.now() + 20_000;
   while (!(await check())) if (performance.now() > end) throw new Error(`never: ${what}`);
@@ -63,12 +62,12 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     await node?.[Symbol.asyncDispose]();
   });
 
-  test("without policies the kernel has nothing of it", async () => {
+  test("without policies there are no tables", async () => {
     expect(await tables()).not.toContain(tableName);
     expect(await reaches(1, node.podIP(0))).toBe(true);
   });
 
-  test("a policy holds for pods that it selects, on both families, and not against their node", async () => {
+  test("a policy applies to the pods that it selects, in both families, and not to their node", async () => {
     await policy("web", {
       podSelector: { matchLabels: { app: "web" } },
       ingress: [{ from: [{ podSelector: { matchLabels: { app: "client" } } }] }],
@@ -82,22 +81,22 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     expect(await reaches("outside", node.podIP(2))).toBe(true);
     expect(await reaches(0, node.podIP(2))).toBe(true);
     expect(await reaches(0, node.podIP(0))).toBe(true);
-    // Addresses of the link are no way around.
+    // Link-local addresses do not bypass it.
     const link = /fe80::[0-9a-f:]+/.exec(await node.in(0, "ip", "-6", "addr", "show", "dev", "eth0", "scope", "link"))![0];
     expect(await reaches(2, `[${link}%25eth0]`)).toBe(false);
   });
 
-  test("a pod can't send as somebody who is not on its bridge", async () => {
-    const heard = async (source: string) => {
-      const count = `add table ip heard\ndelete table ip heard\nadd table ip heard\nadd chain ip heard input { type filter hook input priority 0; }\nadd rule ip heard input ip saddr ${source} udp dport 9 counter\n`;
+  test("a pod cannot spoof a source outside its bridge", async () => {
+    const receivedFrom = async (source: string) => {
+      const count = `add table ip receivedFrom\ndelete table ip receivedFrom\nadd table ip receivedFrom\nadd chain ip receivedFrom input { type filter hook input priority 0; }\nadd rule ip receivedFrom input ip saddr ${source} udp dport 9 counter\n`;
       await node.in(2, "sh", "-c", `printf '%s' '${count}' | nft -f -`);
       await node.in(1, "ip", "address", "replace", `${source}/32`, "dev", "lo");
       const send = `const s = await Bun.udpSocket({ hostname: "${source}", socket: { error() {} } }); s.send("?", 9, "${node.podIP(2)}"); setTimeout(() => process.exit(0), 50);`;
       await node.in(1, process.execPath, "-e", send);
       return /packets (\d+)/.exec(await node.in(2, "nft", "list", "table", "ip", "heard"))![1];
     };
-    expect(await heard(node.podIP(1))).toBe("1");
-    expect(await heard("10.98.0.77")).toBe("0");
+    expect(await receivedFrom(node.podIP(1))).toBe("1");
+    expect(await receivedFrom("10.98.0.77")).toBe("0");
   });
 
   test("a pod that has just started is cut off until it is known, and then has its policies at once", async () => {
@@ -117,20 +116,20 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
       setInterval(() => s.write("G"), 50);`;
     const child = Bun.spawn([...node.prefix(1), process.execPath, "-e", code], { stdout: "pipe" });
     const reader = child.stdout.getReader();
-    const said = async () => new TextDecoder().decode((await reader.read()).value);
-    expect(await said()).toContain("open");
+    const readChunk = async () => new TextDecoder().decode((await reader.read()).value);
+    expect(await readChunk()).toContain("open");
     await policy("none", { podSelector: { matchLabels: { app: "client" } }, policyTypes: ["Egress"] });
-    expect(await said()).toMatch(/closed|error/);
+    expect(await readChunk()).toMatch(/closed|error/);
     await child.exited;
     expect(await reaches(1, node.podIP(0))).toBe(false);
-    // Its node is no exception to what a pod may send.
+    // Egress policy also applies to the pod's own node.
     expect(await reaches(1, "10.99.0.1")).toBe(false);
     expect(await reaches(2, "10.99.0.1")).toBe(true);
     await drop("none");
     await eventually("pod 1 may again", () => reaches(1, node.podIP(0)));
   });
 
-  test("what somebody else deletes comes back, and all goes with the last policy", async () => {
+  test("deleted tables are restored, and are removed with the last policy", async () => {
     await node.in("node", "nft", "flush", "table", "ip", tableName);
     expect(await reaches(2, node.podIP(0))).toBe(true);
     await drop("web");

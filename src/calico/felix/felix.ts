@@ -1,5 +1,4 @@
-// Felix: network policies in the kernel of one node. While there are none it
-// watches for the first, and leaves no trace.
+// Enforces network policies on one node. Without policies, it only watches for them and creates no tables.
 import { networkInterfaces } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Settings, withDefaults } from "../../api/options/settings.ts";
@@ -27,9 +26,9 @@ export interface FelixOptions extends Partial<FelixSettings> {
   nodeName: string;
   /** Name of the nftables tables, of families ip and ip6. */
   tableName: string;
-  /** Where this node's pods get their addresses. One of these that belongs to no pod yet is cut off. */
+  /** This node's pod CIDRs. Addresses in them that belong to no known pod are blocked. */
   podNetworks: readonly string[];
-  /** The bridge that they hang on, if any; or how the names of their own links begin: "cali*". */
+  /** The pods' bridge, or the pattern of their interfaces ("cali*"). */
   bridge?: string;
   /** True if the cluster gives pods no IPv6 addresses: their IPv6 packets are dropped, which needs less from the kernel. */
   ipv4Only?: boolean;
@@ -39,7 +38,7 @@ export interface FelixOptions extends Partial<FelixSettings> {
   commandPrefix?: readonly string[];
   /** This node's own addresses. */
   ownAddresses?: () => ReadonlySet<string>;
-  /** The same by interface. */
+  /** This node's addresses by interface. */
   ownInterfaces?: () => Interfaces;
   /** Take precedence over every FelixConfiguration. */
   overrides?: FelixSpec;
@@ -60,7 +59,7 @@ function ownInterfaces(): Interfaces {
   return found;
 }
 
-function keep<T>(map: Map<string, T>, key: string, value: T | undefined): void {
+function setOrDelete<T>(map: Map<string, T>, key: string, value: T | undefined): void {
   if (value === undefined) map.delete(key);
   else map.set(key, value);
 }
@@ -80,11 +79,11 @@ export class Felix implements Component {
   /** Resolves when all policies are known. */
   readonly #listed = Promise.withResolvers<void>();
   #enforcement: Enforcement | undefined;
-  /** From this node's first host endpoint on. */
+  /** Started with this node's first host endpoint. */
   #tunnels: TunnelWatch | undefined;
-  /** The one that ends, whose tables the next must not meet. */
+  /** The previous Enforcement's teardown, for which the next must wait. */
   #ending: Promise<void> = Promise.resolve();
-  #trouble: string | undefined = "waiting for the policy caches to sync";
+  #problem: string | undefined = "waiting for the policy caches to sync";
   #started = false;
   #stopped = false;
 
@@ -101,32 +100,32 @@ export class Felix implements Component {
       {
         policy: (name, policy) => (policy ? this.#set(policy) : this.#delete(name)),
         tier: (name, tier) => {
-          keep(this.#tiers, name, tier);
+          setOrDelete(this.#tiers, name, tier);
           this.#enforcement?.setTier(name, tier);
         },
         hostEndpoint: (key, endpoint) => {
-          keep(this.#hostEndpoints, key, endpoint);
+          setOrDelete(this.#hostEndpoints, key, endpoint);
           if (endpoint?.spec.node === this.#options.nodeName) this.#watchTunnels();
           if (this.#enforcement) this.#enforcement.setHostEndpoint(key, endpoint);
-          this.#settle();
+          this.#reconcile();
         },
         networkSet: (key, set) => {
-          keep(this.#networkSets, key, set);
+          setOrDelete(this.#networkSets, key, set);
           this.#enforcement?.setNetworkSet(key, set);
         },
         configuration: (name, configuration) => {
-          keep(this.#configurations, name, configuration);
+          setOrDelete(this.#configurations, name, configuration);
           this.#enforcement?.setFailsafe(this.#failsafe());
           this.#enforcement?.setGuards(this.#guards());
-          this.#settle();
+          this.#reconcile();
         },
       },
       this.#log,
     );
     await sources.start();
     this.#started = true;
-    this.#trouble = undefined;
-    this.#settle();
+    this.#problem = undefined;
+    this.#reconcile();
     const enforced = this.#enforcement?.ready;
     this.#listed.resolve();
     // An earlier run may have left tables that nobody needs any more.
@@ -134,10 +133,10 @@ export class Felix implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#stopped ? "stopped" : (this.#trouble ?? this.#informers.trouble ?? this.#enforcement?.trouble);
+    return this.#stopped ? "stopped" : (this.#problem ?? this.#informers.trouble ?? this.#enforcement?.trouble);
   }
 
-  /** Ends it; what the kernel was told holds until cleanup(). */
+  /** The tables stay in effect until cleanup(). */
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
@@ -147,7 +146,7 @@ export class Felix implements Component {
     await this.#ending;
   }
 
-  /** A pod of this node has got addresses: resolves when its policies hold, so that its containers can start. */
+  /** Resolves once a new local pod's policies are enforced, so that its containers can start. */
   async admit(pod: coreV1.Pod, addresses: readonly string[]): Promise<void> {
     await this.#listed.promise;
     await this.#enforcement?.admit(pod, addresses);
@@ -170,19 +169,19 @@ export class Felix implements Component {
     return { ...felixSpecFor(this.#configurations.values(), this.#options.nodeName), ...this.#options.overrides };
   }
 
-  /** As a FelixConfiguration has it, else as Felix was told at its start. */
+  /** FelixConfiguration takes precedence over the options. */
   #failsafe(): Failsafe {
     const { failsafeInboundHostPorts, failsafeOutboundHostPorts } = this.#options;
-    const said = this.#spec();
-    const read = (ports: typeof said.failsafeInboundHostPorts) =>
+    const spec = this.#spec();
+    const read = (ports: typeof spec.failsafeInboundHostPorts) =>
       ports?.map(({ protocol = "TCP", port, net }) => ({
         ...{ protocol: protocol.toLowerCase() as FailsafePort["protocol"], port },
         ...(net ? { net: network(net) } : {}),
       }));
     return {
-      inbound: read(said.failsafeInboundHostPorts) ?? failsafeInboundHostPorts,
-      outbound: read(said.failsafeOutboundHostPorts) ?? failsafeOutboundHostPorts,
-      tunnels: this.#tunnels?.tunnels(said),
+      inbound: read(spec.failsafeInboundHostPorts) ?? failsafeInboundHostPorts,
+      outbound: read(spec.failsafeOutboundHostPorts) ?? failsafeOutboundHostPorts,
+      tunnels: this.#tunnels?.tunnels(spec),
     };
   }
 
@@ -198,17 +197,17 @@ export class Felix implements Component {
   #set(policy: Policy): void {
     this.#policies.set(policy.name, policy);
     this.#enforcement?.setPolicy(policy.name, policy);
-    this.#settle();
+    this.#reconcile();
   }
 
   #delete(name: string): void {
     if (!this.#policies.delete(name)) return;
     this.#enforcement?.setPolicy(name, undefined);
-    this.#settle();
+    this.#reconcile();
   }
 
-  /** Begins with the first policy or host endpoint, which is closed without any, and ends with the last. */
-  #settle(): void {
+  /** Starts or ends enforcement as needed. A host endpoint needs it even without policies, because it denies by default. */
+  #reconcile(): void {
     if (!this.#started || this.#stopped) return;
     const isNeeded = this.#policies.size + this.#hostEndpoints.size > 0 || hasGuards(this.#guards());
     const running = this.#enforcement;
@@ -218,7 +217,7 @@ export class Felix implements Component {
     this.#ending = running.end();
   }
 
-  /** Has packets between pods on the bridge pass the tables. They have addresses of IPv6 among themselves, also in a cluster without. */
+  /** Makes bridged traffic pass netfilter. This includes IPv6, because pods always have link-local addresses. */
   #filterBridge(setSysctl: NonNullable<FelixOptions["setSysctl"]>): void {
     for (const program of ["iptables", "ip6tables"])
       try {
@@ -231,7 +230,7 @@ export class Felix implements Component {
   #enforce(): Enforcement {
     const { transport, bridge, setSysctl } = this.#options;
     if (bridge && !bridge.endsWith("*") && setSysctl) this.#filterBridge(setSysctl);
-    const made = new Enforcement({
+    const enforcement = new Enforcement({
       ...this.#options,
       failsafe: this.#failsafe(),
       ownAddresses: this.#options.ownAddresses ?? ownAddresses,
@@ -241,13 +240,13 @@ export class Felix implements Component {
       log: this.#log,
       metrics: this.metrics,
     });
-    made.setGuards(this.#guards());
-    for (const [name, tier] of this.#tiers) made.setTier(name, tier);
-    for (const [key, endpoint] of this.#hostEndpoints) made.setHostEndpoint(key, endpoint);
-    for (const [key, set] of this.#networkSets) made.setNetworkSet(key, set);
-    for (const [name, policy] of this.#policies) made.setPolicy(name, policy);
-    this.#enforcement = made;
-    made.start(this.#ending);
-    return made;
+    enforcement.setGuards(this.#guards());
+    for (const [name, tier] of this.#tiers) enforcement.setTier(name, tier);
+    for (const [key, endpoint] of this.#hostEndpoints) enforcement.setHostEndpoint(key, endpoint);
+    for (const [key, set] of this.#networkSets) enforcement.setNetworkSet(key, set);
+    for (const [name, policy] of this.#policies) enforcement.setPolicy(name, policy);
+    this.#enforcement = enforcement;
+    enforcement.start(this.#ending);
+    return enforcement;
   }
 }

@@ -1,4 +1,4 @@
-// Policies of a host's own interfaces, in the kernel.
+// Tests host endpoint policies in the kernel.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { builtin, collection, pods } from "../../client/resources.ts";
 import { TestNode } from "../../proxy/testing.ts";
@@ -23,14 +23,14 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
     });
     return (await child.exited) === 0;
   };
-  /** Until it is so, for a policy takes its moment. */
+  /** Waits until reachability is as expected. */
   const becomes = async (expected: boolean, from: "node" | "outside", to: string, port?: number) => {
     const end = performance.now() + 10_000;
     while ((await reaches(from, to, port)) !== expected)
       if (performance.now() > end) throw new Error(`${from} still ${expected ? "can't reach" : "reaches"} ${to}`);
   };
   let made = 0;
-  /** Ends with the block that it is made in. */
+  /** Creates a policy that is deleted on disposal. */
   const policy = async (spec: object): Promise<AsyncDisposable> => {
     const name = `p${made++}`;
     await api.create(policies, { metadata: { name }, spec: { selector: "role == 'edge'", ...spec } });
@@ -70,20 +70,20 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
     await api.create(endpoints, { metadata: { name: "up", labels: { role: "edge" } }, spec: { node: "n1", interfaceName: "up0" } });
     await becomes(false, "outside", node.ip);
     expect(await reaches("outside", node.ip, 2379)).toBe(true);
-    // What it forwards is another matter, and so are other interfaces.
+    // Forwarded traffic and other interfaces are not affected.
     expect(await reaches("outside", node.podIP(0))).toBe(true);
     expect(await reaches(0, "10.99.0.1")).toBe(true);
     await using _ = await policy({ ingress: [{ action: "Allow", ...web }] });
     await becomes(true, "outside", node.ip);
   });
 
-  test("policies on forwarded packets hold for pods behind it", async () => {
+  test("applyOnForward policies apply to traffic for pods", async () => {
     await using _ = await policy({ applyOnForward: true, ingress: [{ action: "Deny", ...web }, { action: "Allow" }] });
     await becomes(false, "outside", node.podIP(0));
     expect(await reaches("node", node.podIP(0))).toBe(true);
   });
 
-  test("policies before translation decide first, and leave the rest to others", async () => {
+  test("preDNAT policies decide first, and pass unmatched traffic on", async () => {
     await using _ = await policy({ ingress: [{ action: "Allow" }] });
     await becomes(true, "outside", node.ip);
     await using __ = await policy({ preDNAT: true, applyOnForward: true, ingress: [{ action: "Deny", ...web }] });
@@ -91,7 +91,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
     expect(await reaches("outside", node.ip, 2379)).toBe(true);
   });
 
-  test("what an untracked policy allows is not kept track of, and needs no other", async () => {
+  test("traffic that a doNotTrack policy allows is untracked, and needs no other policy", async () => {
     await using _ = await policy({
       doNotTrack: true,
       applyOnForward: true,

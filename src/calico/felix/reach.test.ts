@@ -49,7 +49,7 @@ test("the answer names the rule that decided, or the policies that have none for
   });
 });
 
-test("pods of the node's own network have no policies, and their node reaches its pods", () => {
+test("host-network pods have no policies, and a node reaches its pods", () => {
   const closed = objects(policy("none", { policyTypes: ["Ingress", "Egress"] }));
   const agent = pod("agent", "192.0.2.1", { hostNetwork: true });
   expect(ask(agent, web, 80, closed)).toEqual({
@@ -62,7 +62,7 @@ test("pods of the node's own network have no policies, and their node reaches it
   expect(() => ask(pod("new", ""), web, 80, closed)).toThrow("pod x/new has no address: it is Running");
 });
 
-test("Calico's policies are told by their names, and rules that pass as such", () => {
+test("Calico's policies and Pass rules are named in the answer", () => {
   const answer = ask(client, web, 80, {
     ...objects(),
     tiers: [{ metadata: { name: "security" }, spec: { order: 1 } }],

@@ -1,5 +1,4 @@
-// Whether one pod may reach another, and which rule says so: the graph of the
-// dataplane, asked about two endpoints.
+// Explains whether policies let one pod reach another, using the same graph as the dataplane.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import type * as networkingV1 from "../../api/gen/networking/v1.ts";
@@ -15,7 +14,7 @@ import { Graph } from "./graph/graph.ts";
 import { type Verdict, verdicts } from "./graph/verdict.ts";
 import type { Direction, Member } from "./model/types.ts";
 
-/** What of a cluster has a say; Calico's is absent where it has no definitions of them. */
+/** The objects that affect the result. Calico's are absent if their CRDs are. */
 export interface PolicyObjects {
   namespaces: readonly coreV1.Namespace[];
   serviceAccounts: readonly coreV1.ServiceAccount[];
@@ -37,13 +36,12 @@ export interface Question {
 
 export interface Answer {
   allowed: boolean;
-  /** What each end says, in words. */
+  /** The explanation for each end. */
   egress: string;
   ingress: string;
 }
 
-/** In words that name the rule, or what is missing one. */
-function wordsOf(verdict: Verdict | undefined): string {
+function explainVerdict(verdict: Verdict | undefined): string {
   if (!verdict) return "policies do not apply to it";
   const { allowed, by, end } = verdict;
   if (by?.rule.action === "pass") return `${by.policy.name}, ${by.rule.path} passes it, and no later rule denies it`;
@@ -61,7 +59,7 @@ export function reach({ from, to, protocol, port }: Question, objects: PolicyObj
     const found = objects.serviceAccounts.find((a) => a.metadata.namespace === namespace && a.metadata.name === account);
     return [namespaceLabels(namespace, labels), ...(account ? [accountLabels(account, found?.metadata.labels)] : [])];
   };
-  const place = (pod: coreV1.Pod): string => {
+  const addPod = (pod: coreV1.Pod): string => {
     const { namespace } = pod.metadata;
     const address = podAddresses(pod)[0] ?? (pod.spec.hostNetwork ? pod.status?.hostIP : undefined);
     if (!address) throw badRequest(`pod ${keyOf(pod)} has no address: it is ${pod.status?.phase ?? "not started"}`);
@@ -69,8 +67,8 @@ export function reach({ from, to, protocol, port }: Question, objects: PolicyObj
     graph.setMember(`pod ${keyOf(pod)}`, member, true);
     return address;
   };
-  const source = place(from);
-  const destination = typeof to === "string" ? to : place(to);
+  const source = addPod(from);
+  const destination = typeof to === "string" ? to : addPod(to);
   for (const tier of objects.tiers ?? []) graph.setTier(tier.metadata.name!, tierOf(tier));
   for (const set of objects.networkSets ?? []) {
     const { namespace } = set.metadata;
@@ -85,19 +83,19 @@ export function reach({ from, to, protocol, port }: Question, objects: PolicyObj
     graph.setPolicy(policy.name, policy);
 
   const { family } = parseAddress(destination)!;
-  // The node's own connections to its pods are nobody's to refuse, and so are a pod's to itself.
+  // A pod is always reachable from its node and from itself.
   const ownNode = typeof to !== "string" && from.spec.hostNetwork && from.spec.nodeName === to.spec.nodeName;
   const itself = source === destination;
-  const said = verdicts(graph, { family, protocol, source, destination, destinationPort: port });
-  const of = (direction: Direction): Verdict | undefined => (ownNode && direction === "ingress" ? { allowed: true } : said[direction]);
-  const say = (direction: Direction): string => {
+  const results = verdicts(graph, { family, protocol, source, destination, destinationPort: port });
+  const of = (direction: Direction): Verdict | undefined => (ownNode && direction === "ingress" ? { allowed: true } : results[direction]);
+  const explain = (direction: Direction): string => {
     if (itself) return "a pod always reaches itself";
     if (ownNode && direction === "ingress") return "a node always reaches its own pods";
-    return wordsOf(of(direction));
+    return explainVerdict(of(direction));
   };
   return {
     allowed: (of("egress")?.allowed ?? true) && (of("ingress")?.allowed ?? true),
-    egress: say("egress"),
-    ingress: say("ingress"),
+    egress: explain("egress"),
+    ingress: explain("ingress"),
   };
 }

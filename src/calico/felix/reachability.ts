@@ -1,4 +1,4 @@
-// Whether policies let one pod of a cluster reach another, by what the cluster has at the moment.
+// Loads a cluster's pods and policies for reach.ts.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Connection, PodName } from "../../api/rules/connection.ts";
@@ -23,7 +23,7 @@ function portOf({ port, protocol }: Connection, pod: coreV1.Pod | undefined): nu
 
 async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
   const list = async <T extends KubeObject>(of: Collection<T>) => (await api.list<T>(of)).items;
-  /** Of clusters without the definition there are none. */
+  /** Returns nothing if the CRD does not exist. */
   const calico = async <T extends KubeObject>(plural: string, group = GROUP, version = VERSION): Promise<T[]> => {
     for (const of of collectionsOf(collection<T>(group, version, plural, "", "Cluster"))) {
       try {
@@ -58,7 +58,7 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
   };
 }
 
-/** @throws {StatusError} for a pod or port that is not there, and where the user may not read what has a say */
+/** @throws {StatusError} for a missing pod or port, or if the user may not read the policies */
 export async function reachability(api: ApiTransport, connection: Connection): Promise<Answer> {
   const find = ({ namespace, name }: PodName): Promise<coreV1.Pod> =>
     api.get<coreV1.Pod>({ ...pods, namespace, name }).catch((error: unknown) => {

@@ -1,10 +1,10 @@
-// What Felix can be told, by upstream's names and with its defaults.
+// Felix's flags, with upstream's names and defaults.
 import { duration, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 
 import type { FailsafePort } from "./rules/hosts.ts";
 
-/** As upstream's variables have them: "tcp:22,udp:68". */
+/** An option in upstream's format: "tcp:22,udp:68". */
 const ports = (fallback: string, help: string): Option<readonly FailsafePort[]> => ({
   placeholder: "PROTOCOL:PORT",
   fallback: parsePorts(fallback),
@@ -22,7 +22,7 @@ function parsePorts(text: string): FailsafePort[] {
   });
 }
 
-/** Of BGP, etcd, Typha and apiservers. */
+/** The ports of BGP, etcd, Typha and the API server. */
 const CLUSTER = "tcp:179,tcp:2379,tcp:2380,tcp:5473,tcp:6443,tcp:6666,tcp:6667";
 
 export const felixOptions = {

@@ -1,5 +1,4 @@
-// Follows all that policies are written in: Kubernetes' NetworkPolicies, and
-// Calico's resources while the cluster has their definitions.
+// Watches Kubernetes NetworkPolicies, and Calico's policy resources while their CRDs exist.
 import type { KubeObject } from "../../api/object.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { type Collection, collection, keyOf, networkPolicies } from "../../client/resources.ts";
@@ -39,8 +38,8 @@ export class PolicySources {
   readonly #informers: InformerFactory;
   readonly #sink: PolicySink;
   readonly #log: Logger;
-  /** Fields without effect, by object. */
-  readonly #vain = new Map<string, string>();
+  /** The unsupported fields that were last logged, by object. */
+  readonly #warnedFields = new Map<string, string>();
 
   constructor(informers: InformerFactory, sink: PolicySink, log: Logger) {
     this.#informers = informers;
@@ -48,7 +47,7 @@ export class PolicySources {
     this.#log = log;
   }
 
-  /** Resolves when the sink has been told of all that there is. */
+  /** Resolves once the sink has received all existing objects. */
   async start(): Promise<void> {
     const own = this.#informers.for(networkPolicies);
     const put = (p: Parameters<typeof networkPolicy>[0]) => this.#put(networkPolicyName(p), () => networkPolicy(p));
@@ -58,7 +57,7 @@ export class PolicySources {
     await Promise.all([own.synced, calico]);
   }
 
-  /** Definitions and checks keep out what can't be read; what got past them is logged, and has no effect. */
+  /** An invalid policy that passed validation is logged and ignored. */
   #put(name: string, read: () => Policy): void {
     try {
       this.#sink.policy(name, read());
@@ -68,18 +67,17 @@ export class PolicySources {
     }
   }
 
-  /** Tells people once of what an object asks for in vain. */
-  async #name(object: KubeObject): Promise<void> {
+  /** Logs an object's unsupported fields once. */
+  async #warnUnsupported(object: KubeObject): Promise<void> {
     // It loads all of Calico's schemas, which clusters without such objects do not need.
-    const { unheeded } = await import("../resources/unheeded.ts");
-    const fields = unheeded(object).join(", ");
+    const { unsupportedFields } = await import("../resources/unsupported-fields.ts");
+    const fields = unsupportedFields(object).join(", ");
     const key = `${object.kind} ${keyOf(object)}`;
-    if (fields !== "" && this.#vain.get(key) !== fields) this.#log.warn("Ignoring unsupported fields", { object: key, fields });
-    if (fields === "") this.#vain.delete(key);
-    else this.#vain.set(key, fields);
+    if (fields !== "" && this.#warnedFields.get(key) !== fields) this.#log.warn("Ignoring unsupported fields", { object: key, fields });
+    if (fields === "") this.#warnedFields.delete(key);
+    else this.#warnedFields.set(key, fields);
   }
 
-  /** What to do with an object of Calico's, and with its end. */
   #handlerOf(of: Collection): ObjectHandler {
     const sink = this.#sink;
     if (of.kind === "Tier")
@@ -117,7 +115,7 @@ export class PolicySources {
   #follow(of: Collection): ObjectHandler {
     const { put, remove } = this.#handlerOf(of);
     const take = (o: KubeObject) => {
-      void this.#name({ ...o, apiVersion: `${of.group}/${of.version}`, kind: of.kind });
+      void this.#warnUnsupported({ ...o, apiVersion: `${of.group}/${of.version}`, kind: of.kind });
       put(o);
     };
     return { put: take, remove };

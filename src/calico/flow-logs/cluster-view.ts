@@ -1,5 +1,5 @@
-// Who is at the ends of a connection, and what enforced and staged policies say of it.
-// It has graphs of its own, in which every pod counts as local, so that one node knows the verdicts of both ends.
+// Identifies a connection's endpoints, and evaluates enforced and staged policies for it. In its graphs every pod
+// counts as local, so that one node knows the verdicts of both ends.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -8,14 +8,14 @@ import { type Collection, endpointSlices, keyOf, nodes, pods } from "../../clien
 import type { Logger } from "../../platform/log.ts";
 import { type Flow, type FlowEnd, FlowEnd_Kind, FlowEndSchema, FlowSchema } from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 import { create } from "../../rpc/model/protobuf.ts";
+import { watchClusterDns } from "../felix/cluster-dns.ts";
 import { hostEndpointMember } from "../felix/convert/calico.ts";
-import { type Outlet, withOutlets } from "../felix/convert/outlets.ts";
+import { type HostBackend, withHostBackends } from "../felix/convert/host-backends.ts";
 import { memberOfSlice } from "../felix/convert/services.ts";
 import { Endpoints } from "../felix/endpoints.ts";
 import { Graph } from "../felix/graph/graph.ts";
 import { type Flow as Connection, type Verdict, verdicts } from "../felix/graph/verdict.ts";
 import { type Member, type Policy, protocols } from "../felix/model/types.ts";
-import { followNameServer } from "../felix/name-server.ts";
 import { PolicySources } from "../felix/sources.ts";
 import { followObjects } from "../model/either-group.ts";
 import { replacedBy, stagedKinds, stagedPolicy } from "./staged.ts";
@@ -50,14 +50,14 @@ export class ClusterView {
   readonly #nodeName: string;
   readonly #log: Logger;
   readonly #enforced = new Graph();
-  /** As it would be with the staged policies. */
+  /** The graph with the staged policies applied. */
   readonly #pending = new Graph();
   readonly #graphs = [this.#enforced, this.#pending];
   readonly #endpoints: readonly Endpoints[];
   readonly #policies = new Map<string, Policy>();
   /** By the name of the policy that each replaces. */
   readonly #staged = new Map<string, { name: string; policy: Policy | null }>();
-  #outlets: readonly Outlet[] = [];
+  #hostBackends: readonly HostBackend[] = [];
 
   constructor(informers: InformerFactory, nodeName: string, log: Logger) {
     this.#informers = informers;
@@ -77,7 +77,7 @@ export class ClusterView {
         policy: (name, policy) => {
           if (policy) this.#policies.set(name, policy);
           else this.#policies.delete(name);
-          this.#place(name);
+          this.#updatePolicy(name);
         },
         tier: (name, tier) => {
           for (const graph of this.#graphs) graph.setTier(name, tier);
@@ -97,9 +97,9 @@ export class ClusterView {
       slices.synced,
       this.#informers.for(nodes).addIndex("address", (node) => (node.status?.addresses ?? []).map((a) => a.address)).synced,
       ...this.#endpoints.map((endpoints) => endpoints.start()),
-      followNameServer(this.#informers, (outlets) => {
-        this.#outlets = outlets;
-        for (const name of [...this.#policies.keys(), ...this.#staged.keys()]) this.#place(name);
+      watchClusterDns(this.#informers, (backends) => {
+        this.#hostBackends = backends;
+        for (const name of [...this.#policies.keys(), ...this.#staged.keys()]) this.#updatePolicy(name);
       }),
       followObjects(this.#informers, stagedKinds, (of) => ({
         put: (object) => this.#stage(of, object, true),
@@ -118,12 +118,12 @@ export class ClusterView {
     } catch (error) {
       this.#log.error("Ignoring invalid staged policy", error, { policy: name });
     }
-    this.#place(replaced);
+    this.#updatePolicy(replaced);
   }
 
-  #place(name: string): void {
+  #updatePolicy(name: string): void {
     const set = (graph: Graph, policy: Policy | null | undefined) =>
-      graph.setPolicy(name, policy ? withOutlets(policy, this.#outlets) : undefined);
+      graph.setPolicy(name, policy ? withHostBackends(policy, this.#hostBackends) : undefined);
     const [enforced, staged] = [this.#policies.get(name), this.#staged.get(name)];
     set(this.#enforced, enforced);
     set(this.#pending, staged ? staged.policy : enforced);
@@ -145,7 +145,7 @@ export class ClusterView {
 
   /** False for an address outside the cluster, and for that of a pod that has only just started. */
   knows(ip: string): boolean {
-    return this.#podAt(ip) !== undefined || this.#nodeAt(ip) !== undefined || this.#outlets.some((outlet) => outlet.address === ip);
+    return this.#podAt(ip) !== undefined || this.#nodeAt(ip) !== undefined || this.#hostBackends.some((backend) => backend.address === ip);
   }
 
   #endAt(ip: string, pod: coreV1.Pod | undefined): FlowEnd {
@@ -162,7 +162,7 @@ export class ClusterView {
     const { source, destination, protocol, destinationPort } = connection;
     const [from, to] = [this.#podAt(source), this.#podAt(destination)];
     if ((from ?? to)?.spec.nodeName !== this.#nodeName) return undefined;
-    const dns = this.#outlets.find((o) => o.address === destination && o.protocol === protocol && o.served === destinationPort);
+    const dns = this.#hostBackends.find((o) => o.address === destination && o.protocol === protocol && o.targetPort === destinationPort);
     const verdict = verdictOf(this.#enforced, connection, ({ name }) => name);
     const staged =
       this.#staged.size > 0 ? verdictOf(this.#pending, connection, ({ name }) => this.#staged.get(name)?.name ?? name) : verdict;

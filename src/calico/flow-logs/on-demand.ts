@@ -1,4 +1,4 @@
-// Runs a node's flow recorder only while somebody asks for flows. Until then its code is not even loaded.
+// Runs a node's flow recorder only while clients request flows. Until then its code is not even loaded.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { realClock, type Timer } from "../../client/clock.ts";
 import type { Component } from "../../platform/component.ts";

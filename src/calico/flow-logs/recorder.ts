@@ -22,7 +22,7 @@ import { connectionOf, loggingBase } from "./packets.ts";
 export interface RecorderOptions {
   transport: ApiTransport;
   nodeName: string;
-  /** Of the logging tables. */
+  /** The name of the logging tables. */
   tableName: string;
   /** The pods' bridge, or the pattern of their interfaces. */
   links: string;

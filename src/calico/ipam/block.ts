@@ -1,4 +1,4 @@
-// A block: which of its addresses are whose. Pure functions from one state to the next.
+// Pure functions that allocate and release addresses in an IPAMBlock.
 import {
   type Address,
   contains,
@@ -14,8 +14,8 @@ import type { Attribute, BlockSpec } from "./model/resources.ts";
 
 /** The handle of addresses that Windows keeps for itself in each block of a node. */
 const WINDOWS = "windows-reserved-ipam-handle";
-/** What is added to a number past 2^53, which doesn't know its last digits. */
-const COARSE = 1024;
+/** The increment above 2^53, where adding 1 would be lost to rounding. */
+const LARGE_INCREMENT = 1024;
 
 export interface BlockOptions {
   affinity: string;
@@ -37,7 +37,7 @@ export function newBlock(block: Network, { affinity, now, windows = false }: Blo
     allocations: ordinals.map((i) => (isKept(i) ? 0 : null)),
     unallocated: ordinals.filter((i) => !isKept(i)),
     attributes: windows ? [{ handle_id: WINDOWS, secondary: { note: "windows host rsvd" } }] : [],
-    // Another block of the same network begins with another number.
+    // A recreated block starts with a different sequence number.
     sequenceNumber: now * 1000,
     sequenceNumberForAllocation: {},
   };
@@ -47,21 +47,21 @@ const ordinalOf = ({ cidr }: BlockSpec, { value }: Address) => Number(value - pa
 const addressOf = ({ cidr }: BlockSpec, ordinal: number) => nthAddress(parseNetwork(cidr), ordinal);
 const isReserved = (address: Address, reserved: readonly Network[]) => reserved.some((network) => contains(network, address));
 
-/** Addresses that somebody may still have, in the order in which they are given. */
+/** Returns the unreserved free addresses in allocation order. */
 export const freeAddresses = (block: BlockSpec, reserved: readonly Network[]): Address[] =>
   block.unallocated.map((ordinal) => addressOf(block, ordinal)).filter((address) => !isReserved(address, reserved));
 
 const next = (sequence: number | undefined) => {
   // The API server in this process hands over a bigint where upstream wrote one.
   const now = Number(sequence ?? 0);
-  return now + (Number.isSafeInteger(now + 1) ? 1 : COARSE);
+  return now + (Number.isSafeInteger(now + 1) ? 1 : LARGE_INCREMENT);
 };
 
 const sameAttribute = (a: Attribute, b: Attribute) =>
   a.handle_id === b.handle_id && a.releasedAt === b.releasedAt && JSON.stringify(a.secondary) === JSON.stringify(b.secondary);
 
-/** Gives free addresses to a handle. Throws an Error where one isn't free. */
-export function take(block: BlockSpec, addresses: readonly Address[], owner: Attribute): BlockSpec {
+/** Throws if an address is not free. */
+export function allocate(block: BlockSpec, addresses: readonly Address[], owner: Attribute): BlockSpec {
   const known = block.attributes.findIndex((attribute) => sameAttribute(attribute, owner));
   const index = known < 0 ? block.attributes.length : known;
   const allocations = [...block.allocations];
@@ -87,18 +87,17 @@ export interface Allocation {
   attribute: Attribute;
 }
 
-/** Addresses that somebody has. */
 export const allocationsOf = (block: BlockSpec): Allocation[] =>
   block.allocations.flatMap((index, ordinal) => {
     const attribute = index === null ? undefined : block.attributes[index];
     return attribute && attribute.releasedAt === undefined ? [{ address: addressOf(block, ordinal), attribute }] : [];
   });
 
-/** Without what Windows keeps. */
+/** Ignores the addresses that are reserved for Windows. */
 export const isEmpty = (block: BlockSpec): boolean =>
   block.allocations.every((index) => index === null || block.attributes[index]?.handle_id?.toLowerCase() === WINDOWS);
 
-/** Gives back what `which` says. Others may have it `cooldown` seconds later. */
+/** Releases the matching addresses. They can be reused after `cooldown` seconds. */
 export function release(block: BlockSpec, which: (allocation: Allocation) => boolean, cooldown: number, now: number): BlockSpec {
   const chosen = new Set(
     allocationsOf(block)
@@ -106,11 +105,11 @@ export function release(block: BlockSpec, which: (allocation: Allocation) => boo
       .map(({ address }) => ordinalOf(block, address)),
   );
   if (chosen.size === 0) return block;
-  const resting = block.attributes.length;
-  return settled(
+  const cooldownIndex = block.attributes.length;
+  return expireCooldowns(
     {
       ...block,
-      allocations: block.allocations.map((index, ordinal) => (chosen.has(ordinal) ? resting : index)),
+      allocations: block.allocations.map((index, ordinal) => (chosen.has(ordinal) ? cooldownIndex : index)),
       attributes: [...block.attributes, { releasedAt: timestamp(now) }],
       sequenceNumber: next(block.sequenceNumber),
     },
@@ -119,10 +118,12 @@ export function release(block: BlockSpec, which: (allocation: Allocation) => boo
   );
 }
 
-/** Frees addresses that have rested long enough, and drops attributes that nothing has. */
-export function settled(block: BlockSpec, cooldown: number, now: number): BlockSpec {
-  const hasRested = ({ releasedAt }: Attribute) => releasedAt !== undefined && Date.parse(releasedAt) + cooldown * 1000 <= now;
-  const free = block.allocations.flatMap((index, ordinal) => (index !== null && hasRested(block.attributes[index] ?? {}) ? [ordinal] : []));
+/** Frees the addresses whose cooldown has passed, and drops unused attributes. */
+export function expireCooldowns(block: BlockSpec, cooldown: number, now: number): BlockSpec {
+  const hasCooledDown = ({ releasedAt }: Attribute) => releasedAt !== undefined && Date.parse(releasedAt) + cooldown * 1000 <= now;
+  const free = block.allocations.flatMap((index, ordinal) =>
+    index !== null && hasCooledDown(block.attributes[index] ?? {}) ? [ordinal] : [],
+  );
   const used = new Set(block.allocations.filter((index, ordinal) => index !== null && !free.includes(ordinal)));
   if (free.length === 0 && used.size === block.attributes.length) return block;
   const kept = block.attributes.flatMap((_, index) => (used.has(index) ? [index] : []));

@@ -1,5 +1,5 @@
-// Whose a block is. Two objects say so, and a process may end between them: the
-// node's affinity, which comes first and goes last, and the block itself, which decides.
+// Claims and releases block affinities. A process can die between the two writes, so the BlockAffinity is created first
+// and deleted last, and the IPAMBlock is authoritative.
 import { type Family, formatNetwork, type Network, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import type { Clock } from "../../client/clock.ts";
 import { isEmpty, newBlock } from "./block.ts";
@@ -8,7 +8,7 @@ import { affinityLabels, affinityName, blockName } from "./model/names.ts";
 import { type BlockAffinity, blockAffinities, type IpamBlock, ipamBlocks } from "./model/resources.ts";
 import type { Pool } from "./pools.ts";
 
-/** Milliseconds for which a new block stays its node's, used or not. */
+/** An empty block cannot be reclaimed until it is this many milliseconds old. */
 const RECLAIM_AGE = 60_000;
 
 type Affinity = BlockAffinity["spec"];
@@ -26,12 +26,12 @@ export class Blocks {
     this.#clock = clock;
   }
 
-  /** What a block of this node has as its affinity. */
+  /** Returns the value of a block's `affinity` field for this node. */
   affinityOf(node: string): string {
     return `${this.#type}:${node}`;
   }
 
-  /** Of both families where none is named. */
+  /** Returns both families by default. */
   async affinitiesOf(node: string, family?: Family): Promise<BlockAffinity[]> {
     const { "projectcalico.org/ip-version": version, ...labels } = affinityLabels(node, this.#type, { family: family ?? "IPv4" });
     const found = await this.#store.list(blockAffinities, family ? { ...labels, "projectcalico.org/ip-version": version! } : labels);
@@ -40,7 +40,7 @@ export class Blocks {
     return found.filter(isOf);
   }
 
-  /** Whether a node has the block that its affinity is about; it gets it where that was left half done. */
+  /** Returns whether the node owns the block, and completes an interrupted claim. */
   async confirm({ spec }: BlockAffinity): Promise<boolean> {
     const block = parseNetwork(spec.cidr);
     const found = await this.#store.find(ipamBlocks, blockName(block));
@@ -48,19 +48,21 @@ export class Blocks {
     return this.claim(block, spec.node, false);
   }
 
-  /** Makes a block a node's; false where another was quicker. */
+  /** Returns false if another node claimed the block first. */
   async claim(block: Network, node: string, windows: boolean): Promise<boolean> {
     const name = affinityName(node, block);
     const cidr = formatNetwork(block);
     const spec = { cidr, node, type: this.#type, state: "pending", deleted: false } as const;
     if (!(await this.#store.create(blockAffinities, name, spec, affinityLabels(node, this.#type, block))))
-      await this.#store.change(blockAffinities, name, (there) => (there.state === "confirmed" ? undefined : inState("pending")(there)));
+      await this.#store.change(blockAffinities, name, (existing) =>
+        existing.state === "confirmed" ? undefined : inState("pending")(existing),
+      );
     const affinity = this.affinityOf(node);
-    const made = newBlock(block, { affinity, now: this.#clock.now(), windows });
-    if (!(await this.#store.create(ipamBlocks, blockName(block), made))) {
-      // Who is about to take it from the node has to see that it is wanted.
-      const found = await this.#store.change(ipamBlocks, blockName(block), (there) =>
-        there.affinity === affinity ? { ...there, affinityClaimTime: made.affinityClaimTime! } : undefined,
+    const created = newBlock(block, { affinity, now: this.#clock.now(), windows });
+    if (!(await this.#store.create(ipamBlocks, blockName(block), created))) {
+      // Update the block, so that a concurrent reclaim conflicts.
+      const found = await this.#store.change(ipamBlocks, blockName(block), (existing) =>
+        existing.affinity === affinity ? { ...existing, affinityClaimTime: created.affinityClaimTime! } : undefined,
       );
       if (found?.spec.affinity !== affinity) {
         const ours = await this.#store.find(blockAffinities, name);
@@ -71,8 +73,8 @@ export class Blocks {
     return (await this.#store.change(blockAffinities, name, inState("confirmed"))) !== undefined;
   }
 
-  /** Takes a block from its node; what has addresses of it keeps them. False where it is in use and must be empty. */
-  async giveUp({ metadata, spec }: BlockAffinity, { onlyEmpty = false } = {}): Promise<boolean> {
+  /** Releases an affinity. Allocated addresses stay. Returns false if `onlyEmpty` is set and the block is in use. */
+  async releaseAffinity({ metadata, spec }: BlockAffinity, { onlyEmpty = false } = {}): Promise<boolean> {
     const name = metadata.name ?? "";
     const affinity = this.affinityOf(spec.node);
     const blockId = blockName(parseNetwork(spec.cidr));
@@ -82,21 +84,21 @@ export class Blocks {
     const leaving = await this.#store.change(blockAffinities, name, inState("pendingDeletion"));
     if (isOwn && !(isEmpty(block.spec) && (await this.#store.delete(ipamBlocks, block)))) {
       if (onlyEmpty) {
-        // Somebody has taken an address in this moment.
+        // An address was allocated concurrently.
         await this.#store.change(blockAffinities, name, inState("confirmed"));
         return false;
       }
-      await this.#store.change(ipamBlocks, blockId, ({ affinity: now, affinityClaimTime, ...there }) =>
-        now === affinity ? there : undefined,
+      await this.#store.change(ipamBlocks, blockId, ({ affinity: now, affinityClaimTime, ...existing }) =>
+        now === affinity ? existing : undefined,
       );
     }
     if (leaving) await this.#store.delete(blockAffinities, leaving);
     return true;
   }
 
-  /** Takes an unused block from another node, where pools have no other. */
-  async reclaim(there: readonly IpamBlock[], pools: readonly Pool[], node: string): Promise<Network | undefined> {
-    for (const found of there) {
+  /** Reclaims another node's empty block, for when the pools have no free one. */
+  async reclaim(existing: readonly IpamBlock[], pools: readonly Pool[], node: string): Promise<Network | undefined> {
+    for (const found of existing) {
       const { spec } = found;
       const block = parseNetwork(spec.cidr);
       if (!isEmpty(spec) || !pools.some((pool) => pool.blockSize === block.prefix && overlaps(pool.network, block))) continue;
@@ -105,7 +107,7 @@ export class Blocks {
       const age = this.#clock.now() - Date.parse(spec.affinityClaimTime ?? "1970-01-01T00:00:00Z");
       if (type !== this.#type || owner === undefined || owner === node || age < RECLAIM_AGE) continue;
       const affinity = await this.#store.find(blockAffinities, affinityName(owner, block));
-      if (affinity && (await this.giveUp(affinity, { onlyEmpty: true }))) return block;
+      if (affinity && (await this.releaseAffinity(affinity, { onlyEmpty: true }))) return block;
     }
     return undefined;
   }

@@ -6,7 +6,7 @@ import { allocationsOf } from "./block.ts";
 import { Collector, Ipam } from "./mod.ts";
 import { type BlockSpec, blockAffinities, ipamBlocks, ipPools } from "./model/resources.ts";
 
-test("addresses of pods that are gone, have others, or were on a deleted node are taken back at a second look, after the time that they are given", async () => {
+test("addresses of deleted or readdressed pods and of deleted nodes are released by a second check after the grace period", async () => {
   const api = new MemoryApi();
   await api.create(ipPools, { metadata: { name: "p" }, spec: { cidr: "10.1.0.0/16" } });
   for (const name of ["n1", "n2"]) await api.create(nodes, { metadata: { name } });
@@ -35,10 +35,10 @@ test("addresses of pods that are gone, have others, or were on a deleted node ar
       allocationsOf(spec).map(({ attribute }) => attribute.handle_id),
     );
   const collector = new Collector(api, ipam, "n1");
-  expect(await collector.look(0)).toBe(0);
+  expect(await collector.collect(0)).toBe(0);
   expect(await left()).toHaveLength(6);
-  expect(await collector.look(999, 1000)).toBe(0);
-  expect(await collector.look(1000, 1000)).toBe(3);
+  expect(await collector.collect(999, 1000)).toBe(0);
+  expect(await collector.collect(1000, 1000)).toBe(3);
   expect((await left()).sort()).toEqual(["runs", "starts", "tunnel"]);
   const owners = (await api.list<{ spec: { node: string } }>(blockAffinities)).items.map(({ spec }) => spec.node);
   expect(owners).toEqual(["n1"]);

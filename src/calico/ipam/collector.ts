@@ -1,5 +1,4 @@
-// Finds addresses that nobody has any more: a machine that died told nobody that its
-// pods are gone, and a deleted node gives nothing back.
+// IPAM garbage collection. It releases the addresses that crashed machines and deleted nodes have leaked.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { formatAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { nodes, pods, resource } from "../../client/resources.ts";
@@ -13,7 +12,7 @@ export interface Leak {
   allocation: Allocation;
 }
 
-/** Addresses whose pod is not there, is elsewhere, or has others by now. Pure. */
+/** Returns the allocations whose pod is gone, on another node, or has other addresses. */
 export function leaksOf(blocks: readonly BlockSpec[], node: string, own: readonly coreV1.Pod[]): Leak[] {
   const known = new Map(own.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, pod]));
   const isLeaked = ({ address, attribute: { secondary = {} } }: Allocation) => {
@@ -29,10 +28,10 @@ export function leaksOf(blocks: readonly BlockSpec[], node: string, own: readonl
   );
 }
 
-/** Nodes that blocks tell of and the cluster doesn't have. Pure. */
-export function vanishedNodes(blocks: readonly BlockSpec[], affine: readonly string[], there: ReadonlySet<string>): string[] {
+/** Returns the deleted nodes that still have allocations or affinities. */
+export function vanishedNodes(blocks: readonly BlockSpec[], affine: readonly string[], existing: ReadonlySet<string>): string[] {
   const named = blocks.flatMap((block) => allocationsOf(block).flatMap(({ attribute }) => attribute.secondary?.node ?? []));
-  return [...new Set([...named, ...affine])].filter((node) => !there.has(node));
+  return [...new Set([...named, ...affine])].filter((node) => !existing.has(node));
 }
 
 const keyOf = ({ block, allocation }: Leak) => `${block} ${allocation.address.value} ${JSON.stringify(allocation.attribute)}`;
@@ -41,8 +40,8 @@ export class Collector {
   readonly #transport: ApiTransport;
   readonly #ipam: Ipam;
   readonly #node: string;
-  /** Of the last look, with when they were first seen. A pod that starts has its address before anybody else knows of it. */
-  #suspects: ReadonlyMap<string, number> = new Map();
+  /** Leak candidates, with when they were first seen. A starting pod has its address before its status shows it. */
+  #candidates: ReadonlyMap<string, number> = new Map();
 
   constructor(transport: ApiTransport, ipam: Ipam, node: string) {
     this.#transport = transport;
@@ -51,11 +50,11 @@ export class Collector {
   }
 
   /**
-   * Takes back what was leaked at the last look already, and for so long. Returns how many addresses.
-   * @param now milliseconds of a clock that only goes forward
+   * Releases the addresses that were already leaked in the previous run, and for at least `grace`. Returns their number.
+   * @param now monotonic milliseconds
    * @param grace milliseconds
    */
-  async look(now: number, grace = 0): Promise<number> {
+  async collect(now: number, grace = 0): Promise<number> {
     const [blocks, own, all, affinities] = await Promise.all([
       resource(this.#transport, ipamBlocks).list(),
       resource(this.#transport, pods).list({ fieldSelector: `spec.nodeName=${this.#node}` }),
@@ -69,8 +68,8 @@ export class Collector {
       new Set(all.items.map(({ metadata }) => metadata.name ?? "")),
     );
     const found = [...leaksOf(specs, this.#node, own.items), ...gone.flatMap((node) => leaksOf(specs, node, []))];
-    const confirmed = found.filter((leak) => now - (this.#suspects.get(keyOf(leak)) ?? Number.POSITIVE_INFINITY) >= grace);
-    this.#suspects = new Map(found.map((leak) => [keyOf(leak), this.#suspects.get(keyOf(leak)) ?? now]));
+    const confirmed = found.filter((leak) => now - (this.#candidates.get(keyOf(leak)) ?? Number.POSITIVE_INFINITY) >= grace);
+    this.#candidates = new Map(found.map((leak) => [keyOf(leak), this.#candidates.get(keyOf(leak)) ?? now]));
     for (const [block, leaks] of Map.groupBy(confirmed, (leak) => leak.block))
       await this.#ipam.releaseAllocations(
         parseNetwork(block),

@@ -1,10 +1,10 @@
-// Calico's objects of addresses in a cluster's API, changed by compare and swap.
+// Reads and writes IPAM objects with compare-and-swap.
 import type { KubeObject } from "../../api/object.ts";
 import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
 import { type Collection, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 
-/** How often a change that others were quicker with is tried anew. */
+/** The number of attempts on conflicts. */
 const RETRIES = 100;
 
 type Spec<T> = T extends { spec: infer S } ? S : never;
@@ -32,7 +32,7 @@ export class Datastore {
     return (await resource(this.#transport, of).list(labelSelector ? { labelSelector } : {})).items;
   }
 
-  /** False where there is one of that name. */
+  /** Returns false if it already exists. */
   async create<T extends KubeObject>(of: Collection<T>, name: string, spec: Spec<T>, labels?: Record<string, string>): Promise<boolean> {
     const { group, version, kind } = of;
     const object = { apiVersion: `${group}/${version}`, kind, metadata: { name, ...(labels ? { labels } : {}) }, spec };
@@ -46,10 +46,9 @@ export class Datastore {
   }
 
   /**
-   * Brings an object to what `change` makes of it. Where somebody else is quicker,
-   * `change` is asked again. What it leaves as it is stays so to the last digit.
-   * @param change undefined to leave the object alone
-   * @returns undefined where there is no such object
+   * Updates a spec, and retries on conflicts. It sends a patch, so that unchanged 64-bit numbers are not rounded.
+   * @param change returns undefined to leave the object alone
+   * @returns undefined if the object does not exist
    */
   async change<T extends KubeObject & { spec: object }>(
     of: Collection<T>,
@@ -62,7 +61,7 @@ export class Datastore {
       const next = change(found.spec);
       if (next === undefined || next === found.spec) return found;
       const { resourceVersion, uid } = found.metadata;
-      const patch = { metadata: { resourceVersion, uid }, spec: difference(found.spec, next) };
+      const patch = { metadata: { resourceVersion, uid }, spec: mergePatch(found.spec, next) };
       try {
         return await resource(this.#transport, of).patch(name, "merge", patch);
       } catch (error) {
@@ -72,7 +71,7 @@ export class Datastore {
     throw new Error(`${of.kind} ${name}: too many update conflicts`);
   }
 
-  /** Deletes an object if it is still as `found`; false where it isn't. */
+  /** Returns false if the object has changed since it was read. */
   async delete<T extends KubeObject>(of: Collection<T>, found: T): Promise<boolean> {
     const { name = "", uid, resourceVersion } = found.metadata;
     try {
@@ -89,13 +88,13 @@ export class Datastore {
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null && !Array.isArray(value);
 
-/** What leads from one object to another as a merge patch (RFC 7386). */
-function difference(before: object, after: object): Record<string, unknown> {
+/** Computes a JSON merge patch (RFC 7386). */
+function mergePatch(before: object, after: object): Record<string, unknown> {
   const [old, now] = [before as Record<string, unknown>, after as Record<string, unknown>];
   const gone = Object.keys(old).filter((key) => now[key] === undefined);
   const changed = Object.entries(now).filter(([key, value]) => value !== undefined && value !== old[key]);
   return Object.fromEntries([
     ...gone.map((key) => [key, null]),
-    ...changed.map(([key, value]) => [key, isObject(value) && isObject(old[key]) ? difference(old[key], value) : value]),
+    ...changed.map(([key, value]) => [key, isObject(value) && isObject(old[key]) ? mergePatch(old[key], value) : value]),
   ]);
 }

@@ -30,18 +30,18 @@ async function cluster(pools: Record<string, IpPool["spec"]>, count = 3) {
   return { api, clock, configure, assign, ipam: new Ipam(api, clock) };
 }
 
-/** What all blocks say is given. */
-const given = async (api: MemoryApi) =>
+/** Returns the allocations of all blocks. */
+const allocations = async (api: MemoryApi) =>
   (await api.list<{ spec: Parameters<typeof allocationsOf>[0] }>(ipamBlocks)).items.flatMap(({ spec }) => allocationsOf(spec));
 
-test("a node takes addresses one after the other of a block of its own, and an address that was given back comes last", async () => {
+test("a node allocates sequentially from its own block, and reuses a released address last", async () => {
   const { api, ipam, assign } = await cluster({ v4: { cidr: "10.1.0.0/16" }, v6: { cidr: "fd00:1::/64" } });
   const first = await assign("n1", "a");
   expect([await assign("n1", "b"), await assign("n1", "c")]).toEqual([1, 2].map((n) => addressIn(`${first}/26`, n)));
   expect(contains(parseNetwork(`${first}/26`), parseAddress(await assign("n2", "d"))!)).toBe(false);
   expect(await assign("n1", "a", { family: "IPv6" })).toMatch(/^fd00:1::/);
   await ipam.releaseHandle("a");
-  expect(await given(api)).toHaveLength(3);
+  expect(await allocations(api)).toHaveLength(3);
   expect(await assign("n1", "e")).toBe(addressIn(`${first}/26`, 3));
   const block = (await api.list<{ metadata: { name: string }; spec: object }>(ipamBlocks)).items.find(({ metadata }) =>
     metadata.name.startsWith(first.replaceAll(".", "-")),
@@ -87,13 +87,13 @@ describe("pools", () => {
   test.each([
     ["off", "the given pool (off) does not exist, or is not enabled"],
     ["tunnel", "the given pool (tunnel) does not allow the use Workload"],
-  ])("%s can't be asked for", async (pool, why) => {
+  ])("%s cannot be requested", async (pool, why) => {
     const { assign } = await cluster(pools);
     await expect(assign("n1", "h", { pools: [pool] })).rejects.toThrow(why);
   });
 });
 
-test("what is reserved is given to nobody", async () => {
+test("reserved addresses are not assigned", async () => {
   const { api, assign, ipam } = await cluster({ p: { cidr: "10.1.0.0/28", blockSize: 30 } });
   const reservedCIDRs = ["10.1.0.0/29", "10.1.0.9/32", "10.1.0.12/30"];
   await api.create(ipReservations, { metadata: { name: "r" }, spec: { reservedCIDRs } });
@@ -101,7 +101,7 @@ test("what is reserved is given to nobody", async () => {
   expect(found).toEqual(["10.1.0.8", "10.1.0.10", "10.1.0.11"]);
   await expect(assign("n1", "d")).rejects.toThrow("no free address in p");
   await expect(ipam.assignAddress(parseAddress("10.1.0.8")!, { handle: "x", node: "n1" })).rejects.toThrow("10.1.0.8 is already assigned");
-  // What was refused leaves no handle.
+  // A rejected request leaves no handle.
   expect((await api.list<{ metadata: { name: string } }>(ipamHandles)).items.map(({ metadata }) => metadata.name).sort()).toEqual([
     "a",
     "b",
@@ -112,21 +112,21 @@ test("what is reserved is given to nobody", async () => {
 describe("when all blocks are taken", () => {
   const pool = { p: { cidr: "10.1.0.0/28", blockSize: 29 } };
 
-  test("a node borrows of another's", async () => {
+  test("a node borrows from another node's block", async () => {
     const { assign } = await cluster(pool);
     const [one, other] = [await assign("n1", "a"), await assign("n2", "b")];
     const third = await assign("n3", "c");
     expect([one, other].map((ip) => addressIn(`${ip}/29`, 1))).toContain(third);
   });
 
-  test("with strict affinity it has none", async () => {
+  test("strict affinity prevents borrowing", async () => {
     const { assign, configure } = await cluster(pool);
     await configure({ strictAffinity: true });
     await Promise.all([assign("n1", "a"), assign("n2", "b")]);
     await expect(assign("n3", "c")).rejects.toThrow("strictAffinity forbids borrowing from other nodes' blocks");
   });
 
-  test("it takes one over that nothing has used for a minute", async () => {
+  test("a node reclaims an empty block that is a minute old", async () => {
     const { api, assign, clock, ipam, configure } = await cluster(pool);
     await configure({ strictAffinity: true });
     const [one] = await Promise.all([assign("n1", "a"), assign("n2", "b")]);
@@ -138,7 +138,7 @@ describe("when all blocks are taken", () => {
   });
 });
 
-test("an address rests for ipCooldownSeconds", async () => {
+test("a released address is not reused for ipCooldownSeconds", async () => {
   const { assign, clock, configure, ipam } = await cluster({ p: { cidr: "10.1.0.0/31", blockSize: 31 } });
   await configure({ ipCooldownSeconds: 30 });
   const first = await assign("n1", "a");
@@ -156,7 +156,7 @@ test("a node has as many blocks as maxBlocksPerHost says", async () => {
   await expect(assign("n1", "c")).rejects.toThrow("the node has reached its limit of 2 blocks");
 });
 
-test(`40 nodes that claim, give back and lose answers at once never have an address twice (KUBUN_SEED=${seed})`, async () => {
+test(`40 concurrent nodes with lost responses never get the same address (KUBUN_SEED=${seed})`, async () => {
   const { api, clock } = await cluster({ p: { cidr: "10.1.0.0/24", blockSize: 29 } }, 40);
   const random = seeded();
   const wire = shuffled(api, random, 0.02);
@@ -167,12 +167,12 @@ test(`40 nodes that claim, give back and lose answers at once never have an addr
     const ipam = new Ipam(wire, clock);
     const own: { handle: string; address: Address }[] = [];
     for (let i = 0; i < 8; i++) {
-      // So that unused blocks are taken over, too.
+      // Advance the clock, so that empty blocks are reclaimed too.
       clock.advance(random() * 4000);
       if (own.length > 0 && random() < 0.4) {
         const [{ handle, address }] = own.splice(Math.floor(random() * own.length), 1) as [(typeof own)[0]];
         owners.delete(formatAddress(address));
-        // What fails is tried again, as a runtime does.
+        // Retry failures, as a runtime does.
         while (
           !(await ipam.releaseHandle(handle).then(
             () => true,
@@ -194,7 +194,7 @@ test(`40 nodes that claim, give back and lose answers at once never have an addr
   await Promise.all(Array.from({ length: 40 }, (_, i) => live(`n${i + 1}`)));
   expect(doubled).toEqual([]);
   expect(assigned).toBeGreaterThan(150);
-  // What the blocks say is what the nodes have, besides what was given in an answer that was lost.
-  const said = new Map((await given(api)).map(({ address, attribute }) => [formatAddress(address), attribute.handle_id]));
-  for (const [address, handle] of owners) expect([address, said.get(address)]).toEqual([address, handle]);
+  // The blocks match what the nodes hold, except for allocations whose response was lost.
+  const recorded = new Map((await allocations(api)).map(({ address, attribute }) => [formatAddress(address), attribute.handle_id]));
+  for (const [address, handle] of owners) expect([address, recorded.get(address)]).toEqual([address, handle]);
 });

@@ -1,6 +1,5 @@
-// Gives addresses of IPPools to containers and takes them back. Each address is
-// given by one compare and swap of its block, so however many nodes ask at once,
-// nobody gets one that another has.
+// Assigns and releases addresses from IPPools. Each assignment is one compare-and-swap of its block, so concurrent
+// nodes never get the same address.
 import {
   type Address,
   contains,
@@ -14,7 +13,7 @@ import {
 import { type Clock, realClock } from "../../client/clock.ts";
 import { namespaces, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { allocationsOf, freeAddresses, isEmpty, release, settled, take } from "./block.ts";
+import { allocate, allocationsOf, expireCooldowns, freeAddresses, isEmpty, release } from "./block.ts";
 import { Blocks } from "./blocks.ts";
 import { Datastore } from "./datastore.ts";
 import { blockName, handleName } from "./model/names.ts";
@@ -35,21 +34,21 @@ import { blockOf, choosePools, freeBlock, isForLoadBalancers, type Pool, poolOf,
 type Configuration = Required<IpamConfiguration["spec"]>;
 
 const defaults: Configuration = { autoAllocateBlocks: true, strictAffinity: false, maxBlocksPerHost: 0, ipCooldownSeconds: 0 };
-/** Blocks that a node may have where nobody says how many. */
+/** The default of maxBlocksPerHost. */
 const MAX_BLOCKS = 20;
-/** Attempts to find another block, where others claim the same ones. */
-const CLAIMS = 100;
+/** Claims can fail when other nodes want the same blocks. */
+const MAX_CLAIM_ATTEMPTS = 100;
 
 /** The virtual node that owns the blocks of LoadBalancer addresses. */
 export const LOAD_BALANCER = "load-balancer";
 
 export interface Owner {
-  /** What the addresses are given back by. */
+  /** The handle by which the addresses are released. */
   handle: string;
   node: string;
-  /** Told to those who look at the block, such as the pod's name. */
+  /** Stored in the block, for example the pod's name. */
   attributes?: Readonly<Record<string, string>>;
-  /** Of the pod. */
+  /** The pod's namespace. */
   namespace?: string;
   use?: Use;
 }
@@ -74,7 +73,7 @@ export class Ipam {
   readonly #blocks: Blocks;
   readonly #virtualBlocks: Blocks;
   readonly #clock: Clock;
-  /** One after the other: a node's pods would want the same block's next address. */
+  /** Serializes assignments, which would otherwise conflict on the same block. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(transport: ApiTransport, clock: Clock = realClock) {
@@ -84,17 +83,16 @@ export class Ipam {
     this.#virtualBlocks = new Blocks(this.#store, clock, "virtual");
   }
 
-  /** Any free address. Throws an Error that says why there is none. */
+  /** Assigns any free address, or throws. */
   assign(request: Request): Promise<Address> {
-    return this.#inTurn(() => this.#assign(request));
+    return this.#serialized(() => this.#assign(request));
   }
 
-  /** This very address, reserved or not, as upstream has it. Throws an Error where it is in no pool or somebody else's. */
+  /** Assigns a specific address, even a reserved one, as upstream does. Throws if it is in no pool or in use. */
   assignAddress(address: Address, owner: Owner): Promise<void> {
-    return this.#inTurn(() => this.#assignAddress(address, owner));
+    return this.#serialized(() => this.#assignAddress(address, owner));
   }
 
-  /** What a handle has. */
   async addressesOf(handle: string): Promise<Address[]> {
     const found = await this.#store.find(ipamHandles, handleName(handle));
     const blocks = await Promise.all(
@@ -105,7 +103,7 @@ export class Ipam {
     );
   }
 
-  /** Takes back all that a handle has, or only these addresses; fine where it has nothing. */
+  /** Releases a handle's addresses, or only the given ones. Idempotent. */
   async releaseHandle(handle: string, only?: readonly Address[]): Promise<void> {
     const found = await this.#store.find(ipamHandles, handleName(handle));
     for (const block of Object.keys(found?.spec.block ?? {}).map(parseNetwork)) {
@@ -113,12 +111,12 @@ export class Ipam {
         block,
         ({ handle_id }, address) => handle_id === handle && (only?.some((a) => a.value === address.value) ?? true),
       );
-      // It may count addresses that it was never given, after a request that was refused.
-      if (!only) await this.#count(handle, block, Number.NEGATIVE_INFINITY);
+      // After a failed request, the handle may count addresses that it never got.
+      if (!only) await this.#updateHandle(handle, block, Number.NEGATIVE_INFINITY);
     }
   }
 
-  /** Takes back those addresses of a block whose attributes are still these. */
+  /** Releases allocations, unless their attributes have changed. */
   async releaseAllocations(block: Network, which: readonly { address: Address; attribute: Attribute }[]): Promise<void> {
     const keys = new Set(which.map(({ address, attribute }) => `${address.value} ${JSON.stringify(attribute)}`));
     await this.#release(block, (attribute, { value }) => keys.has(`${value} ${JSON.stringify(attribute)}`));
@@ -130,9 +128,9 @@ export class Ipam {
     if (pool) await this.#blocks.claim(blockOf(pool, address.value), node, false);
   }
 
-  /** Gives up the blocks of a node, which others keep their addresses in. */
+  /** Releases a node's block affinities. Borrowed addresses in them stay allocated. */
   async releaseNode(node: string): Promise<void> {
-    for (const affinity of await this.#blocks.affinitiesOf(node)) await this.#blocks.giveUp(affinity);
+    for (const affinity of await this.#blocks.affinitiesOf(node)) await this.#blocks.releaseAffinity(affinity);
   }
 
   /** Deletes the empty blocks of LoadBalancer pools that are gone, which would be in the way of a new pool. */
@@ -142,7 +140,7 @@ export class Ipam {
     for (const affinity of affinities) {
       const block = parseNetwork(affinity.spec.cidr);
       if (!pools.some(({ network, blockSize }) => blockSize === block.prefix && overlaps(network, block)))
-        await this.#virtualBlocks.giveUp(affinity, { onlyEmpty: true });
+        await this.#virtualBlocks.releaseAffinity(affinity, { onlyEmpty: true });
     }
   }
 
@@ -150,7 +148,7 @@ export class Ipam {
     return isVirtual(owner) ? this.#virtualBlocks : this.#blocks;
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #serialized<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#last.then(work);
     this.#last = turn.catch(() => {});
     return turn;
@@ -179,14 +177,14 @@ export class Ipam {
     const pools = choosePools(cluster.pools, { family, requested: request.pools ?? [], nodeLabels, namespaceLabels, use });
     const own = await this.#ownBlocks(request, cluster, pools);
     for (const block of own) {
-      const address = await this.#takeAny(block, request, cluster, true);
+      const address = await this.#allocateAny(block, request, cluster, true);
       if (address) return address;
     }
     const { configuration } = cluster;
     const limit = configuration.maxBlocksPerHost || MAX_BLOCKS;
     if (own.length >= limit && !isVirtual(request))
       throw new Error(`no free address, and the node has reached its limit of ${limit} blocks (maxBlocksPerHost of the IPAMConfiguration)`);
-    const claimed = configuration.autoAllocateBlocks ? await this.#claimAndTake(request, cluster, pools) : undefined;
+    const claimed = configuration.autoAllocateBlocks ? await this.#claimAndAllocate(request, cluster, pools) : undefined;
     if (claimed) return claimed;
     const borrowed = configuration.strictAffinity ? undefined : await this.#borrow(request, cluster, pools);
     if (borrowed) return borrowed;
@@ -198,7 +196,7 @@ export class Ipam {
     );
   }
 
-  /** The node's blocks in these pools. Empty ones of pools that don't select it any more are given up. */
+  /** Returns the node's blocks in these pools, and releases empty ones in pools that no longer select it. */
   async #ownBlocks(request: Request, { pools: all, nodeLabels }: Cluster, pools: readonly Pool[]): Promise<Network[]> {
     const blocks = this.#blocksOf(request);
     const found: Network[] = [];
@@ -209,23 +207,24 @@ export class Ipam {
         continue;
       }
       const pool = all.find(({ spec }) => overlaps(parseNetwork(spec.cidr), block));
-      if (pool && !selectsNode(pool, nodeLabels)) await blocks.giveUp(affinity, { onlyEmpty: true });
+      if (pool && !selectsNode(pool, nodeLabels)) await blocks.releaseAffinity(affinity, { onlyEmpty: true });
     }
     return found;
   }
 
-  async #claimAndTake(request: Request, cluster: Cluster, pools: readonly Pool[]): Promise<Address | undefined> {
+  async #claimAndAllocate(request: Request, cluster: Cluster, pools: readonly Pool[]): Promise<Address | undefined> {
     const blocks = this.#blocksOf(request);
     const refused: Network[] = [];
-    for (let i = 0; i < CLAIMS; i++) {
-      const there = await this.#store.list(ipamBlocks);
-      const taken = [...there.map(({ spec }) => parseNetwork(spec.cidr)), ...refused];
+    for (let i = 0; i < MAX_CLAIM_ATTEMPTS; i++) {
+      const existing = await this.#store.list(ipamBlocks);
+      const taken = [...existing.map(({ spec }) => parseNetwork(spec.cidr)), ...refused];
       const block =
-        pools.map((pool) => freeBlock(pool, request.node, [...taken, ...whole(cluster.reserved, pool)])).find((found) => found) ??
-        (await blocks.reclaim(there, pools, request.node));
+        pools
+          .map((pool) => freeBlock(pool, request.node, [...taken, ...blockReservations(cluster.reserved, pool)]))
+          .find((found) => found) ?? (await blocks.reclaim(existing, pools, request.node));
       if (!block) return undefined;
       const windows = cluster.nodeLabels["kubernetes.io/os"] === "windows";
-      const address = (await blocks.claim(block, request.node, windows)) && (await this.#takeAny(block, request, cluster, true));
+      const address = (await blocks.claim(block, request.node, windows)) && (await this.#allocateAny(block, request, cluster, true));
       if (address) return address;
       refused.push(block);
     }
@@ -236,50 +235,50 @@ export class Ipam {
     for (const { spec } of await this.#store.list(ipamBlocks)) {
       const block = parseNetwork(spec.cidr);
       if (!pools.some(({ network }) => overlaps(network, block))) continue;
-      if (freeAddresses(this.#rested(spec, cluster), cluster.reserved).length === 0) continue;
-      const address = await this.#takeAny(block, request, cluster, false);
+      if (freeAddresses(this.#afterCooldown(spec, cluster), cluster.reserved).length === 0) continue;
+      const address = await this.#allocateAny(block, request, cluster, false);
       if (address) return address;
     }
     return undefined;
   }
 
-  #rested(block: BlockSpec, { configuration }: Pick<Cluster, "configuration">): BlockSpec {
-    return settled(block, configuration.ipCooldownSeconds, this.#clock.now());
+  #afterCooldown(block: BlockSpec, { configuration }: Pick<Cluster, "configuration">): BlockSpec {
+    return expireCooldowns(block, configuration.ipCooldownSeconds, this.#clock.now());
   }
 
-  /** The next free address of a block. `own`: only as long as it is the node's. */
-  async #takeAny(block: Network, owner: Owner, cluster: Cluster, own: boolean): Promise<Address | undefined> {
-    return this.#take(block, owner, (spec) => {
-      const rested = this.#rested(spec, cluster);
-      if (own && rested.affinity !== this.#blocksOf(owner).affinityOf(owner.node)) return undefined;
-      const [address] = freeAddresses(rested, cluster.reserved);
-      return address && { address, from: rested };
+  /** Allocates a block's next free address. With `own`, the block must still be affine to the node. */
+  async #allocateAny(block: Network, owner: Owner, cluster: Cluster, own: boolean): Promise<Address | undefined> {
+    return this.#allocate(block, owner, (spec) => {
+      const current = this.#afterCooldown(spec, cluster);
+      if (own && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node)) return undefined;
+      const [address] = freeAddresses(current, cluster.reserved);
+      return address && { address, from: current };
     });
   }
 
-  async #take(
+  async #allocate(
     block: Network,
     owner: Owner,
     choose: (spec: BlockSpec) => { address: Address; from: BlockSpec } | undefined,
   ): Promise<Address | undefined> {
     const { handle, node, attributes } = owner;
     const secondary = isVirtual(owner) ? { ...attributes } : { node, ...attributes };
-    const there = await this.#store.find(ipamBlocks, blockName(block));
-    if (!there || !choose(there.spec)) return undefined;
-    // First, so that an address that is given can always be found by its handle.
-    await this.#count(handle, block, 1);
+    const existing = await this.#store.find(ipamBlocks, blockName(block));
+    if (!existing || !choose(existing.spec)) return undefined;
+    // Update the handle first, so that every allocation can be found through it.
+    await this.#updateHandle(handle, block, 1);
     let address: Address | undefined;
     try {
       const changed = await this.#store.change(ipamBlocks, blockName(block), (spec) => {
         address = undefined;
         const chosen = choose(spec);
-        const next = chosen && take(chosen.from, [chosen.address], { handle_id: handle, secondary });
+        const next = chosen && allocate(chosen.from, [chosen.address], { handle_id: handle, secondary });
         address = chosen?.address;
         return next;
       });
       if (!changed) address = undefined;
     } finally {
-      if (!address) await this.#count(handle, block, -1);
+      if (!address) await this.#updateHandle(handle, block, -1);
     }
     return address;
   }
@@ -294,11 +293,11 @@ export class Ipam {
     const block = blockOf(poolOf(found), address.value);
     const isOwn = cluster.configuration.strictAffinity;
     if (!(await this.#store.find(ipamBlocks, blockName(block)))) await this.#blocksOf(owner).claim(block, owner.node, false);
-    const given = await this.#take(block, owner, (spec) => {
-      const rested = this.#rested(spec, cluster);
-      if (isOwn && rested.affinity !== this.#blocksOf(owner).affinityOf(owner.node))
+    const given = await this.#allocate(block, owner, (spec) => {
+      const current = this.#afterCooldown(spec, cluster);
+      if (isOwn && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node))
         throw new Error(`${text} is in another node's block, and strictAffinity forbids borrowing from it`);
-      return { address, from: rested };
+      return { address, from: current };
     });
     if (!given) throw new Error(`${text} cannot be assigned: its block has just been removed, try again`);
   }
@@ -321,13 +320,13 @@ export class Ipam {
         this.#clock.now(),
       );
     });
-    for (const [handle, count] of given) if (handle) await this.#count(handle, block, -count);
-    // A block that nobody has for its own is only there for the addresses in it.
+    for (const [handle, count] of given) if (handle) await this.#updateHandle(handle, block, -count);
+    // A block without an affinity is deleted once it is empty.
     if (left && left.spec.affinity === undefined && isEmpty(left.spec)) await this.#store.delete(ipamBlocks, left);
   }
 
-  /** Notes how many addresses a handle has of a block. */
-  async #count(handle: string, block: Network, by: number): Promise<void> {
+  /** Adjusts a handle's address count for a block. */
+  async #updateHandle(handle: string, block: Network, by: number): Promise<void> {
     const [name, cidr] = [handleName(handle), formatNetwork(block)];
     for (;;) {
       const found = await this.#store.change(ipamHandles, name, (spec) => {
@@ -344,6 +343,6 @@ export class Ipam {
 
 const asNetwork = ({ family, value }: Address): Network => ({ family, base: value, prefix: family === "IPv4" ? 32 : 128 });
 
-/** Reservations that leave nothing of a pool's blocks. */
-const whole = (reserved: readonly Network[], { blockSize, network }: Pool): Network[] =>
+/** Returns the reservations that cover whole blocks. */
+const blockReservations = (reserved: readonly Network[], { blockSize, network }: Pool): Network[] =>
   reserved.filter((r) => r.family === network.family && r.prefix <= blockSize);

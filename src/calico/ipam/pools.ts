@@ -1,5 +1,4 @@
-// Which pools a request may have addresses of, and where in them a node looks for a
-// free block. Pure.
+// Selects the pools for a request, and finds free blocks in them.
 import {
   type Family,
   formatNetwork,
@@ -26,10 +25,10 @@ export interface Pool {
 
 export interface PoolRequest {
   family: Family;
-  /** Names or networks, which count whatever the pools select. */
+  /** Pool names or CIDRs, which override the pools' selectors. */
   requested?: readonly string[];
   nodeLabels: Readonly<Record<string, string>>;
-  /** Undefined for what is no pod. */
+  /** Undefined unless the request is for a pod. */
   namespaceLabels?: Readonly<Record<string, string>> | undefined;
   use: Use;
 }
@@ -42,7 +41,6 @@ export function poolOf({ metadata, spec }: IpPool): Pool {
 const selects = (selector: string | undefined, labels: Readonly<Record<string, string>>) =>
   !selector || matches(parseSelector(selector), [labels]);
 
-/** Those that a node may take blocks of. */
 export const selectsNode = ({ spec }: IpPool, labels: Readonly<Record<string, string>>): boolean => selects(spec.nodeSelector, labels);
 
 const allows = ({ spec }: IpPool, use: Use) => (spec.allowedUses ?? ["Workload", "Tunnel"]).includes(use);
@@ -78,14 +76,14 @@ export function choosePools(pools: readonly IpPool[], request: PoolRequest): Poo
   return found;
 }
 
-/** Where a node begins to look, so that several seldom want the same block at once (FNV-1a). */
+/** Hashes the node name (FNV-1a) to a start index, so that nodes rarely compete for a block. */
 function startOf(node: string, blocks: bigint): bigint {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(node)) hash = Math.imul(hash ^ byte, 0x01000193) >>> 0;
   return BigInt(hash) % blocks;
 }
 
-/** The first block from the node's place on that overlaps none of these networks; undefined where the pool is full. */
+/** Returns the first block from the node's start index that overlaps none of `taken`, or undefined if the pool is full. */
 export function freeBlock({ network, blockSize }: Pool, node: string, taken: readonly Network[]): Network | undefined {
   const blocks = sizeOf(network) / (1n << BigInt(widthOf(network.family) - blockSize));
   const names = new Set(taken.filter((t) => t.prefix === blockSize).map(formatNetwork));
@@ -97,7 +95,7 @@ export function freeBlock({ network, blockSize }: Pool, node: string, taken: rea
     const block = nthSubnet(network, blockSize, index);
     const larger = others.find((t) => isLarger(t) && overlaps(t, block));
     if (!larger && !names.has(formatNetwork(block)) && !others.some((t) => overlaps(t, block))) return block;
-    // All of a large network's blocks at once: a pool of IPv6 may have more than anybody can count.
+    // Skip a large network in one step, because an IPv6 pool can have too many blocks to iterate.
     const end = larger ? larger.base + sizeOf(larger) : undefined;
     const left = end === undefined ? 1n : (end - block.base) >> BigInt(widthOf(network.family) - blockSize);
     passed += left < blocks - index ? left : blocks - index;

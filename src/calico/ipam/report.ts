@@ -1,4 +1,4 @@
-// How full pools are, and where what is written of addresses doesn't fit together. Pure.
+// Computes pool utilization and consistency checks, for `calicoctl ipam show` and `ipam check`.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { contains, formatAddress, formatNetwork, type Network, overlaps, parseAddress, parseNetwork, sizeOf } from "../../api/rules/ip.ts";
 import { allocationsOf } from "./block.ts";
@@ -13,7 +13,7 @@ export interface Use {
   reserved: bigint;
 }
 
-/** Of a network that others, which may lie in each other, cover in part or whole. */
+/** Counts a network's addresses that are covered by others, which may be nested. */
 function coveredBy(network: Network, others: readonly Network[]): bigint {
   const inside = others.filter((o) => overlaps(o, network));
   if (inside.some((o) => o.prefix <= network.prefix)) return sizeOf(network);
@@ -71,7 +71,7 @@ export function checkAddresses({ pools, blocks, handles, pods }: CheckInput): Fi
   const given = blocks.flatMap(({ spec }) => allocationsOf(spec));
   const known = new Set(given.map(({ address }) => formatAddress(address)));
   const named = new Set(given.flatMap(({ attribute }) => (attribute.handle_id ? [handleName(attribute.handle_id)] : [])));
-  const there = new Set(handles.map(({ metadata }) => metadata.name!));
+  const existing = new Set(handles.map(({ metadata }) => metadata.name!));
   const isPooled = (ip: string) => {
     const address = parseAddress(ip);
     return address !== undefined && networks.some((network) => contains(network, address));
@@ -83,7 +83,7 @@ export function checkAddresses({ pools, blocks, handles, pods }: CheckInput): Fi
       .map(({ address }) => formatAddress(address))
       .filter((ip) => !used.has(ip)),
     unknown: [...used].filter((ip) => isPooled(ip) && !known.has(ip)),
-    emptyHandles: [...there].filter((name) => !named.has(name)),
-    missingHandles: [...named].filter((name) => !there.has(name)),
+    emptyHandles: [...existing].filter((name) => !named.has(name)),
+    missingHandles: [...named].filter((name) => !existing.has(name)),
   };
 }

@@ -1,8 +1,7 @@
-// What tests of addresses share: an API in which requests of many nodes meet in an
-// order that a seed decides.
+// Interleaves API requests in a seeded random order, for concurrency tests.
 import type { ApiTransport } from "../../client/transport.ts";
 
-/** Lets one waiting request through at a time, whichever comes by chance. Some are carried out and fail all the same, as when a connection breaks. */
+/** Runs one random pending request at a time. With probability `lost`, a write succeeds but reports an error. */
 export function shuffled(api: ApiTransport, random: () => number, lost = 0): ApiTransport {
   const waiting: (() => void)[] = [];
   const next = () => {

@@ -8,9 +8,9 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { ipPools } from "../ipam/model/resources.ts";
 import { followServed } from "../model/served-kinds.ts";
 import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
-import { isClaimed, type Surroundings } from "./load-balancers.ts";
+import { type AssignmentContext, isClaimed } from "./load-balancers.ts";
 
-export function surroundingsOf(informers: InformerFactory, { metadata }: coreV1.Service): Surroundings {
+export function assignmentContext(informers: InformerFactory, { metadata }: coreV1.Service): AssignmentContext {
   const configuration = informers.for(kubeControllersConfigurations).lister.get("default");
   return {
     assignIPs: configuration?.spec?.controllers?.loadBalancer?.assignIPs ?? "AllServices",
@@ -43,7 +43,7 @@ export class LoadBalancerClaims {
   }
 
   has(service: coreV1.Service): boolean {
-    return kinds.every((kind) => this.#informers.has(kind)) && isClaimed(service, surroundingsOf(this.#informers, service));
+    return kinds.every((kind) => this.#informers.has(kind)) && isClaimed(service, assignmentContext(this.#informers, service));
   }
 
   stop(): Promise<void> {

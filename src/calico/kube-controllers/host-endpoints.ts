@@ -4,7 +4,7 @@ import { RE2JS } from "re2js";
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Address, contains, formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
-import { type CalicoHostEndpoint, OPEN_PROFILE } from "../felix/convert/calico.ts";
+import { type CalicoHostEndpoint, DEFAULT_ALLOW_PROFILE } from "../felix/convert/calico.ts";
 import { matches } from "../felix/model/selector.ts";
 import { parseSelector } from "../felix/model/selector-text.ts";
 import type { AutoHostEndpoints, HostEndpointTemplate } from "../resources/kube-controllers.ts";
@@ -68,7 +68,7 @@ function endpointOf(
       node: node.metadata.name!,
       ...(interfaceName ? { interfaceName } : {}),
       ...(expectedIPs.length > 0 ? { expectedIPs } : {}),
-      profiles: [OPEN_PROFILE],
+      profiles: [DEFAULT_ALLOW_PROFILE],
     },
   };
 }

@@ -41,7 +41,7 @@ export class KubeControllers implements Component {
   readonly #shared: Omit<Context, "informers"> & { events: EventRecorder };
   readonly #definitions: InformerFactory;
   readonly #running = new Map<Controller, { informers: InformerFactory; queue: WorkQueue }>();
-  #trouble: string | undefined = "waiting for the CRD cache to sync";
+  #problem: string | undefined = "waiting for the CRD cache to sync";
 
   constructor(options: KubeControllersOptions) {
     const { transport, clock = realClock, autoHostEndpoints } = options;
@@ -67,16 +67,16 @@ export class KubeControllers implements Component {
     });
     this.#definitions.start();
     await synced;
-    this.#trouble = undefined;
+    this.#problem = undefined;
   }
 
   notReady(): string | undefined {
     const factories = [this.#definitions, ...[...this.#running.values()].map(({ informers }) => informers)];
-    return factories.map(({ trouble }) => trouble).find(Boolean) ?? this.#trouble;
+    return factories.map(({ trouble }) => trouble).find(Boolean) ?? this.#problem;
   }
 
   async stop(): Promise<void> {
-    this.#trouble = "stopped";
+    this.#problem = "stopped";
     await this.#definitions.stop();
     await Promise.all([...this.#running.keys()].map((controller) => this.#end(controller)));
     await this.#shared.events.stop();

@@ -9,9 +9,9 @@ import { ExponentialLimiter, WorkQueue } from "../../client/workqueue.ts";
 import { Ipam, LOAD_BALANCER, type Owner } from "../ipam/mod.ts";
 import { type IpamBlock, ipamBlocks, ipPools } from "../ipam/model/resources.ts";
 import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
-import { surroundingsOf } from "./claims.ts";
+import { assignmentContext } from "./claims.ts";
 import type { Context } from "./context.ts";
-import { handleOf, holdersIn, type LoadBalancerPlan, nextIngress, planLoadBalancer, type Wish } from "./load-balancers.ts";
+import { type AddressRequest, handleOf, holdersIn, type LoadBalancerPlan, nextIngress, planLoadBalancer } from "./load-balancers.ts";
 
 const BY_SERVICE = "service";
 /** The queue's key for releasing the blocks of deleted pools. Those of Services have a slash. */
@@ -37,25 +37,25 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
   const warn = (service: coreV1.Service, message: string): void =>
     events.event(referenceTo(service, services), "Warning", "SyncLoadBalancerFailed", message);
 
-  const allocate = async (service: coreV1.Service, wish: Wish): Promise<Address> => {
+  const allocate = async (service: coreV1.Service, request: AddressRequest): Promise<Address> => {
     const { name = "", namespace = "" } = service.metadata;
     const attributes = { service: name, namespace, type: "LoadBalancer", timestamp: new Date(clock.now()).toISOString() };
     const owner: Owner = { handle: handleOf(service), node: LOAD_BALANCER, use: "LoadBalancer", attributes };
-    if (!("address" in wish)) return ipam.assign({ ...owner, ...wish });
-    await ipam.assignAddress(wish.address, owner);
-    return wish.address;
+    if (!("address" in request)) return ipam.assign({ ...owner, ...request });
+    await ipam.assignAddress(request.address, owner);
+    return request.address;
   };
 
   const sync = async (service: coreV1.Service): Promise<void> => {
     const held = await ipam.addressesOf(handleOf(service));
     let plan: LoadBalancerPlan;
     try {
-      plan = planLoadBalancer(service, held, surroundingsOf(informers, service));
+      plan = planLoadBalancer(service, held, assignmentContext(informers, service));
     } catch (error) {
       return warn(service, (error as Error).message);
     }
     if (plan.problem) warn(service, plan.problem);
-    const results = await Promise.allSettled(plan.assign.map((wish) => allocate(service, wish)));
+    const results = await Promise.allSettled(plan.assign.map((request) => allocate(service, request)));
     const addresses = [...plan.keep, ...results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []))];
     const released = held.filter((address) => !plan.keep.map(formatAddress).includes(formatAddress(address)));
     const ingress = nextIngress(service, plan.isManaged, addresses, released);
@@ -76,11 +76,11 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
     waiting.delete(key);
     const holders = blocks.lister.byIndex(BY_SERVICE, key).flatMap(({ spec }) => holdersIn(spec).filter(({ service }) => service === key));
     if (holders.length === 0 && allServices.lister.get(key)?.spec?.type !== "LoadBalancer") return;
-    // Not from the cache: nothing is released on the word of an old version.
+    // Bypass the cache, so that a stale version cannot cause a release.
     const service = await transport
       .get<coreV1.Service>({ ...services, ...splitKey(key) })
       .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
-    // Those of a deleted Service, which may have a successor of the same name.
+    // Release the addresses of a deleted Service, which may have been recreated with the same name.
     for (const { handle } of holders) if (!service || handle !== handleOf(service)) await ipam.releaseHandle(handle);
     if (service) await sync(service);
   };

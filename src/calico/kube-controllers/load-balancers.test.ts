@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import type { IpPool } from "../ipam/model/resources.ts";
-import { isClaimed, planLoadBalancer, type Surroundings } from "./load-balancers.ts";
+import { type AssignmentContext, isClaimed, planLoadBalancer } from "./load-balancers.ts";
 
 const pool = (name: string, cidr: string, more: Partial<IpPool["spec"]> = {}): IpPool => ({
   metadata: { name },
@@ -13,7 +13,7 @@ const manual = pool("manual", "198.51.100.0/24", { assignmentMode: "Manual" });
 const red = pool("red", "203.0.113.0/24", { namespaceSelector: "color == 'red'" });
 const pools = [pods, pool("auto", "192.0.2.0/24"), manual, red, pool("six", "2001:db8::/64")];
 
-interface Case extends Partial<Surroundings> {
+interface Case extends Partial<AssignmentContext> {
   /** Without their prefix. */
   annotations?: Record<string, string>;
   spec?: coreV1.ServiceSpec;
@@ -28,7 +28,7 @@ function outcome({ annotations = {}, spec, held = [], ingress = held, ...more }:
     spec: { type: "LoadBalancer", ipFamilies: ["IPv4"], ...spec },
     status: { loadBalancer: { ingress: ingress.map((ip) => ({ ip })) } },
   };
-  const around: Surroundings = { assignIPs: "AllServices", pools, namespaceLabels: {}, ...more };
+  const around: AssignmentContext = { assignIPs: "AllServices", pools, namespaceLabels: {}, ...more };
   const addresses = held.map((ip) => parseAddress(ip)!);
   const { isManaged, keep, assign, problem } = planLoadBalancer(service, addresses, around);
   // Otherwise both controllers, or neither, would serve a new Service.

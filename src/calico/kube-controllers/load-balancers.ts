@@ -11,11 +11,10 @@ const CLASS = "calico";
 const ADDRESSES = "projectcalico.org/loadBalancerIPs";
 const poolAnnotations = { IPv4: "projectcalico.org/ipv4pools", IPv6: "projectcalico.org/ipv6pools" } as const;
 
-/** What decides about a Service, besides the Service itself. */
-export interface Surroundings {
+/** The inputs of an assignment, besides the Service itself. */
+export interface AssignmentContext {
   assignIPs: AssignIps;
   pools: readonly IpPool[];
-  /** Of the Service's namespace. */
   namespaceLabels: Readonly<Record<string, string>>;
 }
 
@@ -36,7 +35,7 @@ const has = ({ spec }: IpPool, address: Address): boolean => contains(parseNetwo
 const familiesOf = ({ spec }: coreV1.Service): Family[] => (spec?.ipFamilies ?? ["IPv4"]) as Family[];
 const ingressOf = ({ status }: coreV1.Service): readonly coreV1.LoadBalancerIngress[] => status?.loadBalancer?.ingress ?? [];
 
-const automatic = (family: Family, { pools, namespaceLabels }: Surroundings): string[] =>
+const automatic = (family: Family, { pools, namespaceLabels }: AssignmentContext): string[] =>
   automaticPools(usable(pools), { family, nodeLabels: {}, namespaceLabels, use: "LoadBalancer" }).map(({ name }) => name);
 
 /** Whether a Service asks for Calico, leaves the choice open, or is not Calico's to serve. */
@@ -47,21 +46,21 @@ function choiceOf({ metadata, spec }: coreV1.Service, assignIPs: AssignIps): "ca
 }
 
 /** Whether another controller has to leave the Service to Calico. */
-export function isClaimed(service: coreV1.Service, around: Surroundings): boolean {
-  const choice = choiceOf(service, around.assignIPs);
-  if (choice !== "open") return choice === "calico" && usable(around.pools).length > 0;
-  return ingressOf(service).length === 0 && familiesOf(service).some((family) => automatic(family, around).length > 0);
+export function isClaimed(service: coreV1.Service, context: AssignmentContext): boolean {
+  const choice = choiceOf(service, context.assignIPs);
+  if (choice !== "open") return choice === "calico" && usable(context.pools).length > 0;
+  return ingressOf(service).length === 0 && familiesOf(service).some((family) => automatic(family, context).length > 0);
 }
 
-/** One address to allocate: this very one, or any of these pools. */
-export type Wish = { address: Address } | { family: Family; pools: readonly string[] };
+/** A specific address, or any from these pools. */
+export type AddressRequest = { address: Address } | { family: Family; pools: readonly string[] };
 
 export interface LoadBalancerPlan {
   /** False if the status is another controller's, and only loses Calico's addresses. */
   isManaged: boolean;
   /** The addresses that it has and keeps. The others are released. */
   keep: Address[];
-  assign: Wish[];
+  assign: AddressRequest[];
   /** What the Service asks for and cannot get. */
   problem?: string;
 }
@@ -108,9 +107,9 @@ function requestedPools(service: coreV1.Service, family: Family, pools: readonly
  * Throws an Error for an invalid annotation, after which the Service stays as it is.
  * @param held the addresses of its handle
  */
-export function planLoadBalancer(service: coreV1.Service, held: readonly Address[], around: Surroundings): LoadBalancerPlan {
-  const pools = usable(around.pools);
-  const choice = choiceOf(service, around.assignIPs);
+export function planLoadBalancer(service: coreV1.Service, held: readonly Address[], context: AssignmentContext): LoadBalancerPlan {
+  const pools = usable(context.pools);
+  const choice = choiceOf(service, context.assignIPs);
   const unmanaged: LoadBalancerPlan = { isManaged: false, keep: [], assign: [] };
   if (choice === "calico" && pools.length === 0) return { ...unmanaged, problem: "no IPPool has allowedUses: [LoadBalancer]" };
   const isHeld = (address: Address) => held.some(({ family, value }) => family === address.family && value === address.value);
@@ -130,7 +129,7 @@ export function planLoadBalancer(service: coreV1.Service, held: readonly Address
     const mayKeep = (address: Address) =>
       requested?.some((pool) => has(pool, address)) ?? !pools.some((pool) => pool.spec.assignmentMode === "Manual" && has(pool, address));
     const kept = held.find((address) => address.family === family && mayKeep(address));
-    const names = requested?.map(({ metadata }) => metadata.name!) ?? automatic(family, around);
+    const names = requested?.map(({ metadata }) => metadata.name!) ?? automatic(family, context);
     if (kept) plan.keep.push(kept);
     else if (names.length > 0) plan.assign.push({ family, pools: names });
     else if (choice === "calico") plan.problem = `no enabled ${family} IPPool for LoadBalancers is automatic and selects the namespace`;
@@ -139,9 +138,9 @@ export function planLoadBalancer(service: coreV1.Service, held: readonly Address
 }
 
 /**
- * What the Service's status has to list; undefined if it does already.
- * @param addresses what it has now
- * @param released what it is about to lose
+ * Returns the new ingress list, or undefined if the status is up-to-date.
+ * @param addresses the Service's current addresses
+ * @param released those that are about to be released
  */
 export function nextIngress(
   service: coreV1.Service,

@@ -1,5 +1,4 @@
-// What a node tells others of itself by annotations, which upstream's components read
-// and write as well.
+// Calico's Node annotations, which upstream's components read and write too.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Family, parseAddress } from "../../api/rules/ip.ts";
 import { nodes, resource } from "../../client/resources.ts";
@@ -9,10 +8,10 @@ import type { ListedAddresses } from "../../network/kernel/addresses.ts";
 
 const PREFIX = "projectcalico.org/";
 
-/** Where other hosts reach this one: with the length of the network that they share, "100.64.0.2/24". */
+/** The host's addresses with their prefix lengths, such as "100.64.0.2/24". */
 export type HostAddresses = Readonly<Partial<Record<Family, string>>>;
 
-/** Those of an interface, also while nothing hangs on it. Throws an Error where it has none. */
+/** Returns an interface's addresses, even without a carrier. Throws if it has none. */
 export async function addressesOf(link: string, preferred?: string): Promise<HostAddresses> {
   const [listed] = await new IpRoute().list<ListedAddresses>("ip", [`address show dev ${link}`]);
   const all = (listed!.rows[0]?.addr_info ?? []).filter(({ scope }) => scope === "global");
@@ -24,7 +23,7 @@ export async function addressesOf(link: string, preferred?: string): Promise<Hos
 }
 
 /** Interfaces of container runtimes and pod networks, which upstream leaves out too. */
-const NOT_THE_HOSTS =
+const EXCLUDED_INTERFACES =
   /^(docker|cbr|dummy|podman|virbr|lxcbr|veth|lo|br-|cali|tunl|flannel|kube-ipvs|cni|vxlan(-v6)?\.calico|wireguard\.cali|wg-v6\.cali|nodelocaldns|c[viw]6?-[0-9a-f]{8}$)/;
 
 /** The value of the annotation `Interfaces`, from which templates make host endpoints: this host's interfaces that have an address. */
@@ -32,24 +31,24 @@ export async function listInterfaces(): Promise<string> {
   const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", ["address show"]);
   const interfaces = listed!.rows
     .map(({ ifname, addr_info }) => ({ name: ifname, addresses: addr_info.filter(({ scope }) => scope === "global").map((a) => a.local) }))
-    .filter(({ name, addresses }) => addresses.length > 0 && !NOT_THE_HOSTS.test(name));
+    .filter(({ name, addresses }) => addresses.length > 0 && !EXCLUDED_INTERFACES.test(name));
   return JSON.stringify(interfaces.sort((a, b) => (a.name < b.name ? -1 : 1)));
 }
 
 /** By name without the prefix. */
 export type Annotations = Readonly<Record<string, string | null>>;
 
-/** Has the node say this of itself. What it says already is no request. */
+/** Sets or removes annotations. It sends no request if they are up-to-date. */
 export async function annotate(transport: ApiTransport, node: coreV1.Node, wanted: Annotations): Promise<void> {
   const has = node.metadata.annotations ?? {};
   const missing = Object.entries(wanted).filter(([name, value]) => (has[PREFIX + name] ?? null) !== value);
   if (missing.length === 0) return;
   const annotations = Object.fromEntries(missing.map(([name, value]) => [PREFIX + name, value]));
-  // Its role lets it change a node's status alone, and annotations come with that.
+  // calico-node may only patch the status, which can also change annotations.
   await resource(transport, nodes).patch(node.metadata.name!, "merge", { metadata: { annotations } }, { subresource: "status" });
 }
 
-/** An address that a node says of itself, without the length of its network. */
+/** Returns the address in an annotation, without its prefix length. */
 export function annotated(node: coreV1.Node, name: string): ReturnType<typeof parseAddress> {
   const text = node.metadata.annotations?.[PREFIX + name];
   return text === undefined ? undefined : parseAddress(text.split("/")[0]!);

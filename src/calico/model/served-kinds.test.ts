@@ -10,9 +10,9 @@ const [tiers, pools] = [
   collection("example.org", "v1", "pools", "Pool", "Cluster"),
 ];
 
-test("kinds are told of while their definitions are served, by one watch that keeps no schemas", async () => {
+test("kinds are reported while their CRDs are established, from one watch that keeps no schemas", async () => {
   const api = new MemoryApi();
-  const said: string[] = [];
+  const events: string[] = [];
   const define = (name: string, status: "True" | "False") => ({
     metadata: { name },
     spec: { versions: [{ schema: { openAPIV3Schema: {} } }] },
@@ -23,12 +23,12 @@ test("kinds are told of while their definitions are served, by one watch that ke
   await api.create(definitions, define("others.example.org", "True"));
   await using informers = new InformerFactory(api);
   const synced = followServed(informers, [tiers, pools], {
-    served: ({ kind }) => void said.push(kind),
-    gone: ({ kind }) => void said.push(`no ${kind}`),
+    served: ({ kind }) => void events.push(kind),
+    gone: ({ kind }) => void events.push(`no ${kind}`),
   });
   informers.start();
   await synced;
-  expect(said.splice(0)).toEqual(["Tier"]);
+  expect(events.splice(0)).toEqual(["Tier"]);
   expect(
     informers
       .for(definitions)
@@ -37,8 +37,8 @@ test("kinds are told of while their definitions are served, by one watch that ke
   ).toEqual([undefined, undefined, undefined] as never);
 
   const until = async (count: number) => {
-    while (said.length < count) await Bun.sleep(1);
-    return said.splice(0);
+    while (events.length < count) await Bun.sleep(1);
+    return events.splice(0);
   };
   await api.update({ ...definitions, name: "pools.example.org", subresource: "status" }, define("pools.example.org", "True"));
   expect(await until(1)).toEqual(["Pool"]);

@@ -1,5 +1,4 @@
-// Which kinds a cluster has, from the moment that somebody defines them until their
-// definition goes. One watch of all definitions tells.
+// Tracks which kinds have an established CRD, with a single watch.
 import type * as apiextensionsV1 from "../../api/gen/apiextensions/v1.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { builtin, type Collection } from "../../client/resources.ts";
@@ -9,14 +8,13 @@ const definitions = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
 const isServed = ({ status }: apiextensionsV1.CustomResourceDefinition): boolean =>
   status?.conditions?.some((c) => c.type === "Established" && c.status === "True") ?? false;
 
-/** Of schemas, which clusters can have megabytes of, nobody asks here. */
+/** Drops the schemas, which can take megabytes. */
 const withoutSchemas = ({ metadata, status }: apiextensionsV1.CustomResourceDefinition): apiextensionsV1.CustomResourceDefinition =>
   ({ metadata, status: { conditions: status?.conditions ?? [] } }) as unknown as apiextensionsV1.CustomResourceDefinition;
 
 /**
- * Tells which of some kinds are served.
- * @param served called once until the kind has gone
- * @returns resolves, after `informers` have been started, when all has been told that there is
+ * Calls `served` when a kind's CRD is established, and `gone` when it is deleted. Resolves after the initial sync, for
+ * which the caller must start `informers`.
  */
 export function followServed<K extends Collection>(
   informers: InformerFactory,
@@ -25,7 +23,7 @@ export function followServed<K extends Collection>(
 ): Promise<void> {
   const byName = new Map(kinds.map((kind) => [`${kind.resource}.${kind.group}`, kind]));
   const known = new Set<K>();
-  const look = (definition: apiextensionsV1.CustomResourceDefinition) => {
+  const onDefinition = (definition: apiextensionsV1.CustomResourceDefinition) => {
     const kind = byName.get(definition.metadata.name!);
     if (!kind || known.has(kind) || !isServed(definition)) return;
     known.add(kind);
@@ -33,8 +31,8 @@ export function followServed<K extends Collection>(
   };
   const informer = informers.for(definitions, { keep: withoutSchemas });
   informer.on({
-    add: look,
-    update: (_, definition) => look(definition),
+    add: onDefinition,
+    update: (_, definition) => onDefinition(definition),
     delete: ({ metadata }) => {
       const kind = byName.get(metadata.name!);
       if (kind && known.delete(kind)) gone(kind);

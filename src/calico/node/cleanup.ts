@@ -1,24 +1,24 @@
-// Undoes what Calico did to a host, which pods need for as long as there are any.
+// Removes Calico's routes, devices and tables from a host. Running pods lose their connectivity.
 import { IpRoute } from "../../network/iproute.ts";
 import { Nft } from "../../network/nft.ts";
 
-interface Left {
+interface CleanupOptions {
   /** Marks the speaker's routes in the kernel. */
   protocol: number;
-  /** Devices of tunnels. */
+  /** The tunnel devices. */
   links: readonly string[];
-  /** Of nftables. */
+  /** The nftables tables. */
   tables: readonly string[];
 }
 
-export async function cleanup({ protocol, links, tables }: Left): Promise<void> {
+export async function cleanup({ protocol, links, tables }: CleanupOptions): Promise<void> {
   const ip = new IpRoute();
-  const [routes, there] = await ip.list<{ dst: string; type?: string; protocol?: string; table?: string; ifname?: string }>("ip", [
+  const [routes, devices] = await ip.list<{ dst: string; type?: string; protocol?: string; table?: string; ifname?: string }>("ip", [
     "route show table all",
     "link show",
   ]);
   const own = routes!.rows.filter((route) => route.protocol === String(protocol));
-  const gone = there!.rows.filter(({ ifname = "" }) => links.includes(ifname));
+  const gone = devices!.rows.filter(({ ifname = "" }) => links.includes(ifname));
   await ip.must("ip", [
     ...own.map(({ type = "unicast", dst, table = "main" }) => `route del ${type} ${dst} protocol ${protocol} table ${table}`),
     // The kernel's own tunnel can't be deleted.

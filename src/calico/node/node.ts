@@ -1,5 +1,4 @@
-// What calico/node is on a host, without its policies: the node's address, the
-// speaker of BGP, and addresses that were never given back.
+// calico-node without policy enforcement: it publishes the node's address, and runs BGP, the overlay and IPAM garbage collection.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseAddress } from "../../api/rules/ip.ts";
@@ -23,11 +22,11 @@ export interface CalicoNodeOptions {
   nodeName: string;
   /** The interface that leads to the other hosts. */
   uplink: string;
-  /** Which of its IPv4 addresses; by default the first. */
+  /** One of the uplink's IPv4 addresses. The first by default. */
   address?: string | undefined;
   /** An address of the host in a pool. The node claims its block, so that other hosts have a route to it. */
   announced?: string | undefined;
-  /** Where commands reach the speaker; "" for none. */
+  /** The control socket's path, or "" for none. */
   controlSocket: string;
   /** Marks the speaker's routes in the kernel. */
   protocol: number;
@@ -35,10 +34,10 @@ export interface CalicoNodeOptions {
   clock?: Clock;
 }
 
-/** Milliseconds between looks for addresses that nobody has. */
-const COLLECTION = 120_000;
-const LEAST_COLLECTION = 5000;
-/** Of namespaces for the passwords of peers; that of calico-node in other clusters, too. */
+/** In milliseconds. */
+const GC_INTERVAL = 120_000;
+const MIN_GC_INTERVAL = 5000;
+/** The namespace of the Secrets with BGP passwords. */
 const NAMESPACE = "kube-system";
 
 export class CalicoNode implements Component {
@@ -52,7 +51,7 @@ export class CalicoNode implements Component {
   readonly #reporter: Reporter;
   readonly #end = new AbortController();
   #collecting: Promise<void> = Promise.resolve();
-  #trouble: string | undefined = "waiting for the node to be registered";
+  #problem: string | undefined = "waiting for the node to be registered";
 
   constructor(options: CalicoNodeOptions) {
     this.#o = options;
@@ -81,16 +80,16 @@ export class CalicoNode implements Component {
     if (announced) await this.#ipam.claimBlockOf(parseAddress(announced)!, nodeName);
     await annotate(transport, node, { IPv4Address: IPv4, IPv6Address: IPv6, Interfaces: interfaces });
     await Promise.all([this.#bgp.start(), this.#overlay.start()]);
-    this.#trouble = undefined;
+    this.#problem = undefined;
     this.#reporter.start();
     this.#collecting = this.#collect();
   }
 
   notReady(): string | undefined {
-    return this.#trouble ?? this.#overlay.notReady() ?? this.#bgp.notReady();
+    return this.#problem ?? this.#overlay.notReady() ?? this.#bgp.notReady();
   }
 
-  /** Of pods' links. */
+  /** The pods' MTU. */
   get mtu(): number {
     return this.#overlay.mtu;
   }
@@ -99,15 +98,15 @@ export class CalicoNode implements Component {
     return this.#bgp.metrics();
   }
 
-  /** What the kernel does for pods goes on. */
+  /** Routes and devices stay in place. */
   async stop(): Promise<void> {
     this.#end.abort();
-    this.#trouble = "stopped";
+    this.#problem = "stopped";
     await Promise.all([this.#bgp.stop(), this.#overlay.stop(), this.#reporter.stop()]);
     await this.#collecting;
   }
 
-  /** The node's object, once the kubelet has made it; undefined where this ends before. */
+  /** Waits for the kubelet to create the Node. Resolves with undefined if this is stopped first. */
   async #registered(): Promise<coreV1.Node | undefined> {
     const { signal } = this.#end;
     const found = Promise.withResolvers<coreV1.Node | undefined>();
@@ -138,12 +137,12 @@ export class CalicoNode implements Component {
     const { signal } = this.#end;
     let grace: number | undefined;
     while (!signal.aborted) {
-      await wait(this.#clock, Math.min(COLLECTION, Math.max(grace || COLLECTION, LEAST_COLLECTION)), signal);
+      await wait(this.#clock, Math.min(GC_INTERVAL, Math.max(grace || GC_INTERVAL, MIN_GC_INTERVAL)), signal);
       if (signal.aborted) return;
       try {
         grace = await this.#leakGracePeriod();
         if (grace === 0) continue;
-        const addresses = await collector.look(this.#clock.elapsed(), grace);
+        const addresses = await collector.collect(this.#clock.elapsed(), grace);
         if (addresses > 0) this.#log.info("Released leaked IP addresses", { addresses });
       } catch (error) {
         this.#log.warn("Failed to check for leaked IP addresses", { err: (error as Error).message });

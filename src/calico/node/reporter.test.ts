@@ -5,12 +5,12 @@ import { MemoryApi } from "../../testing/memory-api.ts";
 import { type CalicoNodeStatus, calicoNodeStatuses, type ReportClass } from "../resources/node-status.ts";
 import { Reporter } from "./reporter.ts";
 
-test("a node answers what is asked about it, again and again, and nothing else", async () => {
+test("a node periodically updates its own CalicoNodeStatuses, and no others", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
-  const asked: string[] = [];
+  const requests: string[] = [];
   const report = (classes: readonly ReportClass[]) => {
-    asked.push(classes.join());
+    requests.push(classes.join());
     return {};
   };
   const reporter = new Reporter({ transport: api, nodeName: "n1", report, clock, log: logger("test") });
@@ -28,7 +28,7 @@ test("a node answers what is asked about it, again and again, and nothing else",
     await until(async () => (await updated("often")) !== undefined && (await updated("once")) !== undefined);
     clock.advance(10_000);
     await until(async () => (await updated("often")) === "2026-01-01T00:00:10Z");
-    expect([await updated("once"), await updated("other"), asked.length]).toEqual(["2026-01-01T00:00:00Z", undefined, 3]);
+    expect([await updated("once"), await updated("other"), requests.length]).toEqual(["2026-01-01T00:00:00Z", undefined, 3]);
   } finally {
     await reporter.stop();
   }

@@ -1,4 +1,4 @@
-// Answers the CalicoNodeStatuses that ask about this node.
+// Updates this node's CalicoNodeStatus objects.
 import { timestamp } from "../../api/rules/time.ts";
 import type { Clock, Timer } from "../../client/clock.ts";
 import { Informer } from "../../client/informer.ts";
@@ -10,7 +10,7 @@ import { type CalicoNodeStatus, calicoNodeStatuses, type NodeReport, type Report
 export interface ReporterOptions {
   transport: ApiTransport;
   nodeName: string;
-  /** Undefined while there is nothing to tell. */
+  /** Returns undefined while the speaker is not running. */
   report(classes: readonly ReportClass[]): NodeReport | undefined;
   clock: Clock;
   log: Logger;
@@ -24,10 +24,10 @@ export class Reporter {
   constructor(options: ReporterOptions) {
     this.#o = options;
     this.#informer = new Informer(options.transport, calicoNodeStatuses, { clock: options.clock, log: options.log });
-    const put = (asked: CalicoNodeStatus) => void this.#tell(asked);
+    const put = (object: CalicoNodeStatus) => void this.#updateStatus(object);
     this.#informer.on({
       add: put,
-      // Its own answers change the status alone.
+      // Ignore this reporter's own status updates.
       update: (before, now) => before.metadata.generation !== now.metadata.generation && put(now),
       delete: ({ metadata }) => this.#cancel(metadata.name!),
     });
@@ -47,14 +47,14 @@ export class Reporter {
     this.#timers.delete(name);
   }
 
-  async #tell({ metadata, spec }: CalicoNodeStatus): Promise<void> {
+  async #updateStatus({ metadata, spec }: CalicoNodeStatus): Promise<void> {
     const { transport, nodeName, report, clock, log } = this.#o;
     const name = metadata.name!;
     this.#cancel(name);
     if (spec.node !== nodeName) return;
     const again = () => {
       const now = this.#informer.lister.get(name);
-      if (now) void this.#tell(now);
+      if (now) void this.#updateStatus(now);
     };
     if (spec.updatePeriodSeconds > 0) this.#timers.set(name, clock.after(spec.updatePeriodSeconds * 1000, again));
     const found = report(spec.classes);

@@ -1,16 +1,15 @@
-// Addresses that the world outside sees: those of pods, or with natOutgoing that of
-// their host. Pure.
+// Renders the masquerade rules for pools with natOutgoing.
 import { type Family, formatNetwork, type Network } from "../../api/rules/ip.ts";
 import type { NftBase } from "../../network/table.ts";
 
 export interface NatOptions {
   family: Family;
   pools: readonly { network: Network; natOutgoing: boolean }[];
-  /** Networks that see pods' own addresses as well, such as those of the hosts. */
+  /** Further destinations that are not masqueraded, such as the hosts. */
   excluded?: readonly Network[];
   /** "32768:65535"; any port without it. */
   portRange?: string;
-  /** Instead of the host's address on the way. */
+  /** The SNAT address. By default, that of the outgoing interface is used. */
   address?: string;
 }
 
@@ -23,7 +22,7 @@ export function natBase({ family, pools, excluded = [], portRange, address }: Na
   if (translated.length === 0) return undefined;
   const ip = family === "IPv4" ? "ip" : "ip6";
   const inside = [...own.map(({ network }) => network), ...excluded.filter((n) => n.family === family)];
-  const away = `${ip} saddr ${setOf(translated)} ${ip} daddr != @inside`;
+  const outgoing = `${ip} saddr ${setOf(translated)} ${ip} daddr != @inside`;
   const ports = portRange?.replace(":", "-");
   const to = (range = "") =>
     address ? `snat to ${family === "IPv6" ? `[${address}]` : address}${range}` : `masquerade${range ? ` to ${range}` : ""}`;
@@ -33,7 +32,7 @@ export function natBase({ family, pools, excluded = [], portRange, address }: Na
       {
         name: "outgoing",
         hook: "nat hook postrouting priority srcnat + 1",
-        rules: [...(ports ? [`${away} meta l4proto { tcp, udp } ${to(`:${ports}`)}`] : []), `${away} ${to()}`],
+        rules: [...(ports ? [`${outgoing} meta l4proto { tcp, udp } ${to(`:${ports}`)}`] : []), `${outgoing} ${to()}`],
       },
     ],
   };

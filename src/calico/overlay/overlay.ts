@@ -1,5 +1,5 @@
-// Keeps a host's part in pools that wrap packets or translate addresses: its devices,
-// the routes over them, and tables of NAT. Pools without either leave no trace here.
+// Manages a node's VXLAN, IPIP and WireGuard devices, their routes, and outgoing NAT. It creates nothing for pools that
+// use none of them.
 
 import { type Address, type Family, formatAddress, formatNetwork, type Network, parseNetwork, widthOf } from "../../api/rules/ip.ts";
 import type { Clock } from "../../client/clock.ts";
@@ -21,8 +21,8 @@ import { type IpamBlock, type IpPool, ipamBlocks, ipPools } from "../ipam/model/
 import { isForLoadBalancers } from "../ipam/pools.ts";
 import { annotate, annotated } from "../model/annotations.ts";
 import { type FelixSpec, felixConfigurations, felixSpecFor } from "../resources/felix.ts";
-import { Translation } from "./translation.ts";
-import { isOn, type OverlayHost, type OverlayPool, type Share, wanted, wrapped } from "./wanted.ts";
+import { NatTables } from "./nat-tables.ts";
+import { encapsulatedPools, isOn, type NodeNetwork, type OverlayHost, type OverlayPool, overlayRoutes } from "./routes.ts";
 import { WireGuard, type WireGuardNames, type WireGuardSettings, wireguardSettings } from "./wireguard.ts";
 
 export interface OverlayOptions {
@@ -32,11 +32,11 @@ export interface OverlayOptions {
   /** The interface that leads to the other hosts. */
   uplink: string;
   uplinkMtu: number;
-  /** Names of the devices that wrap packets. */
+  /** The names of the tunnel devices. */
   links: Readonly<Record<Family | "ipip", string>>;
-  /** Of the tables of NAT, one for each family. */
+  /** The name of the NAT tables. */
   tableName: string;
-  /** Number of the vxlan: the kernel takes one device of a number and port. */
+  /** The VXLAN network identifier. The kernel allows one device per VNI and port. */
   vni: number;
   wireguard: WireGuardNames;
   /** Take precedence over every FelixConfiguration. */
@@ -50,27 +50,27 @@ const PROTOCOL = "80";
 const families: readonly Family[] = ["IPv4", "IPv6"];
 const PORT = 4789;
 const PERIOD = 90_000;
-/** Bytes that stand around a pod's packet. */
+/** The encapsulation overhead in bytes. */
 const overhead = { IPv4: 50, IPv6: 70, ipip: 20 } as const;
 
-/** How a node tells of its end, as upstream's does. */
+/** Upstream's annotation and handle names for a node's VTEP. */
 const annotationsOf = {
   IPv4: { address: "IPv4VXLANTunnelAddr", mac: "VXLANTunnelMACAddr", host: "IPv4Address", handle: "vxlan-tunnel-addr" },
   IPv6: { address: "IPv6VXLANTunnelAddr", mac: "VXLANTunnelMACAddrV6", host: "IPv6Address", handle: "vxlan-v6-tunnel-addr" },
 } as const;
 
 const isUnder = (network: Network, pool: Network) => pool.family === network.family && pool.prefix <= network.prefix;
-const alone = ({ family, value }: Address): Network => ({ family, base: value, prefix: widthOf(family) });
+const hostNetwork = ({ family, value }: Address): Network => ({ family, base: value, prefix: widthOf(family) });
 
-/** Blocks by their node, and addresses that pods of other nodes have of them. */
-export function sharesOf(blocks: readonly IpamBlock[]): Share[] {
+/** Returns each node's blocks and borrowed addresses. */
+export function nodeNetworksOf(blocks: readonly IpamBlock[]): NodeNetwork[] {
   return blocks.flatMap(({ spec }) => {
     const owner = spec.affinity?.match(/^host:(.*)/)?.[1];
-    const lent = allocationsOf(spec).flatMap(({ address, attribute }) => {
+    const borrowed = allocationsOf(spec).flatMap(({ address, attribute }) => {
       const host = attribute.secondary?.node;
-      return host !== undefined && host !== owner ? [{ network: alone(address), host }] : [];
+      return host !== undefined && host !== owner ? [{ network: hostNetwork(address), host }] : [];
     });
-    return [...(owner ? [{ network: parseNetwork(spec.cidr), host: owner }] : []), ...lent];
+    return [...(owner ? [{ network: parseNetwork(spec.cidr), host: owner }] : []), ...borrowed];
   });
 }
 
@@ -78,55 +78,55 @@ export class Overlay {
   readonly #o: OverlayOptions;
   readonly #ip = new IpRoute();
   readonly #informers: InformerFactory;
-  readonly #translation: Translation;
+  readonly #nat: NatTables;
   readonly #wireguard: Record<Family, WireGuard>;
   readonly #end = new AbortController();
   #events: RouteEvents | undefined;
   #resync: Resync | undefined;
-  /** Families without a trace of an overlay: each pod's link would have them looked at for nothing. */
+  /** Families with no overlay state. They are skipped, because every new pod triggers a resync. */
   readonly #clean = new Set<Family>();
   #pools: OverlayPool[] = [];
   /** The pools from which pods get addresses. */
   #podPools: Network[] = [];
-  #trouble: string | undefined = "waiting for the IP pool cache to sync";
+  #problem: string | undefined = "waiting for the IP pool cache to sync";
 
   constructor(options: OverlayOptions) {
     this.#o = options;
-    this.#translation = new Translation(options.tableName);
+    this.#nat = new NatTables(options.tableName);
     const { transport, ipam, nodeName } = options;
     const wireguard = (family: Family) => new WireGuard(family, { ...options.wireguard, transport, ipam, nodeName });
     this.#wireguard = { IPv4: wireguard("IPv4"), IPv6: wireguard("IPv6") };
     this.#informers = new InformerFactory(options.transport, { clock: options.clock, log: options.log });
   }
 
-  /** Resolves once the kernel has what it needs. */
+  /** Resolves after the first sync. */
   async start(): Promise<void> {
-    const soon = () => this.#resync?.now();
+    const resync = () => this.#resync?.now();
     for (const of of [nodes, ipPools, felixConfigurations])
-      this.#informers.for(of as typeof nodes).on({ add: soon, update: soon, delete: soon });
+      this.#informers.for(of as typeof nodes).on({ add: resync, update: resync, delete: resync });
     this.#informers.start();
     await this.#informers.synced();
     const { clock } = this.#o;
     const events = new RouteEvents();
     this.#events = events;
-    const changed = () => (events.changed() && (this.#clean.size < families.length || this.#encrypts)) || this.#translation.changed();
+    const changed = () => (events.changed() && (this.#clean.size < families.length || this.#encrypts)) || this.#nat.changed();
     const first = Promise.withResolvers<void>();
-    const look = async () => {
-      await this.#look();
+    const sync = async () => {
+      await this.#sync();
       first.resolve();
     };
-    this.#resync = new Resync({ clock, changed, period: PERIOD }, look, this.#end.signal);
+    this.#resync = new Resync({ clock, changed, period: PERIOD }, sync, this.#end.signal);
     await first.promise;
   }
 
   notReady(): string | undefined {
-    return this.#trouble ?? this.#informers.trouble;
+    return this.#problem ?? this.#informers.trouble;
   }
 
-  /** Of pods: what the way to other hosts leaves them. */
+  /** The pods' MTU: the lowest of all paths to other hosts. */
   get mtu(): number {
-    const ways = wrapped(this.#pools).map(({ network, vxlan }) => this.#mtuOf(isOn(vxlan) ? network.family : "ipip"));
-    return Math.min(this.#o.uplinkMtu, ...ways, ...families.flatMap((family) => this.#encryptionOf(family)?.mtu ?? []));
+    const tunnelMtus = encapsulatedPools(this.#pools).map(({ network, vxlan }) => this.#mtuOf(isOn(vxlan) ? network.family : "ipip"));
+    return Math.min(this.#o.uplinkMtu, ...tunnelMtus, ...families.flatMap((family) => this.#encryptionOf(family)?.mtu ?? []));
   }
 
   async stop(): Promise<void> {
@@ -148,23 +148,22 @@ export class Overlay {
     return families.some((family) => this.#encryptionOf(family));
   }
 
-  async #encrypt(family: Family, shares: readonly Share[], problems: string[]): Promise<string[]> {
+  async #syncWireGuard(family: Family, nodeNetworks: readonly NodeNetwork[], problems: string[]): Promise<string[]> {
     const settings = this.#encryptionOf(family);
     const { lister } = this.#informers.for(nodes);
     const pools = this.#podPools.filter((pool) => pool.family === family);
-    if (settings) return this.#wireguard[family].enable(settings, lister.list(), pools, shares, problems);
+    if (settings) return this.#wireguard[family].enable(settings, lister.list(), pools, nodeNetworks, problems);
     await this.#wireguard[family].disable(lister.get(this.#o.nodeName));
     return [];
   }
 
-  /** Of the device that wraps a family's packets, or those of IPIP. */
+  /** Returns the MTU of a family's VXLAN device, or of the IPIP device. */
   #mtuOf(way: keyof typeof overhead): number {
     const { vxlanMTU, vxlanMTUV6, ipipMTU } = this.#felix;
     return { IPv4: vxlanMTU, IPv6: vxlanMTUV6, ipip: ipipMTU }[way] ?? this.#o.uplinkMtu - overhead[way];
   }
 
-  /** Brings the kernel to what pools and nodes ask for now. */
-  async #look(): Promise<void> {
+  async #sync(): Promise<void> {
     const { log } = this.#o;
     const problems: string[] = [];
     const done: string[] = [];
@@ -177,34 +176,34 @@ export class Overlay {
       }));
       const podPools = pools.filter((pool) => !isForLoadBalancers(pool));
       this.#podPools = podPools.map(({ spec }) => parseNetwork(spec.cidr));
-      const shares = await this.#shares();
-      for (const family of families) done.push(...(await this.#encrypt(family, shares, problems)));
-      for (const family of families) done.push(...(await this.#wrap(family, shares, problems)));
-      done.push(...(await this.#translate(podPools)));
+      const nodeNetworks = await this.#nodeNetworks();
+      for (const family of families) done.push(...(await this.#syncWireGuard(family, nodeNetworks, problems)));
+      for (const family of families) done.push(...(await this.#syncTunnels(family, nodeNetworks, problems)));
+      done.push(...(await this.#syncNat(podPools)));
     } catch (error) {
       problems.push((error as Error).message);
     }
     for (const what of done) log.info(what, {}, 1);
-    const trouble = problems.length > 0 ? problems.join("; ") : undefined;
-    if (trouble && trouble !== this.#trouble) log.warn("Failed to sync the overlay network", { problems: trouble });
-    this.#trouble = trouble;
+    const problem = problems.length > 0 ? problems.join("; ") : undefined;
+    if (problem && problem !== this.#problem) log.warn("Failed to sync the overlay network", { problems: problem });
+    this.#problem = problem;
   }
 
-  /** Blocks change with each pod of the cluster, and matter only to pools that wrap or are encrypted. */
-  async #shares(): Promise<Share[]> {
-    const isNeeded = wrapped(this.#pools).length > 0 || this.#encrypts;
+  /** Blocks change with every pod, so they are only watched if a pool is encapsulated or encrypted. */
+  async #nodeNetworks(): Promise<NodeNetwork[]> {
+    const isNeeded = encapsulatedPools(this.#pools).length > 0 || this.#encrypts;
     if (!isNeeded) {
       if (this.#informers.has(ipamBlocks)) await this.#informers.drop(ipamBlocks);
       return [];
     }
     if (!this.#informers.has(ipamBlocks)) {
-      const soon = () => this.#resync?.now();
+      const resync = () => this.#resync?.now();
       const informer = this.#informers.for(ipamBlocks);
-      informer.on({ add: (_, initial) => initial || soon(), update: soon, delete: soon });
+      informer.on({ add: (_, initial) => initial || resync(), update: resync, delete: resync });
       informer.start();
       await informer.synced;
     }
-    return sharesOf(this.#informers.for(ipamBlocks).lister.list());
+    return nodeNetworksOf(this.#informers.for(ipamBlocks).lister.list());
   }
 
   #hosts(family: Family): { self: Network | undefined; hosts: OverlayHost[] } {
@@ -224,10 +223,10 @@ export class Overlay {
     return { self, hosts };
   }
 
-  /** The devices and routes of a family. */
-  async #wrap(family: Family, all: readonly Share[], problems: string[]): Promise<string[]> {
+  /** Syncs a family's tunnel devices and routes. */
+  async #syncTunnels(family: Family, all: readonly NodeNetwork[], problems: string[]): Promise<string[]> {
     const { links, uplink, nodeName } = this.#o;
-    const own = wrapped(this.#pools).filter(({ network }) => network.family === family);
+    const own = encapsulatedPools(this.#pools).filter(({ network }) => network.family === family);
     if (own.length > 0) this.#clean.delete(family);
     else if (this.#clean.has(family)) return [];
     const { self, hosts } = this.#hosts(family);
@@ -236,14 +235,14 @@ export class Overlay {
     const me = hosts.find(({ name }) => name === nodeName);
     if (usesVxlan && me) done.push(...(await this.#vxlan(family, me, own)));
     const ipip = family === "IPv4" && own.some((pool) => isOn(pool.ipip)) ? await this.#ipip(me, problems) : undefined;
-    const shares = all.filter(({ network }) => network.family === family);
+    const nodeNetworks = all.filter(({ network }) => network.family === family);
     const way = self
-      ? wanted({
+      ? overlayRoutes({
           family,
           self: { name: nodeName, within: self },
           hosts,
           pools: own,
-          shares,
+          nodeNetworks,
           links: { uplink, vxlan: links[family], ...(ipip ? { ipip } : {}) },
         })
       : { routes: [], vteps: [], problems: [] };
@@ -251,32 +250,32 @@ export class Overlay {
     const devices = [links[family], links.ipip];
     const [routes, neighbors] = await this.#ip.list("ip", ["route show table all", `neighbour show dev ${links[family]}`]);
     const [forwarding] = await this.#ip.list<ListedForwarding>("bridge", [`fdb show dev ${links[family]}`]);
-    // Another cluster's Calico on this host has the same mark, and other devices.
+    // Another cluster on this host uses the same route protocol, but other devices.
     const listed = (routes!.rows as ListedRoute[]).filter(({ dev }) => dev !== undefined && [...devices, uplink].includes(dev));
     const scope = { protocol: PROTOCOL, networks: [{ family, base: 0n, prefix: 0 }], devices };
-    // Routes come last: the kernel would ask for the gateway's MAC address, which nobody answers.
+    // Add routes last, or the kernel would send ARP requests for the gateway that nothing answers.
     if (usesVxlan) {
       done.push(...(await runCommands(this.#ip, "bridge", forwardingChanges(links[family], way.vteps, forwarding!.rows), problems)));
       const found = neighbors!.rows as ListedNeighbor[];
       done.push(...(await runCommands(this.#ip, "ip", neighborChanges(links[family], way.vteps, found), problems)));
     }
     done.push(...(await runCommands(this.#ip, "ip", routeChanges(way.routes, listed, scope), problems)));
-    // After the routes over it.
+    // Delete the device after its routes.
     if (!usesVxlan && neighbors!.failed === undefined) {
       done.push(...(await runCommands(this.#ip, "ip", [`link delete ${links[family]}`], problems)));
-      await this.#forget(family);
+      await this.#releaseVxlanAddress(family);
     }
     if (own.length === 0 && problems.length === 0) this.#clean.add(family);
     return done;
   }
 
-  /** Makes the device, whose address is one of the pool, and tells others of it. */
+  /** Creates the VXLAN device with an address from the pool, and publishes it on the Node. */
   async #vxlan(family: Family, me: OverlayHost, pools: readonly OverlayPool[]): Promise<string[]> {
     const { ipam, nodeName, transport, links, uplink, vni } = this.#o;
     const names = annotationsOf[family];
     const handle = `${names.handle}-${nodeName}`;
     const inVxlan = pools.filter(({ vxlan }) => isOn(vxlan)).map(({ network }) => network);
-    const has = (await ipam.addressesOf(handle)).find((address) => inVxlan.some((network) => isUnder(alone(address), network)));
+    const has = (await ipam.addressesOf(handle)).find((address) => inVxlan.some((network) => isUnder(hostNetwork(address), network)));
     const address =
       has ??
       (await ipam.assign({
@@ -297,15 +296,15 @@ export class Overlay {
       link: uplink,
       local: formatAddress(me.address),
     };
-    const { commands } = deviceChanges(device, alone(address), found!.rows[0]);
+    const { commands } = deviceChanges(device, hostNetwork(address), found!.rows[0]);
     await this.#ip.must("ip", commands);
     const node = this.#informers.for(nodes).lister.get(nodeName)!;
     await annotate(transport, node, { [names.address]: formatAddress(address), [names.mac]: mac });
     return commands;
   }
 
-  /** Gives back the address of a device that is gone, and has others hear of it. */
-  async #forget(family: Family): Promise<void> {
+  /** Releases the VXLAN address, and removes its annotations. */
+  async #releaseVxlanAddress(family: Family): Promise<void> {
     const { ipam, nodeName, transport } = this.#o;
     const names = annotationsOf[family];
     await ipam.releaseHandle(`${names.handle}-${nodeName}`);
@@ -313,7 +312,7 @@ export class Overlay {
     if (node) await annotate(transport, node, { [names.address]: null, [names.mac]: null });
   }
 
-  /** The device that wraps packets in IP; undefined where the kernel has none. */
+  /** Creates the IPIP device. Returns undefined if the kernel does not support it. */
   async #ipip(me: OverlayHost | undefined, problems: string[]): Promise<string | undefined> {
     const name = this.#o.links.ipip;
     if (!me) return undefined;
@@ -333,14 +332,13 @@ export class Overlay {
     return undefined;
   }
 
-  /** Has pods of pools with natOutgoing talk to the outside from this host's address. */
-  #translate(all: readonly IpPool[]): Promise<string[]> {
+  #syncNat(all: readonly IpPool[]): Promise<string[]> {
     const pools = all.map(({ spec }) => ({ network: parseNetwork(spec.cidr), natOutgoing: spec.natOutgoing ?? false }));
     const { natPortRange: portRange, natOutgoingAddress: address, natOutgoingExclusions } = this.#felix;
-    const sparesHosts = natOutgoingExclusions === "IPPoolsAndHostIPs";
-    return this.#translation.ensure((family) => ({
+    const excludesHosts = natOutgoingExclusions === "IPPoolsAndHostIPs";
+    return this.#nat.ensure((family) => ({
       pools,
-      ...(sparesHosts ? { excluded: this.#hosts(family).hosts.map((host) => alone(host.address)) } : {}),
+      ...(excludesHosts ? { excluded: this.#hosts(family).hosts.map((host) => hostNetwork(host.address)) } : {}),
       ...(portRange ? { portRange } : {}),
       ...(address && family === "IPv4" ? { address } : {}),
     }));

@@ -10,7 +10,7 @@ const planWith = (keys: (string | undefined)[]) =>
     self: "n0",
     hosts: keys.map((publicKey, i) => ({ name: `n${i}`, address: parseAddress(`192.0.2.${i + 1}`)!, publicKey })),
     pools: [parseNetwork("10.244.0.0/16")],
-    shares: keys.map((_, i) => ({ network: parseNetwork(`10.244.${i}.0/26`), host: `n${i}` })),
+    nodeNetworks: keys.map((_, i) => ({ network: parseNetwork(`10.244.${i}.0/26`), host: `n${i}` })),
     port: 51820,
     keepalive: 0,
   });

@@ -3,7 +3,7 @@ import { type Address, formatAddress, formatNetwork, type Network, overlaps, wid
 import type { ListedRoute } from "../../network/kernel/routes.ts";
 import { KEY } from "../../network/wireguard/keys.ts";
 import type { WireGuardPeer } from "../../network/wireguard/messages.ts";
-import type { Share } from "./wanted.ts";
+import type { NodeNetwork } from "./routes.ts";
 
 export interface WireGuardHost {
   name: string;
@@ -13,13 +13,13 @@ export interface WireGuardHost {
   publicKey: string | undefined;
 }
 
-/** All of one family. */
+/** The input for one family. */
 export interface WireGuardNetwork {
   self: string;
   hosts: readonly WireGuardHost[];
   /** The pools of pods. */
   pools: readonly Network[];
-  shares: readonly Share[];
+  nodeNetworks: readonly NodeNetwork[];
   port: number;
   /** Seconds. */
   keepalive: number;
@@ -35,10 +35,10 @@ export interface WireGuardPlan {
 }
 
 /** Upstream's Felix sends packets for a node without a key in clear text. Here they are rejected. */
-export function wireguardPlan({ self, hosts, pools, shares, port, keepalive }: WireGuardNetwork): WireGuardPlan {
+export function wireguardPlan({ self, hosts, pools, nodeNetworks, port, keepalive }: WireGuardNetwork): WireGuardPlan {
   const table: Table = new Map(pools.map((pool) => [formatNetwork(pool), "unreachable"]));
   const plan: WireGuardPlan = { peers: [], table, problems: [] };
-  const byHost = Map.groupBy(shares, ({ host }) => host);
+  const byHost = Map.groupBy(nodeNetworks, ({ host }) => host);
   const byKey = Map.groupBy(hosts, ({ publicKey }) => publicKey);
   for (const { name, address, publicKey = "" } of hosts) {
     const cidrs = [...new Set((byHost.get(name) ?? []).map(({ network }) => formatNetwork(network)))];

@@ -14,7 +14,7 @@ import { mustRun, run } from "../../platform/process.ts";
 import type { Ipam } from "../ipam/mod.ts";
 import { annotate, annotated } from "../model/annotations.ts";
 import type { FelixSpec } from "../resources/felix.ts";
-import type { Share } from "./wanted.ts";
+import type { NodeNetwork } from "./routes.ts";
 import { type Table, tableChanges, type WireGuardHost, wireguardPlan } from "./wireguard-routes.ts";
 
 export interface WireGuardNames {
@@ -56,7 +56,7 @@ const upstreamNames = {
   },
 } as const;
 
-const alone = ({ family, value }: Address): Network => ({ family, base: value, prefix: widthOf(family) });
+const hostNetwork = ({ family, value }: Address): Network => ({ family, base: value, prefix: widthOf(family) });
 
 /** Bytes of the IP, UDP and WireGuard headers. */
 const overhead = { IPv4: 60, IPv6: 80 } as const;
@@ -114,7 +114,7 @@ export class WireGuard {
   readonly #family: Family;
   readonly #options: WireGuardOptions;
   readonly #device: WireGuardDevice;
-  /** Set once nothing of it is known to be left. */
+  /** Set once all of its state is known to be removed. */
   #isOff = false;
 
   constructor(family: Family, options: WireGuardOptions) {
@@ -127,12 +127,12 @@ export class WireGuard {
     return `${upstreamNames[this.#family].handle}-${this.#options.nodeName}`;
   }
 
-  /** Returns what it changed. The table is kept also when the device cannot be, so that nothing is sent in clear text. */
+  /** Returns the changes. The routing table is synced even if the device fails, so that nothing is sent in clear text. */
   async enable(
     settings: WireGuardSettings,
     nodes: readonly core.Node[],
     pools: readonly Network[],
-    blocks: readonly Share[],
+    blocks: readonly NodeNetwork[],
     problems: string[],
   ): Promise<string[]> {
     this.#isOff = false;
@@ -147,10 +147,10 @@ export class WireGuard {
     const nodeAddresses = nodes.flatMap(({ metadata, status }) =>
       (status?.addresses ?? [])
         .flatMap(({ address = "" }) => parseAddress(address) ?? [])
-        .map((address) => ({ network: alone(address), host: metadata.name! })),
+        .map((address) => ({ network: hostNetwork(address), host: metadata.name! })),
     );
-    const shares = [...blocks, ...nodeAddresses].filter(({ network }) => pools.some((pool) => overlaps(pool, network)));
-    const plan = wireguardPlan({ self: nodeName, hosts, pools, shares, ...settings });
+    const nodeNetworks = [...blocks, ...nodeAddresses].filter(({ network }) => pools.some((pool) => overlaps(pool, network)));
+    const plan = wireguardPlan({ self: nodeName, hosts, pools, nodeNetworks, ...settings });
     problems.push(...plan.problems);
     const done: string[] = [];
     try {
@@ -164,7 +164,7 @@ export class WireGuard {
       );
     } catch (error) {
       problems.push((error as Error).message);
-      // A device that exists still carries what it did.
+      // An existing device keeps carrying traffic.
       const [link] = await new IpRoute().list<{ flags: string[] }>("ip", [`link show dev ${this.#device.name}`]);
       if (!link!.rows[0]?.flags.includes("UP"))
         for (const [cidr, type] of plan.table) if (type === "unicast") plan.table.set(cidr, "unreachable");
@@ -195,7 +195,7 @@ export class WireGuard {
   ): Promise<string[]> {
     const { ipam, nodeName, transport, keyFile } = this.#options;
     const [family, handle, names] = [this.#family, this.#handle, upstreamNames[this.#family]];
-    const assigned = (await ipam.addressesOf(handle)).find((address) => pools.some((pool) => overlaps(pool, alone(address))));
+    const assigned = (await ipam.addressesOf(handle)).find((address) => pools.some((pool) => overlaps(pool, hostNetwork(address))));
     const address =
       assigned ??
       (await ipam.assign({
@@ -206,7 +206,7 @@ export class WireGuard {
         attributes: { type: names.type },
       }));
     const privateKey = loadPrivateKey(keyFile);
-    const done = await this.#device.sync({ privateKey, port, mtu, peers, subnets: [alone(address)] });
+    const done = await this.#device.sync({ privateKey, port, mtu, peers, subnets: [hostNetwork(address)] });
     if (own) await annotate(transport, own, { [names.key]: publicKeyOf(privateKey), [names.address]: formatAddress(address) });
     return done;
   }

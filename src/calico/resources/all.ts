@@ -7,7 +7,7 @@ import { kubeControllersDefinition } from "./kube-controllers.ts";
 import { nodeStatusDefinition } from "./node-status.ts";
 import { policyDefinitions, stagedDefinitions } from "./policies.ts";
 
-/** Of all kinds that kubun's Calico heeds, as they are applied to a cluster. */
+/** The CRDs of all kinds that kubun's Calico supports. */
 export const allDefinitions = [
   ...policyDefinitions,
   ...stagedDefinitions,

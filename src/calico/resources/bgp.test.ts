@@ -2,19 +2,19 @@ import { expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
 import { bgpDefinitions } from "./bgp.ts";
 
-test("a cluster takes the definitions, and objects as Calico has them", async () => {
+test("the API server accepts the CRDs, and validates objects as Calico does", async () => {
   await using cluster = await startApiServer();
   const answers = [];
   for (const definition of bgpDefinitions)
     answers.push(await cluster.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition));
   expect(answers.map(({ code, body }) => [code, body.message])).toEqual(bgpDefinitions.map(() => [201, undefined]));
 
-  const said = async (kind: string, spec: object): Promise<string> => {
+  const errorFor = async (kind: string, spec: object): Promise<string> => {
     const path = `/apis/projectcalico.org/v3/${kind.toLowerCase()}s?fieldValidation=Strict&dryRun=All`;
     const object = { apiVersion: "projectcalico.org/v3", kind, metadata: { name: "default" }, spec };
     const { code, body } = await cluster.call("POST", path, object);
-    // A definition is served soon after it is there.
-    if (code === 404) return said(kind, spec);
+    // Retry until the CRD is served.
+    if (code === 404) return errorFor(kind, spec);
     return code === 201 ? "" : body.message;
   };
   const rule = (more: object) => ({ exportV4: [{ action: "Accept", ...more }] });
@@ -37,7 +37,7 @@ test("a cluster takes the definitions, and objects as Calico has them", async ()
     ["BGPFilter", rule({ cidr: "10.0.0.0/8" }), "cidr and matchOperator must both be set or both be empty"],
     ["BGPFilter", rule({ operations: [{ addCommunity: { value: "1:2" }, setPriority: { value: 1 } }] }), "must have at most 1"],
   ];
-  const found = await Promise.all(cases.map(([kind, spec]) => said(kind, spec)));
+  const found = await Promise.all(cases.map(([kind, spec]) => errorFor(kind, spec)));
   for (const [i, [kind, spec, why]] of cases.entries()) {
     if (why === "") expect([kind, spec, found[i]]).toEqual([kind, spec, ""]);
     else expect(found[i]).toContain(why);

@@ -1,4 +1,4 @@
-// Calico's resources about BGP, as definitions that a cluster takes.
+// The CRDs of the BGP resources.
 
 import { checks, definition, flag, ignored, integer as number, object, type Schema, list as shared, text, unsupported } from "./schema.ts";
 
@@ -74,7 +74,7 @@ const peer = object(
   ),
 );
 
-/** @param bits of an address */
+/** @param bits the address length */
 const rules = (bits: 32 | 128) =>
   list(
     object(
@@ -124,7 +124,7 @@ const filter = object({ importV4: rules(32), exportV4: rules(32), importV6: rule
 
 /** A whole number of milliseconds. */
 const interval = text({ pattern: "^([0-9]+(ms|s|m|h))+$" });
-const detection = object({
+const bfd = object({
   nodeSelector: selector,
   interfaces: list(
     object(
@@ -137,9 +137,8 @@ const detection = object({
   ),
 });
 
-const kinds = { BGPConfiguration: configuration, BGPPeer: peer, BGPFilter: filter, BFDConfiguration: detection };
+const kinds = { BGPConfiguration: configuration, BGPPeer: peer, BGPFilter: filter, BFDConfiguration: bfd };
 
-/** As they are applied to a cluster. */
 export const bgpDefinitions = Object.entries(kinds).map(([kind, spec]) =>
   definition(kind, spec, kind === "BGPConfiguration" ? { optionalSpec: true, shortNames: ["bgpconfig", "bgpconfigs"] } : {}),
 );

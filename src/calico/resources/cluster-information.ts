@@ -1,4 +1,4 @@
-// What Calico's tools ask of a cluster first: that it is one, and may be read.
+// The ClusterInformation CRD. Calico's tools read it first, to check that the datastore is ready.
 import { definition, flag, object, text } from "./schema.ts";
 
 export const clusterInformationDefinition = definition(
@@ -8,7 +8,7 @@ export const clusterInformationDefinition = definition(
     clusterType: text(),
     calicoVersion: text(),
     variant: text(),
-    // While it is false, upstream's components wait for somebody who moves the data. Nothing here does.
+    // Upstream sets it to false during a datastore migration, which is not supported.
     datastoreReady: { ...flag, enum: [true] },
   }),
   { optionalSpec: true },

@@ -9,11 +9,11 @@ interface NamespacedPods {
   podSelector: metaV1.LabelSelector;
 }
 
-/** One of these. */
+/** Exactly one field is set. */
 export interface ClusterPolicyPeer {
   namespaces?: metaV1.LabelSelector;
   pods?: NamespacedPods;
-  /** Of egress alone. */
+  /** Only for egress. */
   networks?: string[];
 }
 
@@ -22,7 +22,7 @@ export interface DestinationPort {
   range?: { start: number; end: number };
 }
 
-/** One of these. */
+/** Exactly one field is set. */
 export interface ClusterPolicyProtocol {
   tcp?: { destinationPort?: DestinationPort };
   udp?: { destinationPort?: DestinationPort };
@@ -52,26 +52,26 @@ const requirement = object(
   { required: ["key", "operator"] },
 );
 export const selector = object({ matchExpressions: list(requirement), matchLabels: mapOf(text()) });
-const one = { minProperties: 1, maxProperties: 1 };
-const most = { minItems: 1, maxItems: 25 };
+const exactlyOne = { minProperties: 1, maxProperties: 1 };
+const listLimits = { minItems: 1, maxItems: 25 };
 
 const pods = object({ namespaceSelector: selector, podSelector: selector }, { required: ["podSelector"] });
-const networks = list({ ...text({ maxLength: 43 }), ...checks(["isCIDR(self)", "Invalid CIDR format provided"]) }, most);
+const networks = list({ ...text({ maxLength: 43 }), ...checks(["isCIDR(self)", "Invalid CIDR format provided"]) }, listLimits);
 
 const port = integer(1, 65_535);
 const range = object(
   { start: port, end: port },
   { required: ["start", "end"], ...checks(["self.start < self.end", "Start port must be less than End port"]) },
 );
-const withPort = object({ destinationPort: object({ number: port, range }, one) }, { minProperties: 1 });
-const protocols = list(object({ tcp: withPort, udp: withPort, sctp: withPort, destinationNamedPort: text() }, one), most);
+const withPort = object({ destinationPort: object({ number: port, range }, exactlyOne) }, { minProperties: 1 });
+const protocols = list(object({ tcp: withPort, udp: withPort, sctp: withPort, destinationNamedPort: text() }, exactlyOne), listLimits);
 
 const rules = (end: "from" | "to", peer: Schema) =>
   list(
     object(
       {
         ...{ name: text({ maxLength: 100 }), action: text({ enum: ["Accept", "Deny", "Pass"] }), protocols },
-        [end]: list(object(peer as Record<string, Schema>, one), most),
+        [end]: list(object(peer as Record<string, Schema>, exactlyOne), listLimits),
       },
       { required: ["action", end] },
     ),
@@ -82,7 +82,11 @@ export const clusterPolicyDefinition = definition(
   "ClusterNetworkPolicy",
   object(
     {
-      ...{ tier: text({ enum: ["Admin", "Baseline"] }), priority: integer(0, 1000), subject: object({ namespaces: selector, pods }, one) },
+      ...{
+        tier: text({ enum: ["Admin", "Baseline"] }),
+        priority: integer(0, 1000),
+        subject: object({ namespaces: selector, pods }, exactlyOne),
+      },
       ...{ ingress: rules("from", { namespaces: selector, pods }), egress: rules("to", { namespaces: selector, pods, networks }) },
     },
     { required: ["tier", "priority", "subject"] },
@@ -93,7 +97,7 @@ export const clusterPolicyDefinition = definition(
       { name: "Tier", type: "string", jsonPath: ".spec.tier" },
       { name: "Priority", type: "string", jsonPath: ".spec.priority" },
     ],
-    // Which definitions of Kubernetes' own groups need.
+    // CRDs in k8s.io groups require this annotation.
     annotations: { "api-approved.kubernetes.io": "https://github.com/kubernetes-sigs/network-policy-api/pull/347" },
   },
 );

@@ -6,7 +6,7 @@ import { type Collection, collection } from "../../client/resources.ts";
 interface ProtoPort {
   protocol?: string;
   port: number;
-  /** Where the other side has to be. */
+  /** Limits the remote address. */
   net?: string;
 }
 
@@ -81,7 +81,7 @@ export function usableFields(spec: FelixSpec = {}): FelixSpec {
   return Object.fromEntries(Object.entries(all).filter(([name, value]) => usable[name as keyof FelixSpec]?.(value as never) ?? true));
 }
 
-/** What holds for a node: what is said of it, else of all. */
+/** Merges the default configuration with the node's own. */
 export function felixSpecFor(all: Iterable<FelixConfiguration>, node: string): FelixSpec {
   const specs = new Map([...all].map(({ metadata, spec }) => [metadata.name, spec]));
   return { ...usableFields(specs.get("default")), ...usableFields(specs.get(`node.${node}`)) };

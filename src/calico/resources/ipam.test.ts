@@ -6,22 +6,22 @@ import { startApiServer } from "../../testing/api-server.ts";
 import { Ipam } from "../ipam/mod.ts";
 import { ipamDefinitions } from "./ipam.ts";
 
-test("a cluster takes the definitions, pools that can be, and what IPAM writes", async () => {
+test("the API server accepts the CRDs, valid pools, and IPAM's objects", async () => {
   await using cluster = await startApiServer();
   for (const definition of ipamDefinitions) {
     const { code, body } = await cluster.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
     expect([code, body.message]).toEqual([201, undefined]);
   }
-  const said = async (name: string, spec: object): Promise<string> => {
+  const errorFor = async (name: string, spec: object): Promise<string> => {
     const object = { apiVersion: "projectcalico.org/v3", kind: "IPPool", metadata: { name }, spec };
     const { code, body } = await cluster.call("POST", "/apis/projectcalico.org/v3/ippools?fieldValidation=Strict", object);
-    // A definition is served soon after it is there.
-    if (code === 404) return said(name, spec);
+    // Retry until the CRD is served.
+    if (code === 404) return errorFor(name, spec);
     return code === 201 ? "" : body.message;
   };
-  expect(await said("v4", { cidr: "10.1.0.0/16", vxlanMode: "CrossSubnet", natOutgoing: true })).toBe("");
-  expect(await said("v6", { cidr: "fd00::/64", blockSize: 122 })).toBe("");
-  expect(await said("balancers", { cidr: "192.0.2.0/24", allowedUses: ["LoadBalancer"] })).toBe("");
+  expect(await errorFor("v4", { cidr: "10.1.0.0/16", vxlanMode: "CrossSubnet", natOutgoing: true })).toBe("");
+  expect(await errorFor("v6", { cidr: "fd00::/64", blockSize: 122 })).toBe("");
+  expect(await errorFor("balancers", { cidr: "192.0.2.0/24", allowedUses: ["LoadBalancer"] })).toBe("");
   const refused: [spec: object, why: string][] = [
     [{ cidr: "10.1.0.0/33" }, "spec.cidr"],
     [{ cidr: "10.1.0.1/24" }, "cidr must be the first address of its network"],
@@ -35,7 +35,7 @@ test("a cluster takes the definitions, pools that can be, and what IPAM writes",
     [{ cidr: "10.1.0.0/16", allowedUses: ["LoadBalancer"], disableBGPExport: true }, "cannot have disableBGPExport"],
     [{ cidr: "10.1.0.0/16", allowedUses: ["LoadBalancer"], nodeSelector: "has(a)" }, "must have the nodeSelector all()"],
   ];
-  for (const [spec, why] of refused) expect(await said("refused", spec)).toContain(why);
+  for (const [spec, why] of refused) expect(await errorFor("refused", spec)).toContain(why);
 
   const transport = new HttpTransport({ server: cluster.server, ca: cluster.ca, cert: cluster.admin.cert, key: cluster.admin.key });
   await resource(transport, nodes).create({ metadata: { name: "n1" } } as never);

@@ -1,10 +1,10 @@
-// Calico's resources of addresses, as definitions that a cluster takes.
+// The CRDs of the IPAM resources.
 import { checks, conditions, definition, flag, ignored, integer, list, mapOf, object, text } from "./schema.ts";
 
 const cidr = text({ format: "cidr", maxLength: 48 });
 const selector = text({ maxLength: 1024 });
 const mode = text({ enum: ["Never", "Always", "CrossSubnet"] });
-const stays = (what: string) => checks(["self == oldSelf", `${what} cannot be changed: create another pool and disable this one`]);
+const immutable = (what: string) => checks(["self == oldSelf", `${what} cannot be changed: create another pool and disable this one`]);
 const isOff = (field: string) => `!has(self.${field}) || self.${field} == 'Never'`;
 const ofLoadBalancers = (rule: string, message: string): [string, string] => [
   `!has(self.allowedUses) || !('LoadBalancer' in self.allowedUses) || (${rule})`,
@@ -13,8 +13,8 @@ const ofLoadBalancers = (rule: string, message: string): [string, string] => [
 
 const pool = object(
   {
-    cidr: { ...cidr, ...stays("cidr") },
-    blockSize: { ...integer(20, 128), ...stays("blockSize") },
+    cidr: { ...cidr, ...immutable("cidr") },
+    blockSize: { ...integer(20, 128), ...immutable("blockSize") },
     ...{ ipipMode: mode, vxlanMode: mode, natOutgoing: flag, disabled: flag, disableBGPExport: flag },
     ...{ nodeSelector: { ...selector, default: "all()" }, namespaceSelector: selector },
     allowedUses: list(text({ enum: ["Workload", "Tunnel", "LoadBalancer"] }), { maxItems: 10, "x-kubernetes-list-type": "set" }),
@@ -87,7 +87,6 @@ const reservation = object({ reservedCIDRs: list(cidr, { "x-kubernetes-list-type
 
 const column = (name: string, field: string) => ({ name, type: "string", jsonPath: `.spec.${field}` });
 
-/** As they are applied to a cluster. */
 export const ipamDefinitions = [
   definition("IPPool", pool, {
     status: object(ignored(conditions, "conditions")),

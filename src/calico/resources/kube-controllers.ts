@@ -66,7 +66,7 @@ export const kubeControllersDefinition = definition("KubeControllersConfiguratio
   status: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
 });
 
-/** Milliseconds for which an address has to be nobody's before it is taken back; 0: it never is. Undefined where nothing says so. */
+/** In milliseconds. 0 disables garbage collection, and undefined means that it is not set. */
 export function leakGracePeriod({ spec }: KubeControllersConfiguration): number | undefined {
   const period = spec?.controllers?.node?.leakGracePeriod;
   return period === undefined ? undefined : parseDuration(period) / 1e6;

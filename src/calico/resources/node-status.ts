@@ -1,4 +1,4 @@
-// CalicoNodeStatus: what somebody wants to know of a node, and what the node says.
+// CalicoNodeStatus, with which a user requests a node's BGP status.
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, collection } from "../../client/resources.ts";
 import { definition, integer, list, object, text } from "./schema.ts";
@@ -20,7 +20,7 @@ export interface PeerStatus {
 }
 
 export interface RouteStatus {
-  /** FIB: in the kernel, too. */
+  /** FIB routes are also in the kernel. */
   type: "FIB" | "RIB";
   destination: string;
   gateway?: string;
@@ -76,7 +76,7 @@ export const nodeStatusDefinition = definition(
     {
       node: text({ minLength: 1 }),
       classes: list(text({ enum: ["Agent", "BGP", "Routes"] }), { "x-kubernetes-list-type": "set" }),
-      // 0 has the node say it once.
+      // With 0, the status is written once.
       updatePeriodSeconds: { ...integer(0, 86_400), default: 10 },
     },
     { required: ["node", "classes"] },

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
 import { policyDefinitions } from "./policies.ts";
 
-test("a cluster takes the definitions, what Felix heeds, and nothing that it could not", async () => {
+test("the API server accepts the CRDs and supported policies, and rejects unsupported ones", async () => {
   await using s = await startApiServer();
   for (const definition of policyDefinitions) {
     const { code, body } = await s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);

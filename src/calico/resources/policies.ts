@@ -1,4 +1,4 @@
-// Calico's resources of network policies, as definitions that a cluster takes.
+// The CRDs of the policy resources.
 import { selector as labelSelector } from "./cluster-policy.ts";
 import { conditions, ignored, inBothGroups, intOrText, type Schema, unsupported } from "./schema.ts";
 
@@ -11,7 +11,7 @@ const list = (items: Schema, maxItems?: number, type = "atomic"): Schema => ({
 });
 const object = (properties: Record<string, Schema>, more: Schema = {}): Schema => ({ type: "object", properties, ...more });
 
-// An expression without regard to its brackets, which no pattern can count.
+// The selector pattern does not check that parentheses are balanced.
 const LABEL = "[-A-Za-z0-9_./]+";
 const VALUE = `("[^"]*"|'[^']*')`;
 const TERM = `(all\\(\\s*\\)|global\\(\\s*\\)|has\\(\\s*${LABEL}\\s*\\)|${LABEL}\\s*(==|!=|contains|starts\\s+with|ends\\s+with)\\s*${VALUE}|${LABEL}\\s+(not\\s+)?in\\s*\\{\\s*(${VALUE}\\s*,?\\s*)*\\})`;
@@ -64,7 +64,7 @@ const entity = object(
   ),
 );
 
-/** The protocol, which may be a name or a number; lists of both and texts of numbers cost more than a definition may. */
+/** Compares the protocol, which is a name or a number. A mixed list or a conversion would exceed the CEL cost limit. */
 const isOneOf = (...values: (string | number)[]) => `(${values.map((v) => `self.protocol == ${JSON.stringify(v)}`).join(" || ")})`;
 const havePorts = ["source", "destination"]
   .map((end) => `(has(self.${end}) && (has(self.${end}.ports) || has(self.${end}.notPorts)))`)
@@ -324,7 +324,6 @@ const definitionOf = ({ kind, plural, scope, spec, rules, status, shortNames, co
   },
 });
 
-/** As they are applied to a cluster. */
 export const policyDefinitions = rows.map(definitionOf);
 /** Policies that are evaluated but not enforced. */
 export const stagedDefinitions = stagedRows.map(definitionOf);

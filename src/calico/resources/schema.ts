@@ -1,4 +1,4 @@
-// Words that definitions of Calico's resources are written in.
+// Helpers for writing Calico's CRD schemas.
 import { ALSO_SERVED, CRD_V1, IGNORED_FIELD } from "../../api/rules/calico-groups.ts";
 
 export type Schema = Record<string, unknown>;
@@ -76,16 +76,15 @@ export interface DefinitionOptions {
   plural?: string;
   status?: Schema;
   columns?: readonly Column[];
-  /** Instead of Calico's. */
+  /** Defaults to projectcalico.org. */
   group?: string;
   version?: string;
   shortNames?: readonly string[];
   annotations?: Readonly<Record<string, string>>;
-  /** Objects that have nothing to say may do without. */
   optionalSpec?: boolean;
 }
 
-/** The definition of a kind of the whole cluster, as it is applied. */
+/** Builds the CRD of a cluster-scoped kind. */
 export function definition(kind: string, spec: Schema, options: DefinitionOptions = {}) {
   const singular = kind.toLowerCase();
   const { plural = `${singular}s`, status, columns = [], optionalSpec = false, annotations = inBothGroups } = options;

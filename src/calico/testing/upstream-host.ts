@@ -11,7 +11,7 @@ import { startApiServer } from "../../testing/api-server.ts";
 import { install } from "../install.ts";
 
 const [programs, dir] = process.argv.slice(2) as [string, string];
-const PATIENCE = 60_000;
+const TIMEOUT = 60_000;
 const READY = "http://127.0.0.1:9099/readiness";
 
 await run(["ip", "link", "set", "lo", "up"]);
@@ -58,13 +58,13 @@ const felix = Bun.spawn([join(programs, "calico-felix")], {
     ...{ ...path, ...datastore, FELIX_DATASTORETYPE: "kubernetes", FELIX_FELIXHOSTNAME: "n1", FELIX_HEALTHENABLED: "true" },
     ...{ FELIX_NFTABLESMODE: "Enabled", FELIX_IPV6SUPPORT: "false", FELIX_USAGEREPORTINGENABLED: "false" },
     ...{ FELIX_LOGFILEPATH: "none", FELIX_LOGSEVERITYFILE: "none", FELIX_LOGSEVERITYSYS: "none", FELIX_LOGSEVERITYSCREEN: "Warning" },
-    // One that was built without C has nothing to clean up BPF with.
+    // A Felix that was built without cgo cannot clean up BPF programs.
     ...{ FELIX_DebugSkipCTLBCleanup: "true", FELIX_XDPENABLED: "false" },
   },
 });
 
-const until = async (isSo: () => Promise<boolean>): Promise<boolean> => {
-  for (const end = performance.now() + PATIENCE; !(await isSo()); await Bun.sleep(50))
+const until = async (condition: () => Promise<boolean>): Promise<boolean> => {
+  for (const end = performance.now() + TIMEOUT; !(await condition()); await Bun.sleep(50))
     if (performance.now() > end || felix.exitCode !== null) return false;
   return true;
 };
@@ -73,7 +73,7 @@ const reaches = async () =>
 
 const isReady = await until(async () => (await fetch(READY).catch(() => undefined))?.status === 200);
 const open = await until(reaches);
-/** Whether a policy that lets nobody in holds while it is there. */
+/** Whether a deny-all policy is enforced exactly while it exists. */
 const holds = async (of: Collection, spec: object) => {
   await transport.create(inDefault(of), { apiVersion: `${of.group}/${of.version}`, kind: of.kind, metadata: { name: "closed" }, spec });
   const held = await until(async () => !(await reaches()));

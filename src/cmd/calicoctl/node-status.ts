@@ -1,7 +1,7 @@
 // `kubun calicoctl node status`: a node's peers, as upstream prints them.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { ask } from "../../calico/bgp/control/client.ts";
+import { sendCommand } from "../../calico/bgp/control/client.ts";
 import { nodeStatus } from "../../calico/bgp/control/node-status.ts";
 import { bgpOptions } from "../../calico/bgp/settings.ts";
 import { type ClusterChoice, clusterFlags, locateCluster } from "../model/find-cluster.ts";
@@ -25,7 +25,7 @@ export default command({
   },
   async run(o) {
     try {
-      process.stdout.write(nodeStatus(await ask(await socketOf(o, o["control-socket"]), "show protocols")));
+      process.stdout.write(nodeStatus(await sendCommand(await socketOf(o, o["control-socket"]), "show protocols")));
       return 0;
     } catch (error) {
       process.stdout.write("Calico process is not running.\n");

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
 import type * as networkingV1 from "../../../src/api/gen/networking/v1.ts";
 import { addressIn } from "../../../src/api/rules/ip.ts";
-import type { PlainPod } from "../../../src/calico/felix/testing/plain.ts";
+import type { PlainPod } from "../../../src/calico/felix/testing/reference.ts";
 import { stagedKinds } from "../../../src/calico/flow-logs/staged.ts";
 import { endText, portText, reasonText } from "../../../src/client/flow-text.ts";
 import type { HttpTransport } from "../../../src/client/http.ts";

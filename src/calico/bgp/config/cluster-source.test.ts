@@ -6,7 +6,7 @@ import { bgpDefinitions } from "../../resources/bgp.ts";
 import { ClusterSource } from "./cluster-source.ts";
 import type { Resources } from "./resources.ts";
 
-test("Calico's resources count from the moment that somebody defines their kind, and services once they are to be told", async () => {
+test("Calico's resources are watched once their CRD exists, and Services once they are advertised", async () => {
   await using cluster = await startApiServer();
   await cluster.call("POST", "/api/v1/nodes", { metadata: { name: "n1" } });
   const source = new ClusterSource({
@@ -14,14 +14,14 @@ test("Calico's resources count from the moment that somebody defines their kind,
     namespace: "kube-system",
   });
   let latest: Resources | undefined;
-  let told = () => {};
+  let onChange = () => {};
   const until = async (isRight: (r: Resources) => boolean) => {
-    while (!latest || !isRight(latest)) await new Promise<void>((resolve) => (told = resolve));
+    while (!latest || !isRight(latest)) await new Promise<void>((resolve) => (onChange = resolve));
   };
   try {
     latest = await source.open((resources) => {
       latest = resources;
-      told();
+      onChange();
     });
     expect([latest.nodes.map((n) => n.metadata.name), latest.peers, source.trouble()]).toEqual([["n1"], [], undefined]);
     for (const definition of bgpDefinitions)

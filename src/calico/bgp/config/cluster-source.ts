@@ -1,5 +1,4 @@
-// Resources of a cluster, watched. Calico's kinds need not be there: each counts
-// from the moment that somebody defines it.
+// Watches the BGP resources in a cluster. Each of Calico's kinds is watched once its CRD exists.
 import type { KubeObject } from "../../../api/object.ts";
 import { type Clock, realClock } from "../../../client/clock.ts";
 import { InformerFactory } from "../../../client/informer.ts";
@@ -20,8 +19,8 @@ const custom: Readonly<Partial<Record<keyof Resources, Collection>>> = {
   affinities: ofCalico("blockaffinities", "BlockAffinity"),
 };
 
-/** Milliseconds in which changes count as one. */
-const SETTLE = 50;
+/** In milliseconds. */
+const DEBOUNCE = 50;
 
 export interface ClusterSourceOptions {
   transport: ApiTransport;
@@ -34,8 +33,8 @@ export class ClusterSource implements ResourceSource {
   readonly #informers: InformerFactory;
   readonly #namespace: string;
   readonly #clock: Clock;
-  /** Collections whose objects count, by what they are for. */
-  readonly #open = new Map<keyof Resources, Collection>();
+  /** The collections being watched. */
+  readonly #watched = new Map<keyof Resources, Collection>();
   #changed: (() => void) | undefined;
   #timer: { cancel(): void } | undefined;
 
@@ -46,21 +45,21 @@ export class ClusterSource implements ResourceSource {
   }
 
   async open(changed: (resources: Resources) => void): Promise<Resources> {
-    this.#follow("nodes", nodes);
+    this.#watch("nodes", nodes);
     const keyOf = (of: Collection) => (Object.keys(custom) as (keyof Resources)[]).find((key) => custom[key] === of)!;
     const defined = followServed(this.#informers, Object.values(custom), {
-      served: (of) => this.#follow(keyOf(of), of),
+      served: (of) => this.#watch(keyOf(of), of),
       gone: (of) => {
-        this.#open.delete(keyOf(of));
+        this.#watched.delete(keyOf(of));
         void this.#informers.drop(of);
-        this.#soon();
+        this.#scheduleUpdate();
       },
     });
     this.#informers.start();
     await defined;
-    // Those that were found with the definitions, too.
+    // This includes the informers that the CRDs have just started.
     await this.#informers.synced();
-    this.#followWanted();
+    this.#watchOptional();
     await this.#informers.synced();
     this.#changed = () => changed(this.#resources());
     return this.#resources();
@@ -80,39 +79,39 @@ export class ClusterSource implements ResourceSource {
     return this.#informers.for(of, key === "secrets" ? { namespace: this.#namespace } : {});
   }
 
-  #follow(key: keyof Resources, of: Collection): void {
-    this.#open.set(key, of);
-    const soon = () => this.#soon();
-    this.#informer(key, of).on({ add: soon, update: soon, delete: soon });
+  #watch(key: keyof Resources, of: Collection): void {
+    this.#watched.set(key, of);
+    const onChange = () => this.#scheduleUpdate();
+    this.#informer(key, of).on({ add: onChange, update: onChange, delete: onChange });
   }
 
-  /** What matters only once a resource asks for it: services change all the time, and Secrets may be nobody's to read. */
-  #followWanted(): void {
+  /** Watches Services and Secrets only when needed: Services change often, and reading Secrets may be forbidden. */
+  #watchOptional(): void {
     const { configurations, peers } = this.#resources();
     if (
-      !this.#open.has("secrets") &&
+      !this.#watched.has("secrets") &&
       (configurations.some(({ spec }) => spec?.nodeMeshPassword) || peers.some(({ spec }) => spec?.password))
     )
-      this.#follow("secrets", secrets);
+      this.#watch("secrets", secrets);
     const wants = ({ spec }: BgpConfiguration) =>
       [spec?.serviceClusterIPs, spec?.serviceExternalIPs, spec?.serviceLoadBalancerIPs].some((list) => (list?.length ?? 0) > 0);
-    if (this.#open.has("services") || !configurations.some(wants)) return;
-    this.#follow("services", services);
-    this.#follow("endpointSlices", endpointSlices);
+    if (this.#watched.has("services") || !configurations.some(wants)) return;
+    this.#watch("services", services);
+    this.#watch("endpointSlices", endpointSlices);
   }
 
-  #soon(): void {
+  #scheduleUpdate(): void {
     if (!this.#changed) return;
-    this.#timer ??= this.#clock.after(SETTLE, () => {
+    this.#timer ??= this.#clock.after(DEBOUNCE, () => {
       this.#timer = undefined;
-      this.#followWanted();
+      this.#watchOptional();
       this.#changed?.();
     });
   }
 
   #resources(): Resources {
     const list = (key: keyof Resources) => {
-      const of = this.#open.get(key);
+      const of = this.#watched.get(key);
       return of ? this.#informer(key, of).lister.list() : [];
     };
     return {

@@ -24,7 +24,7 @@ const peersOf = (name: string, ...items: object[]) =>
 describe("peers of a node", () => {
   const three = [node(1), node(2), node(3)];
 
-  test("are all others by default, of which one connects", () => {
+  test("are all other nodes by default, with one active side", () => {
     expect(peersOf("n2", ...three)).toEqual(["Mesh_10_0_0_1 64512", "Mesh_10_0_0_3 64512 waits"]);
   });
 
@@ -50,11 +50,11 @@ describe("peers of a node", () => {
       "Node_10_0_0_3 64512 waits client",
       "Node_10_0_0_4 64512 waits client",
     ]);
-    // While the mesh is still on, no route is lost on the way there.
+    // The mesh stays on during the migration, so that no route is lost.
     expect(peersOf("n3", ...all)).toEqual(["Mesh_10_0_0_4 64512 waits", "Node_10_0_0_1 64512", "Node_10_0_0_2 64512"]);
   });
 
-  test("that nothing here can serve are named", () => {
+  test("with unsupported fields are reported", () => {
     const peer = calico("BGPPeer", "vm", { localWorkloadSelector: "has(x)", asNumber: 1 });
     const keyless = calico("BGPPeer", "secret", { peerIP: "10.0.0.9", asNumber: 1, password: { secretKeyRef: { name: "bgp", key: "k" } } });
     expect(of("n1", node(1), peer, keyless).problems).toEqual([
@@ -64,7 +64,7 @@ describe("peers of a node", () => {
   });
 });
 
-test("BFD watches those whose BGPPeer says so, with the times of the node's BFDConfigurations", () => {
+test("BFD is enabled by the BGPPeer, with the timers of the node's BFDConfigurations", () => {
   const timers = { minimumSendInterval: "50ms", multiplier: 3 };
   const compiled = of(
     ...(["n1", node(1, { labels: { rack: "a" } }), node(2)] as const),
@@ -81,7 +81,7 @@ test("BFD watches those whose BGPPeer says so, with the times of the node's BFDC
   expect(compiled.problems).toEqual(["BFDConfiguration c is ignored: idleSendInterval is 2h: it must be from 1ms to 1h"]);
 });
 
-test("a mistake costs the peer that it is about, and no other", () => {
+test("an invalid resource only affects its own peer", () => {
   const peer = (name: string, spec: object) => calico("BGPPeer", name, { asNumber: 1, ...spec });
   const filter = calico("BGPFilter", "odd", { importV4: [{ action: "Accept", communities: { values: ["1:2:3:4"] } }] });
   const compiled = of(
@@ -109,7 +109,7 @@ describe("routes of a node", () => {
     expect(routes("n1", node(1), block(1, "confirmed"), block(2, "confirmed"), block(3, "pending"))).toEqual(["10.2.0.64/26"]);
   });
 
-  test("are addresses of services: whole ranges, and by itself each that only nodes with its pods answer for", () => {
+  test("are whole Service ranges, and single addresses for Services with local traffic policy", () => {
     const configuration = calico("BGPConfiguration", "default", {
       ...{ serviceClusterIPs: [{ cidr: "10.96.0.0/12" }], serviceExternalIPs: [{ cidr: "192.0.2.0/24" }] },
     });
@@ -145,7 +145,7 @@ describe("routes of a node", () => {
   });
 });
 
-test("peers are told of pools and services only, unless a filter says otherwise", () => {
+test("only pools and Service ranges are exported, unless a filter says otherwise", () => {
   const pool = calico("IPPool", "pods", { cidr: "10.1.0.0/16" });
   const hidden = calico("IPPool", "hidden", { cidr: "10.9.0.0/16", disableBGPExport: true });
   const filter = calico("BGPFilter", "f", {
@@ -156,13 +156,13 @@ test("peers are told of pools and services only, unless a filter says otherwise"
   const attributes = { origin: 0, asPath: [], nextHop: new Uint8Array(0) };
   const verdict = (third: number, second = 1) => {
     const network = { family: "IPv4" as const, base: BigInt((10 << 24) | (second << 16) | (third << 8)), prefix: 26 };
-    const said = neighbor!.export[0].verdict({ network, attributes, internal: false, fromPeer: true, links: [], priority: 1024 });
-    return said === null ? "no" : said?.communities ? "tagged" : "yes";
+    const result = neighbor!.export[0].verdict({ network, attributes, internal: false, fromPeer: true, links: [], priority: 1024 });
+    return result === null ? "no" : result?.communities ? "tagged" : "yes";
   };
   expect([verdict(5), verdict(5, 2), verdict(1, 9), verdict(2, 9)]).toEqual(["yes", "no", "tagged", "no"]);
 });
 
-test("routes into pools that Felix leads to are left to it", () => {
+test("routes into pools that Felix programs are not installed", () => {
   const pools = [
     calico("IPPool", "plain", { cidr: "10.1.0.0/16" }),
     calico("IPPool", "vxlan", { cidr: "10.2.0.0/16", vxlanMode: "CrossSubnet" }),

@@ -1,11 +1,11 @@
-// From resources to what the daemon runs on. A core.
+// Compiles resources into the daemon's configuration, as confd does for BIRD.
 
 import { parseDuration } from "../../../api/codec/time.ts";
 import { bytesOf, formatAddress, type Network, parseNetwork } from "../../../api/rules/ip.ts";
 import { type Family, families } from "../model/family.ts";
 import { Filter, type Rule } from "../policy/filter.ts";
 import type { NeighborConfig, SpeakerConfig, Transport } from "../speaker/config.ts";
-import { bfdInterfaces } from "./detection.ts";
+import { bfdInterfaces } from "./bfd.ts";
 import { defaultExport, noDefaultRoute, rulesOf } from "./filters.ts";
 import { type BgpNode, bgpNode, identifierFrom, identifierOf, parseAs } from "./node.ts";
 import { type Peering, peerings } from "./peers.ts";
@@ -20,14 +20,14 @@ export interface Compiled {
   port: number;
   /** Addresses to listen at; undefined: all. */
   listen?: string[];
-  /** What resources ask for and does not come to pass, in words. */
+  /** Warnings about settings that are ignored. */
   problems: string[];
 }
 
 export interface CompileOptions {
-  /** What holds where no BGPConfiguration says otherwise. */
+  /** BGPConfigurations override these. */
   defaults?: BgpConfiguration["spec"];
-  /** Whether a node without blocks tells of its podCIDRs, from which pods have their addresses where Calico's IPAM gives none. */
+  /** Whether to advertise the node's podCIDRs if there are no IPAM blocks. */
   podCidrs?: boolean;
 }
 
@@ -36,11 +36,10 @@ const DEFAULT_PORT = 179;
 const DEFAULT_PRIORITY = 1024;
 const MAX_PATHS = 64;
 const SECOND = 1000;
-const HOLD = 90 * SECOND;
+const HOLD_TIME = 90 * SECOND;
 /** Seconds. */
-const RESTART = 120;
+const RESTART_TIME = 120;
 
-/** What a resource may ask for and nothing here can do. */
 const unsupported = {
   peer: ["localWorkloadSelector", "reachableBy"],
   configuration: ["ignoredInterfaces", "localWorkloadPeeringIPV4", "localWorkloadPeeringIPV6"],
@@ -48,13 +47,13 @@ const unsupported = {
 
 const milliseconds = (text: string) => parseDuration(text) / 1e6;
 
-/** The cluster's configuration, with what the node's own says otherwise. */
+/** Merges the defaults, the global configuration and the node's own. */
 function configurationFor(configurations: readonly BgpConfiguration[], node: string, defaults: BgpConfiguration["spec"]): BgpConfiguration {
   const named = (name: string) => configurations.find(({ metadata }) => metadata?.name === name)?.spec;
   return { spec: { ...defaults, ...named("default"), ...named(`node.${node}`) } };
 }
 
-/** Throws an Error where there is no such node, or where what is said of it or of the whole cluster is wrong. */
+/** Throws if the node does not exist, or if it or the global configuration is invalid. */
 export function compile(resources: Resources, nodeName: string, { defaults = {}, podCidrs = true }: CompileOptions = {}): Compiled {
   const problems = new Problems();
   const configuration = configurationFor(resources.configurations, nodeName, defaults);
@@ -64,7 +63,7 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
   if (!own) throw new RangeError(`node ${JSON.stringify(nodeName)} not found`);
   const self = { ...bgpNode(own, as), ...(podCidrs ? {} : { podCidrs: [] }) };
   const others = resources.nodes.filter((node) => node !== own);
-  const nodes = [self, ...others.flatMap((node) => problems.orLeaveOut(`Node ${node.metadata?.name}`, () => bgpNode(node, as)))];
+  const nodes = [self, ...others.flatMap((node) => problems.orSkip(`Node ${node.metadata?.name}`, () => bgpNode(node, as)))];
   for (const field of unsupported.configuration) if (spec[field]) problems.add(`BGPConfiguration: ${field} is not supported`);
   if (!/^(info)?$/i.test(spec.logSeverityScreen ?? ""))
     problems.add("BGPConfiguration: logSeverityScreen has no effect: use -v to set the log verbosity");
@@ -77,7 +76,7 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
   });
   const bfd = bfdInterfaces(resources.detections, self, problems);
   const found = peerings({ self, nodes, configuration, peers, portOf, problems }).flatMap((peering) =>
-    problems.orLeaveOut(peering.name, () => ({
+    problems.orSkip(peering.name, () => ({
       transport: {
         ...transport(peering, resources),
         ...(peering.peer?.failureDetectionMode === "BFDIfDirectlyConnected" ? { bfd } : {}),
@@ -89,7 +88,7 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
   const identifier = ipv4 ? Number(ipv4.value) : identifierFrom(self.name);
   return {
     speaker: {
-      others: leftToOthers(resources.pools, spec.programClusterRoutes, problems),
+      others: poolsRoutedByFelix(resources.pools, spec.programClusterRoutes, problems),
       ...{ as: self.as, identifier, clusterId: self.clusterId ? identifierOf(self.clusterId) : identifier },
       ...{ neighbors: found.map(({ config }) => config), routes: ownRoutes(resources, self, configuration) },
       addresses: [ipv4 && bytesOf(ipv4), ipv6 && bytesOf(ipv6)],
@@ -114,7 +113,7 @@ function transport({ address, port, source, password, peer }: Peering, resources
   };
 }
 
-/** What goes to a peer and comes from it, by the filters that it names and by what holds for all. */
+/** Builds a peer's import and export filters from its BGPFilters and the default rules. */
 function policies(
   { peer }: Peering,
   { filters, pools }: Resources,
@@ -123,12 +122,12 @@ function policies(
   const ranges = Object.values(serviceNetworks(configuration)).flat();
   const named = (peer?.filters ?? []).map((name) => {
     const filter = filters.find(({ metadata }) => metadata?.name === name);
-    // Without it the peer could learn what it must not.
+    // Peering without the filter could leak routes.
     if (!filter) throw new Error(`BGPFilter ${name} not found`);
     return filter;
   });
-  const policy = (way: "import" | "export", last: (family: Family) => Rule[]) =>
-    families.map((family) => new Filter([...named.flatMap((f) => rulesOf(f, family, way)), ...last(family)])) as unknown as readonly [
+  const policy = (direction: "import" | "export", last: (family: Family) => Rule[]) =>
+    families.map((family) => new Filter([...named.flatMap((f) => rulesOf(f, family, direction)), ...last(family)])) as unknown as readonly [
       Filter,
       Filter,
     ];
@@ -145,18 +144,18 @@ function neighbor(p: Peering, self: BgpNode, spec: NonNullable<BgpConfiguration[
   return {
     ...{ name: p.name, address: p.address, remoteAs: p.as, families: p.families, passive: p.passive },
     ...(peer.localASNumber ? { localAs: parseAs(peer.localASNumber) } : {}),
-    ...{ holdTime: HOLD, connectRetryTime: 3 * SECOND, delayOpenTime: 0, idleHoldTime: [SECOND, 60 * SECOND] as const },
+    ...{ holdTime: HOLD_TIME, connectRetryTime: 3 * SECOND, delayOpenTime: 0, idleHoldTime: [SECOND, 60 * SECOND] as const },
     ...(peer.keepaliveTime ? { keepaliveTime: milliseconds(peer.keepaliveTime) } : {}),
-    restartTime: restart ? Math.round(milliseconds(restart) / SECOND) : RESTART,
-    // Reflectors of other clients are no clients themselves.
+    restartTime: restart ? Math.round(milliseconds(restart) / SECOND) : RESTART_TIME,
+    // A reflector's clients are its iBGP peers, except for reflectors with the same cluster ID.
     client: self.clusterId !== undefined && p.as === self.as && p.clusterId !== self.clusterId,
     nextHop: nextHop.toLowerCase() as "auto" | "self" | "keep",
     ...{ allowedLocalAs: peer.numAllowedLocalASNumbers ?? 0, addPaths: true },
   };
 }
 
-/** Pools whose routes Felix brings into the kernel: those with VXLAN, and all others where it is told to. */
-function leftToOthers(pools: readonly IpPool[], programs: string | undefined, problems: Problems): Network[] {
+/** Returns the pools whose routes Felix programs: VXLAN pools, and those selected by `programClusterRoutes`. */
+function poolsRoutedByFelix(pools: readonly IpPool[], programs: string | undefined, problems: Problems): Network[] {
   const isOn = (mode: string | undefined) => mode === "Always" || mode === "CrossSubnet";
   return pools.flatMap(({ metadata, spec = {} }) => {
     const isIpip = isOn(spec.ipipMode);

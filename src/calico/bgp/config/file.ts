@@ -1,4 +1,4 @@
-// Resources from a file: what the cluster has otherwise, as YAML documents or lists.
+// Parses resources from YAML documents or lists, for use without a cluster.
 import { parseDocuments } from "../../../api/config/documents.ts";
 import { conform, type Shape } from "../../../api/config/shape.ts";
 import { listOf, type Resources } from "./resources.ts";
@@ -24,7 +24,7 @@ const itemShape: Shape = {
   },
 };
 
-/** Throws an Error that names what can't be read, or what kind is none of BGP's business. */
+/** Throws for invalid input, or for a kind that BGP does not use. */
 export function parseResources(text: string): Resources {
   const found = Object.fromEntries(Object.values(listOf).map((list) => [list, []])) as unknown as Record<keyof Resources, Item[]>;
   const add = (value: unknown) => {

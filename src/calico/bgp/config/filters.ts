@@ -1,4 +1,4 @@
-// BGPFilters, and what holds besides them, as rules.
+// Converts BGPFilters and the default policies to filter rules.
 import { type Network, parseNetwork, widthOf } from "../../../api/rules/ip.ts";
 import { type Family, IPV4, names } from "../model/family.ts";
 import type { CommunityValue, Operation, Rule } from "../policy/filter.ts";
@@ -8,8 +8,8 @@ import type { BgpConfiguration, BgpFilter, FilterRule, IpPool } from "./resource
 /** "65000:1" or "65000:1:2". Throws a RangeError. */
 export function parseCommunity(text: string): CommunityValue {
   const parts = text.split(":").map(Number);
-  const most = parts.length === 2 ? 0xffff : 0xffffffff;
-  if ((parts.length !== 2 && parts.length !== 3) || parts.some((n) => !Number.isInteger(n) || n < 0 || n > most))
+  const max = parts.length === 2 ? 0xffff : 0xffffffff;
+  if ((parts.length !== 2 && parts.length !== 3) || parts.some((n) => !Number.isInteger(n) || n < 0 || n > max))
     throw new RangeError(`invalid community ${JSON.stringify(text)}`);
   return parts;
 }
@@ -39,9 +39,9 @@ function rule(r: FilterRule): Rule {
 }
 
 /** The rules of a filter for a family and direction. */
-export function rulesOf({ spec = {} }: BgpFilter, family: Family, way: "import" | "export"): Rule[] {
+export function rulesOf({ spec = {} }: BgpFilter, family: Family, direction: "import" | "export"): Rule[] {
   const lists = { import: [spec.importV4, spec.importV6], export: [spec.exportV4, spec.exportV6] };
-  return (lists[way][family] ?? []).map(rule);
+  return (lists[direction][family] ?? []).map(rule);
 }
 
 const within = (is: Network, accept: boolean): Rule => ({
@@ -52,16 +52,13 @@ const within = (is: Network, accept: boolean): Rule => ({
 
 const isOf = (family: Family) => (network: Network) => network.family === names[family];
 
-/** Ways out of the network below are not for its peers to tell. */
+/** Rejects a peer's default route. */
 export const noDefaultRoute = (family: Family): Rule => {
   const is = parseNetwork(family === IPV4 ? "0.0.0.0/0" : "::/0");
   return { accept: false, network: { is, operator: "Equal", lengths: [0, 0] }, operations: [] };
 };
 
-/**
- * What peers are told where no filter says otherwise: addresses of pods and services,
- * and nothing else. Without pools the cluster's networks are unknown, and all is told.
- */
+/** By default, only pools and Service ranges are exported. Without any pools, everything is. */
 export function defaultExport(family: Family, pools: readonly IpPool[], services: readonly Network[]): Rule[] {
   const ofFamily = pools
     .flatMap(({ spec }) => (spec?.cidr ? [{ is: parseNetwork(spec.cidr), spec }] : []))

@@ -1,4 +1,4 @@
-// What a node is to BGP, by its annotations, which Calico's own components write too.
+// Reads a node's BGP settings from Calico's annotations.
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import { type Address, formatAddress, parseAddress } from "../../../api/rules/ip.ts";
 import { byName, type Family, IPV4, IPV6 } from "../model/family.ts";
@@ -8,17 +8,16 @@ const PREFIX = "projectcalico.org/";
 export interface BgpNode {
   name: string;
   labels: Readonly<Record<string, string>>;
-  /** By family; none where the node has none. */
+  /** Indexed by family. */
   addresses: readonly [Address | undefined, Address | undefined];
-  /** The cluster's where the node says nothing. */
+  /** Defaults to the cluster's AS number. */
   as: number;
-  /** Set for a route reflector: an IPv4 address that those which serve the same clients share. */
+  /** Set on a route reflector, as an IPv4 address. */
   clusterId?: string;
-  /** Networks of its pods, where the cluster's controllers give each node its own. */
   podCidrs: readonly string[];
 }
 
-/** An AS number, also in two parts: "1.10". Throws a RangeError. */
+/** Parses an AS number, also in asdot notation ("1.10"). Throws a RangeError. */
 export function parseAs(text: number | string): number {
   const parts = String(text).split(".");
   const as = parts.length === 2 ? Number(parts[0]) * 65_536 + Number(parts[1]) : Number(text);
@@ -30,10 +29,10 @@ export function bgpNode(node: coreV1.Node, defaultAs: number): BgpNode {
   const { name = "", annotations = {}, labels = {} } = node.metadata ?? {};
   const internal = (node.status?.addresses ?? []).filter((a) => a.type === "InternalIP").map((a) => parseAddress(a.address ?? ""));
   const addressOf = (family: Family) => {
-    const said = annotations[`${PREFIX}IPv${family === IPV4 ? 4 : 6}Address`];
-    if (said === undefined) return internal.find((a) => a && byName(a.family) === family);
-    const address = parseAddress(said.split("/")[0]!);
-    if (!address || byName(address.family) !== family) throw new RangeError(`invalid address ${JSON.stringify(said)}`);
+    const annotation = annotations[`${PREFIX}IPv${family === IPV4 ? 4 : 6}Address`];
+    if (annotation === undefined) return internal.find((a) => a && byName(a.family) === family);
+    const address = parseAddress(annotation.split("/")[0]!);
+    if (!address || byName(address.family) !== family) throw new RangeError(`invalid address ${JSON.stringify(annotation)}`);
     return address;
   };
   const as = annotations[`${PREFIX}ASNumber`];
@@ -47,14 +46,14 @@ export function bgpNode(node: coreV1.Node, defaultAs: number): BgpNode {
   };
 }
 
-/** An address as 32 bits, such as a router's identifier. Throws a RangeError for one that is none of IPv4. */
+/** Converts an IPv4 address to a 32-bit identifier. Throws a RangeError. */
 export function identifierOf(text: string): number {
   const address = parseAddress(text);
   if (address?.family !== "IPv4") throw new RangeError(`${JSON.stringify(text)} is not an IPv4 address`);
   return Number(address.value);
 }
 
-/** 32 bits that follow from a name, for nodes without an IPv4 address (FNV-1a). */
+/** Derives a router ID from the node's name (FNV-1a), for nodes without an IPv4 address. */
 export function identifierFrom(name: string): number {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(name)) hash = Math.imul(hash ^ byte, 0x01000193);

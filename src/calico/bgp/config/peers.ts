@@ -8,18 +8,16 @@ import { type BgpNode, parseAs, textOf } from "./node.ts";
 import type { Problems } from "./problems.ts";
 import type { BgpConfiguration, BgpPeer, Password } from "./resources.ts";
 
-/** One peering of this node, as far as resources say. */
 export interface Peering {
   /** As BIRD's configuration names it: "Mesh_10_0_0_2", "Global_…", "Node_…". */
   name: string;
-  /** Whose routes it exchanges. */
   families: readonly Family[];
   address: Uint8Array;
   port: number;
-  /** This node's own. */
+  /** The local address. */
   source?: Uint8Array;
   as: number;
-  /** Set for another route reflector, or its client. */
+  /** The peer's cluster ID, if it is a route reflector. */
   clusterId?: string;
   /** Waits for the other side, so that two nodes don't connect at once. */
   passive: boolean;
@@ -51,15 +49,12 @@ export interface Cluster {
   portOf(node: BgpNode): number;
 }
 
-/**
- * A session is about routes of its own family; one of IPv6 also about those of IPv4
- * where an end has no address for a session of theirs (RFC 8950).
- */
+/** A session carries its own family. An IPv6 session also carries IPv4 if either end has no IPv4 address (RFC 8950). */
 const familiesOver = (family: Family, self: BgpNode, other?: BgpNode): readonly Family[] =>
   family === IPV6 && (!self.addresses[IPV4] || (other && !other.addresses[IPV4])) ? families : [family];
 
-/** All nodes that both ends have an address of a family for. */
-function towards(self: BgpNode, node: BgpNode, kind: "Mesh" | "Global" | "Node", port: number): Peering[] {
+/** Returns a peering for each family in which both nodes have an address. */
+function peeringsWith(self: BgpNode, node: BgpNode, kind: "Mesh" | "Global" | "Node", port: number): Peering[] {
   return families.flatMap((family) => {
     const [own, other] = [self.addresses[family], node.addresses[family]];
     if (!own || !other) return [];
@@ -85,7 +80,7 @@ function mesh({ self, nodes, configuration: { spec = {} }, portOf }: Cluster): P
   if (spec.nodeToNodeMeshEnabled === false || self.clusterId) return [];
   return nodes
     .filter((node) => node.name !== self.name && !node.clusterId)
-    .flatMap((node) => towards(self, node, "Mesh", portOf(node)))
+    .flatMap((node) => peeringsWith(self, node, "Mesh", portOf(node)))
     .map((peering) => (spec.nodeMeshPassword ? { ...peering, password: spec.nodeMeshPassword } : peering));
 }
 
@@ -100,10 +95,10 @@ function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
   if (spec.peerSelector) {
     const others = nodes.filter((node) => node.name !== self.name);
     const chosen = isFor(peer, self) ? others.filter((node) => selects(spec.peerSelector, node)) : [];
-    // Whom another node has as its peer has that one, too.
+    // Reverse peering: also peer with the nodes that select this one.
     const choosing = spec.reversePeering !== "Manual" && selects(spec.peerSelector, self) ? others.filter((node) => isFor(peer, node)) : [];
     return [...new Set([...chosen, ...choosing])].flatMap((node) =>
-      towards(self, node, kind, portOf(node)).map((p) => ({ ...p, ...rest })),
+      peeringsWith(self, node, kind, portOf(node)).map((p) => ({ ...p, ...rest })),
     );
   }
   if (!spec.peerIP || !isFor(peer, self)) return [];
@@ -128,12 +123,12 @@ function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
   ];
 }
 
-/** The peers of a node. Of several peerings with an address the most particular counts. */
+/** Returns a node's peerings. If several have the same address, the most specific wins. */
 export function peerings(cluster: Cluster): Peering[] {
   const byKind = new Map<string, Peering>();
   const found = [
     ...mesh(cluster),
-    ...cluster.peers.flatMap((peer) => cluster.problems.orLeaveOut(`BGPPeer ${peer.metadata?.name}`, () => fromPeer(peer, cluster)).flat()),
+    ...cluster.peers.flatMap((peer) => cluster.problems.orSkip(`BGPPeer ${peer.metadata?.name}`, () => fromPeer(peer, cluster)).flat()),
   ];
   const order = ["Mesh", "Global", "Node"];
   const rank = ({ name }: Peering) => order.indexOf(name.split("_")[0]!);

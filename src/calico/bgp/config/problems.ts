@@ -1,4 +1,4 @@
-/** What resources ask for and does not come to pass, in words. One mistake costs one peer, and not all. */
+/** Collects configuration warnings, so that one invalid resource does not affect the others. */
 export class Problems {
   readonly list: string[] = [];
 
@@ -6,8 +6,8 @@ export class Problems {
     this.list.push(problem);
   }
 
-  /** What `make` makes of a resource; nothing where the resource is wrong, which it throws an Error for. */
-  orLeaveOut<T>(what: string, make: () => T): T[] {
+  /** Returns the result of `make`, or records its error and returns nothing. */
+  orSkip<T>(what: string, make: () => T): T[] {
     try {
       return [make()];
     } catch (error) {

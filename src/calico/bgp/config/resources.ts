@@ -1,5 +1,4 @@
-// What a speaker is configured by: Calico's resources and the cluster's, as far as
-// they say something about routes. They are those of projectcalico.org/v3.
+// The parts of projectcalico.org/v3 and Kubernetes resources that configure BGP.
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../../api/gen/discovery/v1.ts";
 
@@ -89,7 +88,6 @@ export type IpPool = Resource<{ cidr?: string; disableBGPExport?: boolean; ipipM
 
 export type BlockAffinity = Resource<{ cidr?: string; deleted?: boolean | string; node?: string; state?: string; type?: string }>;
 
-/** All that there is of each kind. */
 export interface Resources {
   nodes: readonly coreV1.Node[];
   configurations: readonly BgpConfiguration[];
@@ -103,7 +101,7 @@ export interface Resources {
   secrets: readonly coreV1.Secret[];
 }
 
-/** Where each kind goes. */
+/** The list for each kind. */
 export const listOf: Readonly<Record<string, keyof Resources>> = {
   Node: "nodes",
   BGPConfiguration: "configurations",

@@ -1,4 +1,4 @@
-// What a node tells of itself: the networks of its pods, and addresses of services.
+// Computes the routes that a node originates: its pod networks and Service addresses.
 import { contains, formatNetwork, type Network, parseAddress, parseNetwork, widthOf } from "../../../api/rules/ip.ts";
 import { Origin } from "../model/attributes.ts";
 import type { OwnRoute } from "../speaker/config.ts";
@@ -6,12 +6,12 @@ import { communitiesFor } from "./filters.ts";
 import type { BgpNode } from "./node.ts";
 import type { BgpConfiguration, Resources } from "./resources.ts";
 
-/** After every other route to the same network, such as that of a bridge. */
-const LAST = 4_294_967_295;
+/** Any other route to the same network wins, such as that of a bridge. */
+const BLACKHOLE_PRIORITY = 4_294_967_295;
 const EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers";
 const SERVICE = "kubernetes.io/service-name";
 
-/** Blocks that IPAM has given the node; where it has none, the networks that the cluster's controllers gave it. */
+/** Returns the node's IPAM blocks, or its podCIDRs if the cluster has no blocks. */
 function podNetworks(resources: Pick<Resources, "affinities">, node: BgpNode): string[] {
   // Virtual ones are blocks of LoadBalancer addresses.
   const affinities = resources.affinities.filter(({ spec }) => spec?.type !== "virtual");
@@ -41,7 +41,7 @@ const isSingle = ({ family, prefix }: Network): boolean => prefix === widthOf(fa
 
 const keyOf = (namespace: string | undefined, name: string | undefined) => `${namespace}/${name}`;
 
-/** Services with an endpoint on the node that takes connections. */
+/** Returns the Services with a ready endpoint on the node. */
 const servedBy = (node: BgpNode, { endpointSlices }: Pick<Resources, "endpointSlices">): ReadonlySet<string> =>
   new Set(
     endpointSlices
@@ -49,7 +49,7 @@ const servedBy = (node: BgpNode, { endpointSlices }: Pick<Resources, "endpointSl
       .map(({ metadata }) => keyOf(metadata?.namespace, metadata?.labels?.[SERVICE])),
   );
 
-/** Single addresses: those of services that only nodes with their pods answer for, and where ranges are not told as a whole. */
+/** Returns the addresses that are advertised individually: those of Local Services, and those whose range is not aggregated. */
 function serviceAddresses(resources: Resources, node: BgpNode, ranges: ServiceNetworks, aggregates: boolean): string[] {
   const served = servedBy(node, resources);
   return resources.services.flatMap((service) => {
@@ -98,7 +98,7 @@ export function ownRoutes(resources: Resources, node: BgpNode, configuration: Bg
     });
   };
   for (const network of services) add(network);
-  // Packets for pods that are not there end here, instead of going round by the default route.
-  for (const cidr of podNetworks(resources, node)) add(parseNetwork(cidr), LAST);
+  // These become blackhole routes, so that packets for unused pod addresses do not loop through the default route.
+  for (const cidr of podNetworks(resources, node)) add(parseNetwork(cidr), BLACKHOLE_PRIORITY);
   return [...found.values()];
 }

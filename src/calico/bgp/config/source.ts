@@ -1,4 +1,3 @@
-// Where resources come from, and when there are others.
 import { basename, dirname, resolve } from "node:path";
 import { readTextFile } from "../../../platform/text-file.ts";
 import { watchFolder } from "../../../platform/watch-folder.ts";
@@ -6,22 +5,22 @@ import { parseResources } from "./file.ts";
 import type { Resources } from "./resources.ts";
 
 export interface ResourceSource {
-  /** Resolves with the first resources; `changed` is told of each later state. */
+  /** Resolves with the initial resources, and calls `changed` for each update. */
   open(changed: (resources: Resources) => void): Promise<Resources>;
-  /** What keeps it from knowing the latest state, in words. */
+  /** Returns an error message if the resources may be outdated. */
   trouble(): string | undefined;
   close(): Promise<void>;
 }
 
-/** Milliseconds in which an editor writes a file in several steps. */
-const SETTLE = 100;
+/** In milliseconds. Editors write a file in several steps. */
+const DEBOUNCE = 100;
 
-/** A file, which is read again when somebody writes it. */
+/** Reads resources from a file, and reloads it on changes. */
 export class FileSource implements ResourceSource {
   readonly #path: string;
   #watcher: ReturnType<typeof watchFolder> | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #trouble: string | undefined;
+  #error: string | undefined;
 
   constructor(path: string) {
     this.#path = resolve(path);
@@ -36,18 +35,18 @@ export class FileSource implements ResourceSource {
       this.#timer = setTimeout(() => {
         try {
           changed(read());
-          this.#trouble = undefined;
+          this.#error = undefined;
         } catch (error) {
-          // What was right before stays in force.
-          this.#trouble = `${this.#path}: ${(error as Error).message}`;
+          // The previous configuration stays in effect.
+          this.#error = `${this.#path}: ${(error as Error).message}`;
         }
-      }, SETTLE);
+      }, DEBOUNCE);
     });
     return first;
   }
 
   trouble(): string | undefined {
-    return this.#trouble;
+    return this.#error;
   }
 
   async close(): Promise<void> {

@@ -1,11 +1,11 @@
-// Asks a control socket: this speaker's, or BIRD's.
+// A client for the control socket of this speaker, or of BIRD.
 import { createConnection } from "node:net";
 
-/** Milliseconds for an answer. */
-const PATIENCE = 5000;
+/** In milliseconds. */
+const TIMEOUT = 5000;
 
-/** The lines of an answer without their codes. Rejects with an Error where nobody answers, or where the command is refused. */
-export function ask(path: string, command: string): Promise<string[]> {
+/** Resolves with the reply's lines, without their codes. Rejects on a timeout or an error reply. */
+export function sendCommand(path: string, command: string): Promise<string[]> {
   return new Promise((resolve, reject) => {
     const socket = createConnection(path);
     const found: string[] = [];
@@ -15,7 +15,7 @@ export function ask(path: string, command: string): Promise<string[]> {
       if (error) reject(error);
       else resolve(found);
     };
-    socket.setTimeout(PATIENCE, () => end(new Error(`no response from ${path}`)));
+    socket.setTimeout(TIMEOUT, () => end(new Error(`no response from ${path}`)));
     socket.once("error", end);
     socket.once("close", () => end(new Error(`${path} was closed before the response was complete`)));
     socket.on("data", (data) => {

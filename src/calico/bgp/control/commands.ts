@@ -1,31 +1,30 @@
-// The commands of BIRD's control socket that say something about a speaker of BGP
-// alone.
+// Implements the BGP-related commands of BIRD's control socket.
 import { VERSION } from "../../../platform/version.ts";
 import { Cease, shutdown } from "../model/notification.ts";
 import type { Neighbor } from "../speaker/neighbor.ts";
 import type { Speaker } from "../speaker/speaker.ts";
-import { type Asked, Code, channels, find, Refused, tables } from "./asked.ts";
+import { Code, CommandError, type ControlContext, channels, findNeighbors, tables } from "./context.ts";
 import { addressText, identifierText, type Line, timeText } from "./format.ts";
 import { routes } from "./routes.ts";
 
-type Handler = (asked: Asked, words: readonly string[]) => Iterable<Line>;
+type Handler = (context: ControlContext, words: readonly string[]) => Iterable<Line>;
 
 const widths = [10, 10, 10, 6, 12];
 const columns = (cells: readonly string[]) => cells.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join(" ");
 
-function* protocols(asked: Asked, words: readonly string[]): Iterable<Line> {
+function* protocols(context: ControlContext, words: readonly string[]): Iterable<Line> {
   const withDetails = words.includes("all");
-  const now = asked.now();
+  const now = context.now();
   yield { code: Code.header, text: `${columns(["Name", "Proto", "Table", "State", "Since"])}  Info` };
-  for (const neighbor of find(
-    asked,
+  for (const neighbor of findNeighbors(
+    context,
     words.find((w) => w !== "all"),
   )) {
     const { config, peer, since } = neighbor;
     const state = peer.state === "Established" ? "up" : neighbor.isDisabled ? "down" : "start";
     const error = peer.state === "Established" || !peer.lastError ? "" : peer.lastError;
     const info = `${(neighbor.isDisabled ? "" : peer.state).padEnd(14)}${error}`.trimEnd();
-    yield { code: Code.protocol, text: `${columns([config.name, "BGP", "---", state, timeText(asked.epoch + since, now)])}  ${info}` };
+    yield { code: Code.protocol, text: `${columns([config.name, "BGP", "---", state, timeText(context.epoch + since, now)])}  ${info}` };
     if (withDetails) for (const text of details(neighbor)) yield { code: Code.details, text };
   }
 }
@@ -52,25 +51,25 @@ function* details(neighbor: Neighbor): Iterable<string> {
     yield `  Channel ${channels[family]}`;
     yield "    State:          UP";
     yield `    Table:          ${tables[family]}`;
-    yield `    Routes:         ${neighbor.received[family]} imported, ${neighbor.sent(family)} exported, ${neighbor.preferred(family)} preferred`;
+    yield `    Routes:         ${neighbor.received[family]} imported, ${neighbor.advertisedCount(family)} exported, ${neighbor.bestPathCount(family)} preferred`;
   }
 }
 
 const bfdColumns = ([address = "", link = "", state = "", since = "", interval = "", timeout = ""]: readonly string[]) =>
   `${address.padEnd(25)} ${link.padEnd(10)} ${state.padEnd(10)} ${since.padEnd(12)}  ${interval.padStart(8)} ${timeout.padStart(8)}`;
 
-function* bfdSessions({ watched, epoch, now }: Asked, words: readonly string[]): Iterable<Line> {
-  if (words.join(" ") !== "sessions") throw new Refused(9001, "syntax error: expected show bfd sessions");
+function* bfdSessions({ bfdSessions: sessions, epoch, now }: ControlContext, words: readonly string[]): Iterable<Line> {
+  if (words.join(" ") !== "sessions") throw new CommandError(9001, "syntax error: expected show bfd sessions");
   const seconds = (ms: number) => (ms / 1000).toFixed(3);
   yield { code: Code.bfd, text: "bfd1:" };
   yield { code: Code.bfd, text: bfdColumns(["IP address", "Interface", "State", "Since", "Interval", "Timeout"]) };
-  for (const { neighbor, state, since, interval, timeout } of watched()) {
+  for (const { neighbor, state, since, interval, timeout } of sessions()) {
     const cells = [neighbor.address, neighbor.link, state, timeText(epoch + since, now()), seconds(interval), seconds(timeout)];
     yield { code: Code.bfd, text: bfdColumns(cells) };
   }
 }
 
-function* status({ speaker, epoch, now }: Asked): Iterable<Line> {
+function* status({ speaker, epoch, now }: ControlContext): Iterable<Line> {
   const at = (ms: number) => new Date(ms).toISOString().replace("T", " ").slice(0, 23);
   yield { code: Code.status, text: `kubun ${VERSION}` };
   yield { code: Code.statusMore, text: `Router ID is ${identifierText(speaker.identifier)}` };
@@ -79,22 +78,23 @@ function* status({ speaker, epoch, now }: Asked): Iterable<Line> {
   yield { code: 13, text: speaker.isRestarting ? "Graceful restart in progress" : "Daemon is up and running" };
 }
 
-/** What is done to one protocol or to all, with its code and word. */
-const acts: Readonly<Record<string, { code: number; word: string; act(speaker: Speaker, neighbor: Neighbor, message: string): void }>> = {
-  disable: { code: 9, word: "disabled", act: (_, n, message) => n.disable(shutdown(Cease.administrativeShutdown, message)) },
-  enable: { code: 11, word: "enabled", act: (_, n) => n.enable() },
-  restart: { code: 12, word: "restarted", act: (_, n, message) => n.restart(shutdown(Cease.administrativeReset, message)) },
-  reload: { code: 15, word: "reloading", act: (_, n) => n.reload() },
-};
+/** The commands that act on protocols, with their reply codes and texts. */
+const actions: Readonly<Record<string, { code: number; word: string; act(speaker: Speaker, neighbor: Neighbor, message: string): void }>> =
+  {
+    disable: { code: 9, word: "disabled", act: (_, n, message) => n.disable(shutdown(Cease.administrativeShutdown, message)) },
+    enable: { code: 11, word: "enabled", act: (_, n) => n.enable() },
+    restart: { code: 12, word: "restarted", act: (_, n, message) => n.restart(shutdown(Cease.administrativeReset, message)) },
+    reload: { code: 15, word: "reloading", act: (_, n) => n.reload() },
+  };
 
-function* act(asked: Asked, verb: string, words: readonly string[]): Iterable<Line> {
-  const { code, word, act: carryOut } = acts[verb]!;
-  if (!words[0]) throw new Refused(9001, "syntax error, unexpected end of the command");
-  for (const neighbor of find(asked, words[0])) {
-    carryOut(asked.speaker, neighbor, words.slice(1).join(" ").replace(/^"|"$/g, ""));
+function* act(context: ControlContext, verb: string, words: readonly string[]): Iterable<Line> {
+  const { code, word, act: run } = actions[verb]!;
+  if (!words[0]) throw new CommandError(9001, "syntax error, unexpected end of the command");
+  for (const neighbor of findNeighbors(context, words[0])) {
+    run(context.speaker, neighbor, words.slice(1).join(" ").replace(/^"|"$/g, ""));
     yield { code, text: `${neighbor.config.name}: ${word}` };
   }
-  asked.changed();
+  context.changed();
 }
 
 const commands: Readonly<Record<string, Handler>> = {
@@ -104,21 +104,21 @@ const commands: Readonly<Record<string, Handler>> = {
   "show status": status,
 };
 
-/** Answers a command. The last line is the one that ends the answer. */
-export function* answer(asked: Asked, command: string): Iterable<Line> {
+/** Runs a command, and yields the lines of its reply. */
+export function* runCommand(context: ControlContext, command: string): Iterable<Line> {
   const words = command.trim().split(/\s+/);
   try {
     const handler = commands[words.slice(0, 2).join(" ")];
-    if (handler) yield* handler(asked, words.slice(2));
-    else if (words[0]! in acts) yield* act(asked, words[0]!, words.slice(1));
+    if (handler) yield* handler(context, words.slice(2));
+    else if (words[0]! in actions) yield* act(context, words[0]!, words.slice(1));
     else
-      throw new Refused(
+      throw new CommandError(
         9001,
-        `syntax error, unexpected ${words.join(" ")}: the commands are ${[...Object.keys(commands), ...Object.keys(acts)].join(", ")}`,
+        `syntax error, unexpected ${words.join(" ")}: the commands are ${[...Object.keys(commands), ...Object.keys(actions)].join(", ")}`,
       );
     yield { code: 0, text: "" };
   } catch (error) {
-    if (!(error instanceof Refused)) throw error;
+    if (!(error instanceof CommandError)) throw error;
     yield { code: error.code, text: error.message };
   }
 }

@@ -1,5 +1,4 @@
-// Answers in the words and columns of BIRD 2, so that birdc and whatever reads its
-// output understand them. Each line has a code that says what it is.
+// Formats replies exactly like BIRD 2, so that birdc and other tools can parse them.
 import { formatAddress } from "../../../api/rules/ip.ts";
 import { type AsSegment, type Attributes, Segment } from "../model/attributes.ts";
 import { names } from "../model/family.ts";
@@ -14,9 +13,9 @@ const origins = ["IGP", "EGP", "Incomplete"] as const;
 const DAY = 20 * 3_600_000;
 
 /**
- * A time of day, or the date where it is long ago.
+ * Formats the time of day, or the date for older times.
  * @param at milliseconds since the epoch
- * @param length of the time: 12 with milliseconds, 8 without
+ * @param length 12 with milliseconds, or 8 without
  */
 export function timeText(at: number, now: number, length = 12): string {
   const local = new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString();

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { nodeStatus } from "./node-status.ts";
 
-test("peers stand in calicoctl's tables, by family", () => {
+test("peers are listed in calicoctl's tables, by family", () => {
   const lines = [
     "Name       Proto      Table      State  Since         Info",
     "device1    Device     ---        up     12:00:00.000  ",

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { neighbor, own, Simulation } from "../testing.ts";
 import { nodeReport } from "./report.ts";
 
-test("a node tells of its speaker, its peers and its routes, as far as it is asked", () => {
+test("a node reports the requested classes: agent, peers and routes", () => {
   const network = new Simulation(1);
   const [a] = ["10.0.0.1", "10.0.0.2"].map((ip, i, all) =>
     network.add(ip, {
@@ -11,14 +11,14 @@ test("a node tells of its speaker, its peers and its routes, as far as it is ask
     }),
   );
   network.run(5000);
-  const asked = {
+  const context = {
     speaker: a!.speaker,
     epoch: Date.UTC(2026, 0, 1),
     now: () => Date.UTC(2026, 0, 1) + network.now,
     changed: () => {},
-    watched: () => [],
+    bfdSessions: () => [],
   };
-  const all = nodeReport(asked, ["Agent", "BGP", "Routes"]);
+  const all = nodeReport(context, ["Agent", "BGP", "Routes"]);
   expect(all.agent?.birdV4).toMatchObject({ state: "Ready", routerID: "10.0.0.1", lastBootTime: "2026-01-01T00:00:00Z" });
   expect(all.bgp).toMatchObject({
     ...{ numberEstablishedV4: 1, numberNotEstablishedV4: 0, numberEstablishedV6: 0 },
@@ -34,5 +34,5 @@ test("a node tells of its speaker, its peers and its routes, as far as it is ask
       learnedFrom: { sourceType: "NodeMesh", peerIP: "10.0.0.2" },
     },
   ]);
-  expect(Object.keys(nodeReport(asked, ["BGP"]))).toEqual(["bgp"]);
+  expect(Object.keys(nodeReport(context, ["BGP"]))).toEqual(["bgp"]);
 });

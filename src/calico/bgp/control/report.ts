@@ -1,17 +1,16 @@
-// What a CalicoNodeStatus asks of a speaker: the answers of `show status`, `show
-// protocols` and `show route` as fields.
+// Builds the status of a CalicoNodeStatus from the speaker's state.
 import { VERSION } from "../../../platform/version.ts";
 import type { AgentStatus, NodeReport, PeerStatus, ReportClass, RouteStatus } from "../../resources/node-status.ts";
 import { type Family, families } from "../model/family.ts";
 import { Neighbor } from "../speaker/neighbor.ts";
-import type { Asked } from "./asked.ts";
+import type { ControlContext } from "./context.ts";
 import { addressText, identifierText } from "./format.ts";
 
 const types = { Mesh: "NodeMesh", Node: "NodePeer", Global: "GlobalPeer" } as const;
 const typeOf = ({ config }: Neighbor) => types[config.name.split("_")[0] as keyof typeof types] ?? "GlobalPeer";
 const timeOf = (ms: number) => `${new Date(ms).toISOString().slice(0, 19)}Z`;
 
-const peersOf = ({ speaker, epoch }: Asked, width: 4 | 16): PeerStatus[] =>
+const peersOf = ({ speaker, epoch }: ControlContext, width: 4 | 16): PeerStatus[] =>
   [...speaker.neighbors]
     .filter(({ config }) => config.address.length === width)
     .map((neighbor) => ({
@@ -19,7 +18,7 @@ const peersOf = ({ speaker, epoch }: Asked, width: 4 | 16): PeerStatus[] =>
       since: timeOf(epoch + neighbor.since),
     }));
 
-function routesOf({ speaker }: Asked, family: Family): RouteStatus[] {
+function routesOf({ speaker }: ControlContext, family: Family): RouteStatus[] {
   const rib = speaker.ribs[family];
   const { prefixes, paths } = rib;
   const found: RouteStatus[] = [];
@@ -29,11 +28,11 @@ function routesOf({ speaker }: Asked, family: Family): RouteStatus[] {
       const id = paths.accepted[path]!;
       if (id === 0) continue;
       const source = speaker.sourceOf(paths.source[path]!);
-      const [way] = speaker.attributes.hopOf(id).ways ?? [];
+      const [gateway] = speaker.attributes.hopOf(id).gateways ?? [];
       found.push({
         type: path === best ? "FIB" : "RIB",
         destination: prefixes.textOf(prefix),
-        ...(way && source instanceof Neighbor ? { gateway: addressText(way.gateway), interface: way.name } : {}),
+        ...(gateway && source instanceof Neighbor ? { gateway: addressText(gateway.gateway), interface: gateway.name } : {}),
         learnedFrom:
           source instanceof Neighbor
             ? { sourceType: typeOf(source) === "NodeMesh" ? "NodeMesh" : "BGPPeer", peerIP: addressText(source.config.address) }
@@ -44,9 +43,9 @@ function routesOf({ speaker }: Asked, family: Family): RouteStatus[] {
   return found;
 }
 
-export function nodeReport(asked: Asked, classes: readonly ReportClass[]): NodeReport {
-  const { speaker, epoch } = asked;
-  const [peersV4, peersV6] = [peersOf(asked, 4), peersOf(asked, 16)];
+export function nodeReport(context: ControlContext, classes: readonly ReportClass[]): NodeReport {
+  const { speaker, epoch } = context;
+  const [peersV4, peersV6] = [peersOf(context, 4), peersOf(context, 16)];
   const established = (peers: readonly PeerStatus[]) => peers.filter(({ state }) => state === "Established").length;
   // One speaker has the routes of both families.
   const agent: AgentStatus = {
@@ -58,7 +57,7 @@ export function nodeReport(asked: Asked, classes: readonly ReportClass[]): NodeR
     ...{ numberEstablishedV6: established(peersV6), numberNotEstablishedV6: peersV6.length - established(peersV6) },
     ...{ peersV4, peersV6 },
   };
-  const [routesV4, routesV6] = families.map((family) => (classes.includes("Routes") ? routesOf(asked, family) : [])) as [
+  const [routesV4, routesV6] = families.map((family) => (classes.includes("Routes") ? routesOf(context, family) : [])) as [
     RouteStatus[],
     RouteStatus[],
   ];

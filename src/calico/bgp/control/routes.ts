@@ -1,50 +1,50 @@
-// `show route`: which routes there are, and where packets go.
+// Implements `show route`.
 import { bytesOf, type Network, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
 import { type Family, families } from "../model/family.ts";
 import { DEFAULT_LOCAL_PREF } from "../rib/decision.ts";
 import type { Rib } from "../rib/rib.ts";
 import { Neighbor } from "../speaker/neighbor.ts";
 import type { Speaker } from "../speaker/speaker.ts";
-import { type Asked, Code, find, Refused, tables } from "./asked.ts";
+import { Code, CommandError, type ControlContext, findNeighbors, tables } from "./context.ts";
 import { addressText, attributeLines, type Line, originText, timeText } from "./format.ts";
 
 interface Query {
   /** With all attributes. */
   all: boolean;
-  /** Only those that are taken. */
+  /** Show only the best paths. */
   primary: boolean;
-  /** Those that the import policy has refused, instead of the others. */
+  /** Show only the routes that the import policy rejected. */
   filtered: boolean;
   count: boolean;
-  /** Only those of a peer. */
+  /** Show only the routes received from this peer. */
   from?: Neighbor;
-  /** Only those that a peer has from here. */
+  /** Show only the routes advertised to this peer. */
   to?: Neighbor;
   isWanted(family: Family, prefix: number): boolean;
 }
 
-function query(asked: Asked, words: readonly string[]): Query {
-  const { speaker } = asked;
+function query(context: ControlContext, words: readonly string[]): Query {
+  const { speaker } = context;
   const found: Query = { all: false, primary: false, filtered: false, count: false, isWanted: () => true };
   const left = [...words];
   const next = (): string => {
     const word = left.shift();
-    if (word === undefined) throw new Refused(9001, "syntax error, unexpected end of the command");
+    if (word === undefined) throw new CommandError(9001, "syntax error, unexpected end of the command");
     return word;
   };
   while (left.length > 0) {
     const word = next();
     if (word === "all" || word === "primary" || word === "filtered" || word === "count") found[word] = true;
-    else if (word === "protocol") found.from = find(asked, next())[0]!;
-    else if (word === "export") found.to = find(asked, next())[0]!;
-    else if (word === "for") found.isWanted = longest(speaker, next());
-    else if (/^[0-9a-fA-F.:]+(\/\d+)?$/.test(word)) found.isWanted = exactly(speaker, word);
-    else throw new Refused(9001, `syntax error, unexpected ${word}`);
+    else if (word === "protocol") found.from = findNeighbors(context, next())[0]!;
+    else if (word === "export") found.to = findNeighbors(context, next())[0]!;
+    else if (word === "for") found.isWanted = longestMatch(speaker, next());
+    else if (/^[0-9a-fA-F.:]+(\/\d+)?$/.test(word)) found.isWanted = exactMatch(speaker, word);
+    else throw new CommandError(9001, `syntax error, unexpected ${word}`);
   }
   return found;
 }
 
-function exactly({ ribs }: Speaker, text: string): Query["isWanted"] {
+function exactMatch({ ribs }: Speaker, text: string): Query["isWanted"] {
   const network = networkFrom(text);
   return (family, prefix) => {
     const is = ribs[family].prefixes.networkOf(prefix);
@@ -52,17 +52,16 @@ function exactly({ ribs }: Speaker, text: string): Query["isWanted"] {
   };
 }
 
-/** The route that packets to an address take. */
-function longest({ ribs }: Speaker, text: string): Query["isWanted"] {
-  const { family: name, base, prefix: most } = networkFrom(text);
+function longestMatch({ ribs }: Speaker, text: string): Query["isWanted"] {
+  const { family: name, base, prefix: maxLength } = networkFrom(text);
   const bytes = bytesOf({ family: name, value: base });
   const family: Family = name === "IPv4" ? 0 : 1;
   const { prefixes } = ribs[family];
-  for (let length = most; length >= 0; length--) {
+  for (let length = maxLength; length >= 0; length--) {
     const found = prefixes.find(bytes, 0, length);
     if (found !== 0 && ribs[family].bestOf(found) !== 0) return (f, prefix) => f === family && prefix === found;
   }
-  throw new Refused(8001, "Network not found");
+  throw new CommandError(8001, "Network not found");
 }
 
 function networkFrom(text: string): Network {
@@ -70,11 +69,11 @@ function networkFrom(text: string): Network {
   try {
     return parseNetwork(address ? `${text}/${address.family === "IPv4" ? 32 : 128}` : text);
   } catch {
-    throw new Refused(9001, `syntax error, ${text} is not a CIDR`);
+    throw new CommandError(9001, `syntax error, ${text} is not a CIDR`);
   }
 }
 
-/** All routes that are taken in, and their networks. People ask for it while a table fills, so it looks at nothing else. */
+/** Counts the accepted routes and their networks. It must be fast, because it is polled while a table loads. */
 function countAll({ paths, prefixes }: Rib): [count: number, networks: number] {
   const seen = new Uint8Array(prefixes.end);
   let [count, networks] = [0, 0];
@@ -88,19 +87,19 @@ function countAll({ paths, prefixes }: Rib): [count: number, networks: number] {
   return [count, networks];
 }
 
-export function* routes(asked: Asked, words: readonly string[]): Iterable<Line> {
-  const wanted = query(asked, words);
+export function* routes(context: ControlContext, words: readonly string[]): Iterable<Line> {
+  const wanted = query(context, words);
   const counts: string[] = [];
-  const tell = (family: Family, count: number, networks: number) =>
+  const addCount = (family: Family, count: number, networks: number) =>
     counts.push(`${count} of ${count} routes for ${networks} networks in table ${tables[family]}`);
   for (const family of families) {
-    const rib = asked.speaker.ribs[family];
+    const rib = context.speaker.ribs[family];
     const { prefixes, paths } = rib;
     if (words.join() === "count") {
-      tell(family, ...countAll(rib));
+      addCount(family, ...countAll(rib));
       continue;
     }
-    const writer = new Writer(asked, family, wanted.all);
+    const writer = new Writer(context, family, wanted.all);
     let [count, networks] = [0, 0];
     for (let prefix = 1; prefix < prefixes.end; prefix++) {
       const best = rib.bestOf(prefix);
@@ -109,47 +108,47 @@ export function* routes(asked: Asked, words: readonly string[]): Iterable<Line> 
         (!wanted.from || paths.source[path] === wanted.from.number) &&
         (!wanted.primary || path === best);
       const found = [...rib.pathsTo(prefix)].filter(isShown);
-      if (found.length === 0 || (wanted.to && !wanted.to.knows(family, prefix)) || !wanted.isWanted(family, prefix)) continue;
+      if (found.length === 0 || (wanted.to && !wanted.to.isAdvertised(family, prefix)) || !wanted.isWanted(family, prefix)) continue;
       count += found.length;
       if (networks++ === 0 && !wanted.count) yield { code: Code.route, text: `Table ${tables[family]}:` };
       found.sort((a, b) => Number(b === best) - Number(a === best));
-      // All of a prefix at once: others may be there when the next line is asked for.
+      // Format all paths of a prefix before yielding, because the table may change in between.
       if (!wanted.count) yield* found.flatMap((path, i) => writer.route(path, i === 0 ? prefixes.textOf(prefix) : "", path === best));
     }
-    tell(family, count, networks);
+    addCount(family, count, networks);
   }
   if (wanted.count) for (const text of counts) yield { code: Code.count, text };
 }
 
 class Writer {
-  readonly #asked: Asked;
+  readonly #context: ControlContext;
   readonly #family: Family;
   readonly #all: boolean;
   readonly #now: number;
 
-  constructor(asked: Asked, family: Family, all: boolean) {
-    this.#asked = asked;
+  constructor(context: ControlContext, family: Family, all: boolean) {
+    this.#context = context;
     this.#family = family;
     this.#all = all;
-    this.#now = asked.now();
+    this.#now = context.now();
   }
 
   /** @param prefix empty for all but the first of its routes */
   route(path: number, prefix: string, isBest: boolean): Line[] {
-    const { speaker, epoch } = this.#asked;
+    const { speaker, epoch } = this.#context;
     const { paths } = speaker.ribs[this.#family];
     const id = paths.accepted[path]! || paths.received[path]!;
     const [attributes, hop] = [speaker.attributes.get(id), speaker.attributes.hopOf(id)];
     const source = speaker.sourceOf(paths.source[path]!);
     const neighbor = source instanceof Neighbor ? source : undefined;
-    const type = neighbor === undefined ? "blackhole" : hop.ways === undefined ? "unreachable" : "unicast";
+    const type = neighbor === undefined ? "blackhole" : hop.gateways === undefined ? "unreachable" : "unicast";
     const from = neighbor && Buffer.compare(neighbor.address, hop.address) !== 0 ? ` from ${addressText(neighbor.address)}` : "";
     const since = timeText(epoch + paths.since[path]! * 1000, this.#now, 8);
     const info = neighbor ? ` (${attributes.localPref ?? DEFAULT_LOCAL_PREF}) ${originText(attributes)}` : " (200)";
     const name = neighbor?.config.name ?? "static1";
     const text = `${prefix.padEnd(20)} ${type} [${name} ${since}${from}]${isBest ? " *" : ""}${info}`;
-    const ways = (hop.ways ?? []).map(({ gateway, name: link }) => `\tvia ${addressText(gateway)} on ${link}`);
-    const lines: Line[] = [text, ...ways].map((line) => ({ code: Code.route, text: line }));
+    const gateways = (hop.gateways ?? []).map(({ gateway, name: link }) => `\tvia ${addressText(gateway)} on ${link}`);
+    const lines: Line[] = [text, ...gateways].map((line) => ({ code: Code.route, text: line }));
     if (!this.#all) return lines;
     const more = neighbor ? attributeLines(attributes) : [];
     return [

@@ -1,19 +1,18 @@
-// The control socket: what birdc, birdcl and calicoctl speak to.
+// Serves the BIRD-compatible control socket for birdc, birdcl and calicoctl.
 import { mkdirSync, rmSync } from "node:fs";
 import { createConnection, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { VERSION } from "../../../platform/version.ts";
-import type { Asked } from "./asked.ts";
-import { answer } from "./commands.ts";
+import { runCommand } from "./commands.ts";
+import type { ControlContext } from "./context.ts";
 import type { Line } from "./format.ts";
 
-/** The longest command. */
-const LONGEST = 4096;
+const MAX_COMMAND_LENGTH = 4096;
 
 const code = (n: number) => String(n).padStart(4, "0");
 
-/** The lines as BIRD writes them: all but the last of an answer say that more follows. */
-export function* written(lines: Iterable<Line>): Generator<string> {
+/** Adds BIRD's line prefixes. A "-" after the code means that more lines follow. */
+export function* encodeLines(lines: Iterable<Line>): Generator<string> {
   let before: Line | undefined;
   for (const line of lines) {
     if (before) yield `${code(before.code)}-${before.text}\n`;
@@ -22,8 +21,8 @@ export function* written(lines: Iterable<Line>): Generator<string> {
   if (before) yield `${code(before.code)} ${before.text}\n`;
 }
 
-/** Serves commands at a path. Rejects where another process does. */
-export async function serveControl(path: string, asked: Asked): Promise<{ close(): Promise<void> }> {
+/** Rejects if another process is listening on the path. */
+export async function serveControl(path: string, context: ControlContext): Promise<{ close(): Promise<void> }> {
   mkdirSync(dirname(path), { recursive: true });
   if (await isServed(path)) throw new Error(`another daemon is listening on ${path}`);
   rmSync(path, { force: true });
@@ -31,16 +30,16 @@ export async function serveControl(path: string, asked: Asked): Promise<{ close(
   const server: Server = createServer((socket) => {
     clients.add(socket);
     socket.on("close", () => clients.delete(socket));
-    // One that went away without a word has no more to hear.
+    // The client has disconnected.
     socket.on("error", () => socket.destroy());
     socket.write(`0001 BIRD kubun ${VERSION} ready.\n`);
-    let [text, turn] = ["", Promise.resolve()];
+    let [text, queue] = ["", Promise.resolve()];
     socket.on("data", (data) => {
       text += data.toString();
-      if (text.length > LONGEST) return socket.destroy();
+      if (text.length > MAX_COMMAND_LENGTH) return socket.destroy();
       const lines = text.split("\n");
       text = lines.pop()!;
-      for (const line of lines) if (line.trim() !== "") turn = turn.then(() => reply(socket, written(answer(asked, line))));
+      for (const line of lines) if (line.trim() !== "") queue = queue.then(() => reply(socket, encodeLines(runCommand(context, line))));
     });
   });
   await new Promise<void>((resolve, reject) => server.once("error", reject).listen(path, resolve));
@@ -56,7 +55,7 @@ export async function serveControl(path: string, asked: Asked): Promise<{ close(
 /** Lines that are joined for a write. */
 const CHUNK = 500;
 
-/** Writes an answer as fast as it is read: one of a million routes never lies in memory. */
+/** Streams a reply with backpressure, so that a million routes need not fit in memory. */
 async function reply(socket: Socket, lines: Iterable<string>): Promise<void> {
   let chunk: string[] = [];
   for (const line of lines) {

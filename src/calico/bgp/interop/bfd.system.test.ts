@@ -1,7 +1,5 @@
-// Neighbours that BFD watches: who is dead is known within seconds, where BGP alone
-// takes its hold time. They are two here, so that nobody is taken for dead whom a busy
-// machine keeps waiting. BIRD leaves it to us to connect: where both do so at once, RFC
-// 4271 has a session end at times, and the restart of one must not meet with that.
+// Tests BFD against BIRD and FRR. The detection time is two seconds, to tolerate a busy machine. BIRD does not connect
+// by itself, because a connection collision could end a session during the restart test.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks } from "../../../testing/needs.ts";
 import { calico, documents, type Host, Lab, node, until } from "./testing.ts";
@@ -46,7 +44,7 @@ router bgp 64512
   const ups = (text: string) => (text.match(/ Up /g) ?? []).length;
   const routes = () => ours.run("ip", "route", "show", "proto", "108");
 
-  test("sessions with BIRD and FRR come up over both families, and go by what both sides want", async () => {
+  test("sessions with BIRD and FRR come up over both families, with negotiated timers", async () => {
     const sessions = await until(
       "our sessions",
       () => ours.ask("show bfd sessions"),
@@ -73,14 +71,14 @@ router bgp 64512
     ] as const) {
       await lab.link(`link set h${host.n} down`);
       await until(`no route to n${host.n}`, routes, (t) => !t.includes(network));
-      // By its hold time it would be there for another minute.
+      // The hold timer alone would take another minute.
       expect(await ours.ask("show protocols")).toContain("BFD session down");
       await lab.link(`link set h${host.n} up`);
       await until("the route again", routes, (t) => t.includes(network));
     }
   }, 60_000);
 
-  test("a restart of the daemon is no failure to a peer that has been told to wait for it", async () => {
+  test("a graceful restart of the daemon is not a failure to the peer", async () => {
     await ours.run("ip", "address", "add", "10.1.0.1/32", "dev", "lo");
     await bird.run("ip", "address", "add", "10.2.0.1/32", "dev", "lo");
     const ping = await bird.ping("10.1.0.1");

@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { lacks } from "../../../testing/needs.ts";
-import { ask } from "../control/client.ts";
+import { sendCommand } from "../control/client.ts";
 import { nodeStatus } from "../control/node-status.ts";
 import { calico, documents, type Host, Lab, node, until } from "./testing.ts";
 
 const secret = JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: { name: "bgp" }, stringData: { key: "s3cret" } });
 const password = { secretKeyRef: { name: "bgp", key: "key" } };
 
-describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))("beside BIRD", () => {
+describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))("with BIRD", () => {
   let lab: Lab;
   let ours: Host;
   let bird: Host;
@@ -21,7 +21,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
   });
   afterAll(() => lab?.[Symbol.asyncDispose]());
 
-  // It leaves us time to connect first: where both sides do so at once, RFC 4271 has a session end at times.
+  // BIRD delays its own connection, because a collision can end a session.
   const birdConfig = `
     protocol direct { ipv4; ipv6; }
     protocol kernel k4 { ipv4 { export where source = RTS_BGP; }; persist; graceful restart; }
@@ -48,7 +48,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
   const isUp = (text: string) => (text.match(/Established/g) ?? []).length === 2;
   const kernel = async (host: Host) => `${await host.run("ip", "route")}${await host.run("ip", "-6", "route")}`;
 
-  test("sessions come up with a password and near peers only, and routes go both ways with their attributes", async () => {
+  test("sessions come up with a password and TTL security, and routes go both ways with their attributes", async () => {
     bird.bird(birdConfig);
     ours.kubun(resources(), "--metrics-port=9101");
     await until("sessions", () => ours.ask("show protocols"), isUp);
@@ -59,13 +59,13 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
     );
     for (const line of ["BGP.community: (64512,7)", "BGP.large_community: (64512, 1, 2)", "BGP.med: 50", "BGP.next_hop: 10.9.0.2"])
       expect(learnt).toContain(line);
-    const told = await until(
+    const output = await until(
       "our routes",
       () => bird.ask("show route all", "bird.ctl"),
       (t) => t.includes("10.1.0.0/26") && t.includes("fd01::/122"),
     );
     for (const line of ["BGP.community: (64512,9)", "BGP.large_community: (64512, 8, 7)", "BGP.local_pref: 100", "BGP.next_hop: fd09::1"])
-      expect(told).toContain(line);
+      expect(output).toContain(line);
     await until(
       "routes in our kernel",
       () => kernel(ours),
@@ -78,7 +78,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
     );
   });
 
-  test("birdc asks for what a peer has, what it has sent, and what was refused", async () => {
+  test("birdc shows exported, received and filtered routes", async () => {
     const networks = async (command: string) => Array.from((await ours.ask(command)).matchAll(/^[\da-f.:]+\/\d+/gm), ([text]) => text);
     expect(await networks("show route export Global_10_9_0_2")).toEqual(["10.1.0.0/26"]);
     expect(await networks("show route primary protocol Global_10_9_0_2")).toEqual(["10.2.0.0/26"]);
@@ -89,7 +89,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
     expect(await ours.ask("show route 10.0.0.0/8 count")).toContain("0 of 0 routes");
   });
 
-  test("a pod with an address of another node's network is told by itself", async () => {
+  test("a pod with a borrowed address is advertised individually", async () => {
     await ours.run("ip", "route", "add", "10.8.0.5", "dev", "eth0", "scope", "link");
     await until(
       "its route",
@@ -116,10 +116,10 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
   });
 
   test("calicoctl's table is the same for our socket and BIRD's", async () => {
-    const table = nodeStatus(await ask(join(ours.dir, "kubun.ctl"), "show protocols"));
+    const table = nodeStatus(await sendCommand(join(ours.dir, "kubun.ctl"), "show protocols"));
     expect(table).toMatch(/\| 10\.9\.0\.2 +\| global +\| up +\| [\d:.]+ \| Established \|/);
-    expect((await ask(join(bird.dir, "bird.ctl"), "show protocols")).join()).toContain("b4 ");
-    await expect(ask(join(bird.dir, "bird.ctl"), "show nonsense")).rejects.toThrow("syntax error");
+    expect((await sendCommand(join(bird.dir, "bird.ctl"), "show protocols")).join()).toContain("b4 ");
+    await expect(sendCommand(join(bird.dir, "bird.ctl"), "show nonsense")).rejects.toThrow("syntax error");
   });
 
   test("either side sends its routes again when it is asked to", async () => {
@@ -167,7 +167,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
     expect(await ping.lost()).toBe(0);
   }, 60_000);
 
-  test("whoever ends a session on purpose says why, and the other one tells people", async () => {
+  test("shutdown communications are sent and shown by both sides", async () => {
     await ours.ask('disable Global_10_9_0_2 "new kernel"');
     await until(
       "our words",

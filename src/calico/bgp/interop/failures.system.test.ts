@@ -1,4 +1,4 @@
-// What is lost when hosts and links fail, where nobody says that they do.
+// Measures packet loss when hosts and links fail silently.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks } from "../../../testing/needs.ts";
 import { calico, documents, type Host, Lab, node, until } from "./testing.ts";
@@ -34,11 +34,11 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("hosts joined b
   });
   afterAll(() => lab?.[Symbol.asyncDispose]());
 
-  const ways = () => client.run("ip", "route", "show", "10.99.0.0/24");
+  const nextHops = () => client.run("ip", "route", "show", "10.99.0.0/24");
   const both = (text: string) => servers.every((host) => text.includes(host.address));
 
-  test("reach a service again while a host or a reflector is gone, and by both when the link is back, and no packet goes around", async () => {
-    await until("both ways", ways, both);
+  test("reach a service after a host or reflector fails, use both paths when it returns, and never loop packets", async () => {
+    await until("both ways", nextHops, both);
     await until(
       "BFD",
       () => client.ask("show bfd sessions"),
@@ -47,14 +47,14 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("hosts joined b
     const ping = await client.ping(SERVICE);
     for (const host of servers) {
       await lab.link(`link set h${host.n} down`);
-      await until(`no way by n${host.n}`, ways, (t) => !t.includes(host.address));
-      const before = await ping.answers();
-      await until("answers of the other one", ping.answers, (n) => n > before);
+      await until(`no way by n${host.n}`, nextHops, (t) => !t.includes(host.address));
+      const before = await ping.replies();
+      await until("answers of the other one", ping.replies, (n) => n > before);
       await lab.link(`link set h${host.n} up`);
-      await until(`a way by n${host.n}`, ways, both);
+      await until(`a way by n${host.n}`, nextHops, both);
     }
-    expect(await ping.wentAround()).toBe(false);
-    const silence = await ping.silence();
+    expect(await ping.looped()).toBe(false);
+    const silence = await ping.longestGap();
 
     // BGP alone would take its hold time, which is 90 s.
     expect(silence).toBeLessThan(10_000);

@@ -30,7 +30,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
       calico("BGPPeer", "reflectors", { nodeSelector: "all()", peerSelector: "has(rr)", maxRestartTime: "5s" }),
     );
   };
-  const tell = (text: string) => hosts.map((h) => h.write("calico.yaml", text));
+  const writeConfig = (text: string) => hosts.map((h) => h.write("calico.yaml", text));
   const routesOf = (host: Host) => host.run("ip", "route", "show", "proto", "108");
   const hasAll = (text: string) => (text.match(/ via /g) ?? []).length === hosts.length - 1;
   const peersOf = async (host: Host) => {
@@ -47,7 +47,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
     const [, , third, fourth] = hosts as [Host, Host, Host, Host];
     expect(await peersOf(third)).toBe("Mesh 1, Mesh 2, Mesh 4");
     const pings = await Promise.all([third.ping(podOf(fourth)), hosts[0]!.ping(podOf(fourth)), fourth.ping(podOf(hosts[1]!))]);
-    tell(resources(true, true));
+    writeConfig(resources(true, true));
     await until(
       "reflectors beside the mesh",
       () => peersOf(third),
@@ -64,7 +64,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
         () => host.ask(`show route 10.${other.n}.0.0/24`),
         (text) => text.includes("[Node_"),
       );
-    tell(resources(true, false));
+    writeConfig(resources(true, false));
     await until(
       "reflectors alone",
       () => peersOf(third),
@@ -83,7 +83,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
       () => peersOf(third),
       (p) => p === "Node 1 down, Node 2",
     );
-    // The dead one's routes end with the time that it has to come back, and those that it reflected stay.
+    // The dead node's own routes expire after the restart time, and those that it reflected stay.
     await until(
       "no way to the dead one",
       () => routesOf(third),

@@ -11,12 +11,12 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
     const [first, ...others] = lab.hosts;
     [ours, birds] = [first!, others];
     await ours.run("ip", "address", "add", "10.1.0.1/32", "dev", "lo");
-    // The same pod behind both, such as an address of a service.
+    // Both have the same address, like an anycast Service.
     for (const bird of birds) await bird.run("ip", "address", "add", "10.2.0.1/32", "dev", "lo");
   });
   afterAll(() => lab?.[Symbol.asyncDispose]());
 
-  test("of IPv6 lead to pods of IPv4 where the node has no other address, and packets take all equal ways", async () => {
+  test("of IPv6 carry IPv4 routes on IPv6-only nodes, with ECMP", async () => {
     const peers = birds.map((b) => calico("BGPPeer", `n${b.n}`, { peerIP: b.addressV6, asNumber: 65_000 + b.n }));
     const node = {
       ...{ apiVersion: "v1", kind: "Node", spec: { podCIDRs: ["10.1.0.0/24"] } },
@@ -38,7 +38,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
         () => bird.run("ip", "route"),
         (t) => t.includes(`10.1.0.0/24 via inet6 ${ours.addressV6}`),
       );
-    // One of them goes, and with it its way.
+    // Disabling one peer removes its next hop.
     await birds[0]!.ask("disable all", "bird.ctl");
     await until(
       "one way",
@@ -48,7 +48,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
     expect(await (await ours.ping("10.2.0.1")).lost()).toBe(0);
   });
 
-  test("that are gone take their routes with them, and bring them back", async () => {
+  test("that become unreachable lose their routes until they return", async () => {
     const [, bird] = birds as [Host, Host];
     const route = () => ours.run("ip", "route", "show", "10.2.0.0/24");
     await ours.run("ip", "link", "set", "eth0", "down");
@@ -60,7 +60,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
     await ours.run("ip", "link", "set", "eth0", "up");
     await ours.run("ip", "address", "replace", `${ours.addressV6}/64`, "dev", "eth0", "nodad");
     await until("the route again", route, (t) => t.includes(bird.addressV6));
-    // Somebody else's mistake.
+    // A route that another program deletes is restored.
     await ours.run("ip", "route", "delete", "10.2.0.0/24");
     await until("the route once more", route, (t) => t.includes(bird.addressV6));
   });

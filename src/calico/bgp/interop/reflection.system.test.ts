@@ -5,7 +5,7 @@ import { calico, documents, type Host, Lab, node, until } from "./testing.ts";
 // Two reflectors with a client each: ours has GoBGP, and FRR has our second node.
 //
 //   gobgp ── ours ── frr ── client
-describe.skipIf(lacks("root", "ip", "nsenter", "bgpd", "vtysh", "gobgpd", "gobgp", "birdc"))("beside FRR and GoBGP", () => {
+describe.skipIf(lacks("root", "ip", "nsenter", "bgpd", "vtysh", "gobgpd", "gobgp", "birdc"))("with FRR and GoBGP", () => {
   let lab: Lab;
   let ours: Host;
   let frr: Host;
@@ -48,7 +48,7 @@ ${each((p) => `neighbor ${p} activate`, v6)}
   [neighbors.timers.config]
     connect-retry = 1
 `);
-    // Both sign IPv6, too, where BIRD's test has IPv4.
+    // This covers TCP MD5 over IPv6. The BIRD test covers IPv4.
     const password = { secretKeyRef: { name: "bgp", key: "key" } };
     const secret = JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: { name: "bgp" }, stringData: { key: "s3cret" } });
     const peer = (host: Host, ip: string) =>
@@ -56,7 +56,7 @@ ${each((p) => `neighbor ${p} activate`, v6)}
     const nodes = [
       node(ours, ["10.1.0.0/26", "fd01::/122"], { "projectcalico.org/RouteReflectorClusterID": "1.0.0.1" }),
       node(client, ["10.4.0.0/26", "fd04::/122"]),
-      // To us it is a node with a reflector of its own, and so no client.
+      // FRR is configured as another route reflector.
       node(frr, [], { "projectcalico.org/RouteReflectorClusterID": "3.3.3.3" }),
     ];
     const both = [frr.address, frr.addressV6];
@@ -71,7 +71,7 @@ ${each((p) => `neighbor ${p} activate`, v6)}
     (text: string) =>
       parts.every((part) => text.includes(part));
 
-  test("routes of both families pass two reflectors, and say who began them and where they were", async () => {
+  test("routes of both families pass two reflectors, with ORIGINATOR_ID and CLUSTER_LIST", async () => {
     await until(
       "GoBGP takes a route",
       () =>
@@ -98,7 +98,7 @@ ${each((p) => `neighbor ${p} activate`, v6)}
     expect(atGobgp).toContain("{Originator: 10.9.0.4} {ClusterList: [1.0.0.1 3.3.3.3]}");
   });
 
-  test("a route that goes is gone everywhere", async () => {
+  test("a withdrawal reaches all speakers", async () => {
     await gobgp.run("gobgp", "global", "rib", "del", "10.3.0.0/26");
     await until(
       "one route less",

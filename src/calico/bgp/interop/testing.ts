@@ -1,4 +1,4 @@
-// Hosts in network namespaces, on which other speakers of BGP run beside ours.
+// A lab of network namespaces, which run this speaker and other BGP implementations.
 
 import { randomBytes } from "node:crypto";
 import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
@@ -8,10 +8,10 @@ import { mustRun, run } from "../../../platform/process.ts";
 import { executable } from "../../../testing/executable.ts";
 
 /** Waits for a condition; the error has what was seen last. */
-export async function until<T>(what: string, look: () => Promise<T>, isRight: (found: T) => boolean, seconds = 50): Promise<T> {
+export async function until<T>(what: string, poll: () => Promise<T>, isRight: (found: T) => boolean, seconds = 50): Promise<T> {
   const deadline = performance.now() + seconds * 1000;
   for (;;) {
-    const found = await look();
+    const found = await poll();
     if (isRight(found)) return found;
     if (performance.now() > deadline)
       throw new Error(`not in time: ${what}; last seen: ${typeof found === "string" ? found : JSON.stringify(found)}`);
@@ -20,13 +20,13 @@ export async function until<T>(what: string, look: () => Promise<T>, isRight: (f
 }
 
 export interface Ping {
-  /** How many came back until now. */
-  answers(): Promise<number>;
-  /** Milliseconds between two answers, where they lay furthest apart. */
-  silence(): Promise<number>;
-  /** Whether a packet was sent from host to host until it had no hops left. */
-  wentAround(): Promise<boolean>;
-  /** Ends it. */
+  /** Returns the number of replies so far. */
+  replies(): Promise<number>;
+  /** Returns the longest gap between two replies, in milliseconds. */
+  longestGap(): Promise<number>;
+  /** Whether any packet's TTL expired. */
+  looped(): Promise<boolean>;
+  /** Stops pinging, and returns the number of lost packets. */
   lost(): Promise<number>;
 }
 
@@ -35,7 +35,7 @@ export class Host {
   readonly address: string;
   readonly addressV6: string;
   readonly netns: string;
-  /** For files and sockets of its own. */
+  /** The directory for its files and sockets. */
   readonly dir: string;
   readonly #children = new Map<string, Bun.Subprocess>();
 
@@ -58,9 +58,9 @@ export class Host {
     return path;
   }
 
-  /** Starts a program that ends with the lab. What it says goes to a file of its name. */
+  /** Starts a program that ends with the lab. Its output goes to NAME.log. */
   spawn(name: string, command: string[], env: Record<string, string> = {}): Bun.Subprocess {
-    // One descriptor for both, and at the end of what an earlier run has said.
+    // Both streams append to the log of any earlier run.
     const log = openSync(join(this.dir, `${name}.log`), "a");
     const child = Bun.spawn(["nsenter", `--net=/run/netns/${this.netns}`, ...command], {
       env: { ...process.env, ...env },
@@ -83,7 +83,7 @@ export class Host {
     return this.spawn("kubun", [executable, "calico", "bgp", `--node-name=n${this.n}`, `--config=${config}`, socket, ...flags]);
   }
 
-  /** Asks our speaker as birdc does. */
+  /** Runs a birdc command. */
   ask(command: string, socket = "kubun.ctl"): Promise<string> {
     return run(["birdc", "-s", join(this.dir, socket), ...command.split(" ")]).then(({ stdout }) => stdout);
   }
@@ -100,11 +100,11 @@ export class Host {
     return this.spawn("frr", ["/usr/lib/frr/bgpd", "-S", "-Z", "-n", "-f", path, ...files, "--log", "stdout"]);
   }
 
-  /** Starts all of FRR that BFD takes: its daemons hear of neighbours from zebra. */
+  /** Starts zebra, bfdd and bgpd, all of which FRR needs for BFD. */
   async frrWithBfd(config: string): Promise<void> {
     const [path, none] = [this.write("frr.conf", config), this.write("none.conf", "")];
     const zebra = join(this.dir, "zserv.api");
-    // zebra can't do without a user of its own.
+    // zebra must run as the frr user.
     await mustRun(["chown", "frr:frr", this.dir, path, none]);
     await mustRun(["chmod", "711", dirname(this.dir)]);
     for (const name of ["zebra", "bfdd", "bgpd"]) {
@@ -124,26 +124,26 @@ export class Host {
     return this.spawn("gobgpd", ["gobgpd", "-f", this.write("gobgpd.toml", config)]);
   }
 
-  /** Pings an address a hundred times a second, from the first answer until somebody asks how many packets were lost. */
+  /** Pings an address 100 times a second until lost() is called. Resolves after the first reply. */
   async ping(to: string, from = `10.${this.n}.0.1`): Promise<Ping> {
     const name = `ping ${this.#children.size}`;
     const ping = this.spawn(name, ["ping", "-D", "-i", "0.01", "-I", from, to]);
-    const answers = async () => Array.from((await this.log(name)).matchAll(/icmp_seq=(\d+) ttl/g), ([, n]) => Number(n));
-    await until("an answer", answers, (found) => found.length > 0);
+    const replies = async () => Array.from((await this.log(name)).matchAll(/icmp_seq=(\d+) ttl/g), ([, n]) => Number(n));
+    await until("an answer", replies, (found) => found.length > 0);
     return {
-      answers: async () => (await answers()).length,
-      silence: async () => {
+      replies: async () => (await replies()).length,
+      longestGap: async () => {
         const times = Array.from((await this.log(name)).matchAll(/^\[([\d.]+)\] .* ttl/gm), ([, time]) => Number(time) * 1000);
         return Math.max(...times.slice(1).map((time, i) => time - times[i]!));
       },
-      wentAround: async () => (await this.log(name)).includes("Time to live exceeded"),
+      looped: async () => (await this.log(name)).includes("Time to live exceeded"),
       lost: async () => {
-        // Until the next answer nobody knows whether the last ones are lost or on their way.
-        const before = (await answers()).length;
-        await until("one more answer", answers, (found) => found.length > before);
+        // Wait for one more reply, to distinguish lost packets from pending ones.
+        const before = (await replies()).length;
+        await until("one more answer", replies, (found) => found.length > before);
         ping.kill("SIGINT");
         await ping.exited;
-        const found = await answers();
+        const found = await replies();
         return found.at(-1)! - found[0]! + 1 - found.length;
       },
     };
@@ -200,7 +200,7 @@ export class Lab implements AsyncDisposable {
     }
   }
 
-  /** Runs commands of `ip` where the link between the hosts is; host N's port is hN. */
+  /** Runs `ip` commands in the bridge's namespace. Host N's port is hN. */
   async link(...commands: string[]): Promise<void> {
     await mustRun(["ip", "-n", this.#name, "-batch", "-"], { input: `${commands.join("\n")}\n` });
   }
@@ -212,7 +212,7 @@ export class Lab implements AsyncDisposable {
   }
 }
 
-/** A node as resources have it. */
+/** Returns a Node manifest. */
 export const node = (host: Host, podCidrs: readonly string[], annotations: Readonly<Record<string, string>> = {}, labels = {}): string =>
   JSON.stringify({
     ...{ apiVersion: "v1", kind: "Node" },
@@ -227,7 +227,7 @@ export const node = (host: Host, podCidrs: readonly string[], annotations: Reado
     spec: { podCIDRs: podCidrs },
   });
 
-/** A resource of Calico's. */
+/** Returns the manifest of a Calico resource. */
 export const calico = (kind: string, name: string, spec: object): string =>
   JSON.stringify({ apiVersion: "projectcalico.org/v3", kind, metadata: { name }, spec });
 

@@ -26,10 +26,10 @@ afterAll(async () => {
   if (isRoot) await run(["ip", "netns", "delete", space]);
 });
 
-test.skipIf(lacks("root"))("routes of both families come, change, and go, and those of others stay", async () => {
+test.skipIf(lacks("root"))("routes of both families are added, changed and removed, and foreign routes stay", async () => {
   using kernel = inNamespace("net", `/run/netns/${space}`, () => new Kernel(108));
   const speaker = new Speaker(speakerConfig("10.0.0.1"), { now: () => 0, random: Math.random });
-  /** Has routes with such next hops, and says what the kernel has then. */
+  /** Sets a prefix's next hops, and returns the kernel's route. */
   const have = async (family: 0 | 1, prefix: string, hops: readonly string[]) => {
     const [rib, fib] = [speaker.ribs[family], speaker.fibs[family]];
     const { network } = own(prefix);
@@ -40,7 +40,7 @@ test.skipIf(lacks("root"))("routes of both families come, change, and go, and th
       rib.announce(1, place, i, id, id, 0);
       speaker.attributes.release(id);
     }
-    for (const hop of speaker.attributes.hops.takeFresh()) speaker.resolved(hop, kernel.wayTo(hop.address)?.ways, 0);
+    for (const hop of speaker.attributes.hops.takeFresh()) speaker.resolved(hop, kernel.routeTo(hop.address)?.gateways, 0);
     speaker.settle();
     const refused = kernel.apply(fib, rib.prefixes) ?? [];
     const listed = await ip(family === 0 ? "-4" : "-6", "route", "show", prefix);
@@ -60,13 +60,13 @@ test.skipIf(lacks("root"))("routes of both families come, change, and go, and th
   expect(await have(1, "fd01::/64", ["fd00::2"])).toBe("fd01::/64 via fd00::2 dev v0 108");
   expect(await have(1, "fd01::/64", ["fd00::2", "fd00::3"])).toBe("fd01::/64 108 nexthop via fd00::2 dev v0 nexthop via fd00::3 dev v0");
   expect(await have(1, "fd01::/64", ["fd00::3"])).toBe("fd01::/64 via fd00::3 dev v0 108");
-  // Nobody answers at an address that no route leads to.
+  // A route with an unreachable next hop is not installed.
   expect(await have(1, "fd01::/64", ["fd77::3"])).toBe("");
   await ip("route", "add", "10.2.0.0/16", "via", "10.0.0.9", "metric", "1024", "protocol", "static");
   expect(await have(0, "10.2.0.0/16", ["10.0.0.2"])).toBe("errno 17 10.2.0.0/16 via 10.0.0.9 dev v0 static");
 });
 
-test.skipIf(lacks("root"))("changes by others are heard, and a speaker's own are not", async () => {
+test.skipIf(lacks("root"))("other programs' changes are reported, and the speaker's own are not", async () => {
   using kernel = inNamespace("net", `/run/netns/${space}`, () => new Kernel(108));
   using events = inNamespace("net", `/run/netns/${space}`, () => kernel.events());
   const speaker = new Speaker(speakerConfig("10.0.0.1", { routes: [own("10.7.0.0/16", { priority: 9 })] }), {

@@ -1,18 +1,17 @@
-// The kernel's routes: what the speaker wants goes in, and how next hops are
-// reached comes out.
+// Programs the speaker's routes into the kernel, and resolves next hops.
 import { contains, type Network, networkOf } from "../../../api/rules/ip.ts";
 import { Netlink, type Request } from "../../../platform/linux/netlink.ts";
 import { RouteEvents } from "../../../platform/linux/route-events.ts";
 import { type Family, families, names } from "../model/family.ts";
 import type { Fib, RouteChange, Target } from "../rib/fib.ts";
-import type { Way } from "../rib/hops.ts";
+import type { Gateway } from "../rib/hops.ts";
 import type { Prefixes } from "../rib/prefixes.ts";
 import {
-  askForRoutes,
-  askForWay,
   decodeLink,
   decodeRoute,
   encodeRoute,
+  encodeRouteDump,
+  encodeRouteLookup,
   encodeTarget,
   type KernelRoute,
   NLM_F_CREATE,
@@ -24,11 +23,11 @@ import {
   RTM_NEWROUTE,
 } from "./messages.ts";
 
-/** Routes that are changed in a call: about 3 ms, after which others have their turn. */
+/** The number of route changes per call, which takes about 3 ms. */
 const BATCH = 1000;
 
-/** What Felix and CNI plugins mark their routes with: RTPROT_BOOT, RTPROT_STATIC, and Felix's own number. */
-const makers = [3, 4, 80];
+/** The protocols of Felix's and CNI plugins' routes: RTPROT_BOOT, RTPROT_STATIC, and Felix's own. */
+const podRouteProtocols = [3, 4, 80];
 
 const ESRCH = 3;
 const RT_TABLE_MAIN = 254;
@@ -45,7 +44,7 @@ export class Kernel implements Disposable {
     this.readLinks();
   }
 
-  /** Tells of what others change from now on. */
+  /** Subscribes to other programs' route changes. */
   events(): RouteEvents {
     return new RouteEvents(this.#netlink.port);
   }
@@ -60,16 +59,16 @@ export class Kernel implements Disposable {
     this.#links = links;
   }
 
-  /** How packets get to an address; undefined: they don't. */
-  wayTo(address: Uint8Array): { ways: readonly Way[]; cost: number } | undefined {
-    const answer = this.#netlink.ask({ type: RTM_GETROUTE, flags: 0, body: askForWay(address) });
+  /** Resolves an address to gateways. Returns undefined if it is unreachable. */
+  routeTo(address: Uint8Array): { gateways: readonly Gateway[]; cost: number } | undefined {
+    const answer = this.#netlink.ask({ type: RTM_GETROUTE, flags: 0, body: encodeRouteLookup(address) });
     const route = answer && decodeRoute(answer.body);
-    // By a route that has come over BGP itself, the two could lead to each other.
+    // Don't resolve through BGP routes, which could depend on each other.
     if (!route?.isUnicast || route.protocol === this.#protocol) return undefined;
-    return { ways: route.ways.map((way) => this.#way(way, address)), cost: route.priority };
+    return { gateways: route.gateways.map((hop) => this.#toGateway(hop, address)), cost: route.priority };
   }
 
-  #way({ gateway, link }: KernelRoute["ways"][number], address: Uint8Array): Way {
+  #toGateway({ gateway, link }: KernelRoute["gateways"][number], address: Uint8Array): Gateway {
     return { gateway: gateway ?? address, link, name: this.#links.get(link) ?? "" };
   }
 
@@ -80,17 +79,17 @@ export class Kernel implements Disposable {
     return found;
   }
 
-  /** Routes to pods on this host that somebody else has made: they lead to a link, without a gateway. */
+  /** Returns the device routes to local pods, which other programs created. */
   podRoutes(within: readonly Network[]): Network[] {
     const found: Network[] = [];
     for (const family of families.filter((f) => within.some((network) => network.family === names[f])))
-      for (const protocol of makers)
+      for (const protocol of podRouteProtocols)
         this.#each(
           family,
-          ({ isUnicast, ways, address, length }) => {
+          ({ isUnicast, gateways, address, length }) => {
             const value = address.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
             const network = networkOf({ family: names[family]!, value }, length);
-            const isPod = isUnicast && ways.every((way) => way.gateway === undefined);
+            const isPod = isUnicast && gateways.every((hop) => hop.gateway === undefined);
             if (isPod && within.some((n) => n.prefix <= length && contains(n, { family: n.family, value }) && n.family === network.family))
               found.push(network);
           },
@@ -100,31 +99,31 @@ export class Kernel implements Disposable {
   }
 
   #each(family: Family, take: (route: KernelRoute) => void, protocol = this.#protocol): void {
-    this.#netlink.list({ type: RTM_GETROUTE, flags: 0, body: askForRoutes(family, protocol) }, ({ body }) => {
+    this.#netlink.list({ type: RTM_GETROUTE, flags: 0, body: encodeRouteDump(family, protocol) }, ({ body }) => {
       const route = decodeRoute(body);
       if (route?.protocol === protocol && route.table === RT_TABLE_MAIN) take(route);
     });
   }
 
-  /** Compares the tables with what the speaker thinks is in them. Returns how many routes stood beside right ones. */
+  /** Reads the kernel's routes into the FIB, and deletes duplicates. Returns their number. */
   resync(fib: Fib, prefixes: Prefixes): number {
     const found: { prefix: number; target: Target }[] = [];
-    this.#each(prefixes.family, ({ address, length, priority, ways, isBlackhole }) => {
-      const target = { priority, ways: isBlackhole ? [] : ways.map((way) => this.#way(way, address)) };
+    this.#each(prefixes.family, ({ address, length, priority, gateways, isBlackhole }) => {
+      const target = { priority, gateways: isBlackhole ? [] : gateways.map((hop) => this.#toGateway(hop, address)) };
       found.push({ prefix: prefixes.add(address, 0, length), target });
     });
     const surplus = fib.listed(found);
-    this.#carryOut(prefixes, surplus);
+    this.#applyChanges(prefixes, surplus);
     return surplus.length;
   }
 
-  /** Carries out some of the changes that are due. Returns those that the kernel refused, with the errno; undefined when there were none to carry out. */
+  /** Applies a batch of changes. Returns the rejected ones with their errno, or undefined if none were pending. */
   apply(fib: Fib, prefixes: Prefixes): { change: RouteChange; errno: number }[] | undefined {
     const changes = fib.take(BATCH);
-    return changes.length === 0 ? undefined : this.#carryOut(prefixes, changes);
+    return changes.length === 0 ? undefined : this.#applyChanges(prefixes, changes);
   }
 
-  #carryOut(prefixes: Prefixes, changes: readonly RouteChange[]): { change: RouteChange; errno: number }[] {
+  #applyChanges(prefixes: Prefixes, changes: readonly RouteChange[]): { change: RouteChange; errno: number }[] {
     const encoded = new Map<Target, Uint8Array>();
     const requests: Request[] = [];
     const origins: RouteChange[] = [];
@@ -138,13 +137,13 @@ export class Kernel implements Disposable {
           prefixes.lengthOf(prefix),
           this.#protocol,
           bytes,
-          target.ways.length === 0,
+          target.gateways.length === 0,
         );
         requests.push({ type, flags, body });
         origins.push(change);
       };
       const stays = before !== undefined && before.priority === after?.priority;
-      // Never in the place of a route that is somebody else's.
+      // NLM_F_EXCL keeps it from replacing another program's route.
       if (after) add(RTM_NEWROUTE, NLM_F_CREATE | (stays ? NLM_F_REPLACE : NLM_F_EXCL), after);
       if (before && !stays) add(RTM_DELROUTE, 0, before);
     }

@@ -1,7 +1,7 @@
-// Routes as rtnetlink(7) has them. A core.
+// Encodes and decodes rtnetlink(7) route messages.
 import { type Family, families, widths } from "../model/family.ts";
 import type { Target } from "../rib/fib.ts";
-import type { Way } from "../rib/hops.ts";
+import type { Gateway } from "../rib/hops.ts";
 
 export const RTM_GETLINK = 18;
 export const RTM_NEWROUTE = 24;
@@ -16,14 +16,14 @@ const RT_TABLE_MAIN = 254;
 const RT_SCOPE_UNIVERSE = 0;
 const RTN_UNICAST = 1;
 const RTN_BLACKHOLE = 6;
-/** The answer is the route in the table, not what a packet makes of it. */
+/** Returns the matching table entry instead of the resolved route. */
 const RTM_F_FIB_MATCH = 0x2000;
 const Rta = { dst: 1, oif: 4, gateway: 5, priority: 6, multipath: 9, table: 15, via: 18 } as const;
 const IFLA_IFNAME = 3;
 
 const u32 = (n: number) => [n & 0xff, (n >>> 8) & 0xff, (n >>> 16) & 0xff, n >>> 24];
 
-/** An attribute, filled up to a multiple of four. */
+/** Encodes an attribute, padded to a multiple of four bytes. */
 function attribute(type: number, value: ArrayLike<number>): number[] {
   const length = 4 + value.length;
   const bytes = [length & 0xff, length >> 8, type, 0];
@@ -38,34 +38,41 @@ const gateway = (family: Family, address: Uint8Array) =>
     ? attribute(Rta.gateway, address)
     : attribute(Rta.via, [af[address.length === 4 ? 0 : 1], 0, ...address]);
 
-const nextHop = (family: Family, { gateway: address, link }: Way) => {
+const nextHop = (family: Family, { gateway: address, link }: Gateway) => {
   const attributes = gateway(family, address);
   const length = 8 + attributes.length;
   return [length & 0xff, length >> 8, 0, 0, ...u32(link), ...attributes];
 };
 
-/** A question: what is 0 may be anything. */
-const question = (family: Family, length: number, table: number, protocol: number, flags = 0) => [
+/** Encodes the rtmsg of a query. Zero fields match anything. */
+const queryHeader = (family: Family, length: number, table: number, protocol: number, flags = 0) => [
   ...[af[family], length, 0, 0, table, protocol, 0, 0],
   ...u32(flags),
 ];
 
-/** What follows from a target alone, for all routes that have it. Without ways it needs none. */
-export const encodeTarget = (family: Family, { priority, ways }: Target): Uint8Array =>
+/** Encodes the priority and gateway attributes, which many routes share. */
+export const encodeTarget = (family: Family, { priority, gateways }: Target): Uint8Array =>
   Uint8Array.from([
     ...attribute(Rta.priority, u32(priority)),
-    ...(ways.length === 0
+    ...(gateways.length === 0
       ? []
-      : ways.length === 1
-        ? [...gateway(family, ways[0]!.gateway), ...attribute(Rta.oif, u32(ways[0]!.link))]
+      : gateways.length === 1
+        ? [...gateway(family, gateways[0]!.gateway), ...attribute(Rta.oif, u32(gateways[0]!.link))]
         : attribute(
             Rta.multipath,
-            ways.flatMap((way) => nextHop(family, way)),
+            gateways.flatMap((hop) => nextHop(family, hop)),
           )),
   ]);
 
-/** A route's message, without the header. @param target encoded @param drops packets end here */
-export function encodeRoute(family: Family, address: Uint8Array, length: number, protocol: number, target: Uint8Array, drops: boolean) {
+/** Encodes a route message without the netlink header. `target` comes from encodeTarget(). */
+export function encodeRoute(
+  family: Family,
+  address: Uint8Array,
+  length: number,
+  protocol: number,
+  target: Uint8Array,
+  isBlackhole: boolean,
+) {
   const own = 12 + 4 + address.length;
   const body = new Uint8Array(own + target.length);
   body[0] = af[family];
@@ -73,7 +80,7 @@ export function encodeRoute(family: Family, address: Uint8Array, length: number,
   body[4] = RT_TABLE_MAIN;
   body[5] = protocol;
   body[6] = RT_SCOPE_UNIVERSE;
-  body[7] = drops ? RTN_BLACKHOLE : RTN_UNICAST;
+  body[7] = isBlackhole ? RTN_BLACKHOLE : RTN_UNICAST;
   body[12] = 4 + address.length;
   body[14] = Rta.dst;
   body.set(address, 16);
@@ -82,12 +89,13 @@ export function encodeRoute(family: Family, address: Uint8Array, length: number,
 }
 
 /** Asks for all routes with a protocol's number. */
-export const askForRoutes = (family: Family, protocol: number): Uint8Array => Uint8Array.from(question(family, 0, RT_TABLE_MAIN, protocol));
+export const encodeRouteDump = (family: Family, protocol: number): Uint8Array =>
+  Uint8Array.from(queryHeader(family, 0, RT_TABLE_MAIN, protocol));
 
 /** Asks for the route that packets to an address take. */
-export const askForWay = (address: Uint8Array): Uint8Array => {
+export const encodeRouteLookup = (address: Uint8Array): Uint8Array => {
   const family = address.length === 4 ? 0 : 1;
-  return Uint8Array.from([...question(family, widths[family], 0, 0, RTM_F_FIB_MATCH), ...attribute(Rta.dst, address)]);
+  return Uint8Array.from([...queryHeader(family, widths[family], 0, 0, RTM_F_FIB_MATCH), ...attribute(Rta.dst, address)]);
 };
 
 export interface KernelRoute {
@@ -99,8 +107,8 @@ export interface KernelRoute {
   isBlackhole: boolean;
   priority: number;
   table: number;
-  /** Without names, and without a gateway where the address is on the link. */
-  ways: { gateway: Uint8Array | undefined; link: number }[];
+  /** `gateway` is undefined for a directly connected route. */
+  gateways: { gateway: Uint8Array | undefined; link: number }[];
 }
 
 function* attributes(bytes: Buffer): Generator<{ type: number; value: Buffer }> {
@@ -125,24 +133,24 @@ export function decodeRoute(body: Buffer): KernelRoute | undefined {
       isUnicast: body[7] === RTN_UNICAST,
       isBlackhole: body[7] === RTN_BLACKHOLE,
     },
-    ...{ priority: 0, table: body[4]!, ways: [] },
+    ...{ priority: 0, table: body[4]!, gateways: [] },
   };
-  const way = { gateway: undefined as Uint8Array | undefined, link: 0 };
+  const hop = { gateway: undefined as Uint8Array | undefined, link: 0 };
   for (const { type, value } of attributes(body.subarray(12))) {
     if (type === Rta.dst) route.address = Uint8Array.from(value);
     else if (type === Rta.priority) route.priority = value.readUInt32LE(0);
     else if (type === Rta.table) route.table = value.readUInt32LE(0);
-    else if (type === Rta.oif) way.link = value.readUInt32LE(0);
-    else if (type === Rta.gateway) way.gateway = Uint8Array.from(value);
-    else if (type === Rta.via) way.gateway = Uint8Array.from(value.subarray(2));
-    else if (type === Rta.multipath) route.ways = nextHops(value);
+    else if (type === Rta.oif) hop.link = value.readUInt32LE(0);
+    else if (type === Rta.gateway) hop.gateway = Uint8Array.from(value);
+    else if (type === Rta.via) hop.gateway = Uint8Array.from(value.subarray(2));
+    else if (type === Rta.multipath) route.gateways = nextHops(value);
   }
-  if (way.link !== 0) route.ways.push(way);
+  if (hop.link !== 0) route.gateways.push(hop);
   return route;
 }
 
-function nextHops(value: Buffer): KernelRoute["ways"] {
-  const found: KernelRoute["ways"] = [];
+function nextHops(value: Buffer): KernelRoute["gateways"] {
+  const found: KernelRoute["gateways"] = [];
   for (let at = 0; at + 8 <= value.length; ) {
     const length = value.readUInt16LE(at);
     if (length < 8) break;

@@ -1,5 +1,4 @@
-// The path attributes of a route, as every part of the speaker has them. They
-// never change: many routes share one.
+// A route's path attributes. They are immutable, because many routes share them.
 
 export const Type = {
   origin: 1,
@@ -22,7 +21,7 @@ export const Type = {
 
 export const Origin = { igp: 0, egp: 1, incomplete: 2 } as const;
 
-/** Kinds of segments of a path. Those of confederations have no place outside of one, and there is none here. */
+/** AS_PATH segment types. Confederations are not supported. */
 export const Segment = { set: 1, sequence: 2 } as const;
 
 export interface AsSegment {
@@ -31,7 +30,7 @@ export interface AsSegment {
   ases: readonly number[];
 }
 
-/** An attribute that nothing here reads, which other speakers may. */
+/** An unrecognized attribute, which is passed on. */
 export interface OpaqueAttribute {
   flags: number;
   type: number;
@@ -47,7 +46,7 @@ export interface Attributes {
   readonly localPref?: number;
   readonly atomicAggregate?: boolean;
   readonly aggregator?: { as: number; address: number };
-  /** Each the AS in the upper 16 bits. */
+  /** The upper 16 bits of each are the AS. */
   readonly communities?: readonly number[];
   /** Three numbers each. */
   readonly largeCommunities?: readonly number[];
@@ -56,14 +55,14 @@ export interface Attributes {
   readonly clusterList?: readonly number[];
   /** Sorted by type. */
   readonly others?: readonly OpaqueAttribute[];
-  /** Of the route in this host's kernel, if a filter has set it. It is never sent. */
+  /** The kernel route priority, if a filter has set it. It is never sent. */
   readonly priority?: number;
 }
 
 /** Well-known communities (RFC 1997). */
 export const Community = { noExport: 0xffffff01, noAdvertise: 0xffffff02, noExportSubconfed: 0xffffff03 } as const;
 
-/** ASes on the way, a set counted as one (RFC 4271 section 9.1.2.2). */
+/** An AS_SET counts as one (RFC 4271 section 9.1.2.2). */
 export function pathLength(path: readonly AsSegment[]): number {
   let length = 0;
   for (const { type, ases } of path) length += type === Segment.sequence ? ases.length : 1;
@@ -73,19 +72,18 @@ export function pathLength(path: readonly AsSegment[]): number {
 /** The AS that the route came from; 0 for this one. */
 export const neighborAs = (path: readonly AsSegment[]): number => (path[0]?.type === Segment.sequence ? path[0].ases[0]! : 0);
 
-/** How often an AS is on the way. */
+/** Counts how often an AS appears in a path. */
 export function occurrences(path: readonly AsSegment[], as: number): number {
   let count = 0;
   for (const { ases } of path) for (const one of ases) if (one === as) count++;
   return count;
 }
 
-const LONGEST_SEGMENT = 255;
+const MAX_SEGMENT_LENGTH = 255;
 
-/** The path with ASes in front, the first of them the leftmost. */
 export function prepend(path: readonly AsSegment[], ases: readonly number[]): readonly AsSegment[] {
   const [first, ...rest] = path;
-  if (first?.type !== Segment.sequence || first.ases.length + ases.length > LONGEST_SEGMENT)
+  if (first?.type !== Segment.sequence || first.ases.length + ases.length > MAX_SEGMENT_LENGTH)
     return [{ type: Segment.sequence, ases }, ...path];
   return [{ type: Segment.sequence, ases: [...ases, ...first.ases] }, ...rest];
 }

@@ -1,7 +1,7 @@
 // The address families whose routes are exchanged: IPv4 and IPv6, unicast.
 import type { Family as IpFamily } from "../../../api/rules/ip.ts";
 
-/** 0 is IPv4, 1 is IPv6: an index into whatever is kept for each. */
+/** 0 is IPv4 and 1 is IPv6, so that it can index arrays. */
 export type Family = 0 | 1;
 
 export const IPV4 = 0;

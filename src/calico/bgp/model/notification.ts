@@ -1,5 +1,4 @@
-// Why a session ends, as NOTIFICATION says it: codes of RFC 4271 section 4.5,
-// subcodes of Cease of RFC 4486 and RFC 9384.
+// NOTIFICATION error codes (RFC 4271 section 4.5), with the Cease subcodes of RFC 4486 and RFC 9384.
 
 export const Code = { header: 1, open: 2, update: 3, holdTimer: 4, fsm: 5, cease: 6, refresh: 7, sendHoldTimer: 8 } as const;
 
@@ -27,7 +26,7 @@ export const Update = {
   malformedAsPath: 11,
 } as const;
 
-/** What a message in a state that doesn't expect it ends the session with (RFC 6608). */
+/** The subcodes for an unexpected message (RFC 6608). */
 export const Fsm = { inOpenSent: 1, inOpenConfirm: 2, inEstablished: 3 } as const;
 
 export const Cease = {
@@ -43,8 +42,8 @@ export const Cease = {
   bfdDown: 10,
 } as const;
 
-/** Words for each code and subcode; 0 is the code itself. */
-const words: Readonly<Record<number, Readonly<Record<number, string>>>> = {
+/** Indexed by code and subcode. Subcode 0 describes the code itself. */
+const descriptions: Readonly<Record<number, Readonly<Record<number, string>>>> = {
   [Code.header]: { 0: "Message header error", 1: "Connection not synchronized", 2: "Bad message length", 3: "Bad message type" },
   [Code.open]: {
     0: "OPEN message error",
@@ -103,38 +102,37 @@ const none = new Uint8Array(0);
 
 export const notification = (code: number, subcode = 0, data: Uint8Array = none): Notification => ({ code, subcode, data });
 
-/** The longest text that a shutdown communication holds, in bytes (RFC 9003). */
-const LONGEST = 255;
+const MAX_COMMUNICATION_BYTES = 255;
 
-/** Cease with words for whoever runs the other side; what is too long is cut at a character. */
+/** Builds a Cease with a shutdown communication (RFC 9003), which is truncated at a character boundary. */
 export function shutdown(subcode: number, message = ""): Notification {
   let text = Buffer.from(message);
-  if (text.length > LONGEST) {
-    let end = LONGEST;
+  if (text.length > MAX_COMMUNICATION_BYTES) {
+    let end = MAX_COMMUNICATION_BYTES;
     while ((text[end]! & 0xc0) === 0x80) end--;
     text = text.subarray(0, end);
   }
   return notification(Code.cease, subcode, text.length === 0 ? none : Buffer.concat([Uint8Array.of(text.length), text]));
 }
 
-/** The words of a shutdown communication, if there are any that can be read. */
+/** Returns the shutdown communication, if there is a valid one. */
 export function communicationOf({ code, subcode, data }: Notification): string | undefined {
   if (code !== Code.cease || (subcode !== Cease.administrativeShutdown && subcode !== Cease.administrativeReset)) return undefined;
   const length = data[0] ?? 0;
   if (length === 0 || length + 1 > data.length) return undefined;
-  // One line, whatever the other side sends: it goes to logs and terminals.
+  // Remove control characters, because the text goes to logs and terminals.
   return new TextDecoder().decode(data.subarray(1, 1 + length)).replace(/\p{Cc}+/gu, " ");
 }
 
-/** In words, with the shutdown communication, if any. */
+/** Includes the shutdown communication, if any. */
 export function describe(n: Notification): string {
-  const known = words[n.code];
+  const known = descriptions[n.code];
   const text = known?.[n.subcode] ?? `${known?.[0] ?? "Unknown error"} (${n.code}.${n.subcode})`;
-  const said = communicationOf(n);
-  return said === undefined ? text : `${text} (${JSON.stringify(said)})`;
+  const communication = communicationOf(n);
+  return communication === undefined ? text : `${text} (${JSON.stringify(communication)})`;
 }
 
-/** What ends a session: it is sent to the peer. */
+/** An error that ends the session with a NOTIFICATION. */
 export class BgpError extends Error {
   override name = "BgpError";
   readonly notification: Notification;

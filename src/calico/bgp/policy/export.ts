@@ -1,32 +1,30 @@
-// What a peer is told of a route, if anything: the rules that hold whatever the
-// filters say (RFC 4271 section 5.1, RFC 4456, RFC 1997). A core.
+// The export rules that apply regardless of filters (RFC 4271 section 5.1, RFC 4456, RFC 1997).
 import { type Attributes, Community, prepend } from "../model/attributes.ts";
 import { type Family, IPV4 } from "../model/family.ts";
 import { DEFAULT_LOCAL_PREF, type Source } from "../rib/decision.ts";
 
 export interface Recipient {
-  /** It is in this AS. */
+  /** Whether it is an iBGP peer. */
   internal: boolean;
-  /** This host reflects routes to it. */
+  /** Whether it is a route reflector client. */
   client: boolean;
-  /** Its AS; it learns of no route that has been there. */
   as: number;
   identifier: number;
-  /** This host as the next hop: always, never where it can be avoided, or as the RFC has it. */
+  /** "self" always uses this host, "keep" only for local routes, and "auto" also for eBGP. */
   nextHop: "auto" | "self" | "keep";
 }
 
-export interface Self {
+export interface LocalRouter {
   as: number;
   identifier: number;
-  /** Of the reflectors that serve the same clients. */
+  /** The route reflector cluster ID. */
   clusterId: number;
-  /** As next hops, by family. */
+  /** This host's next hop addresses, by family. */
   addresses: readonly [Uint8Array | undefined, Uint8Array | undefined];
 }
 
-/** Whether routes of the source may go to the peer at all: most of a full mesh may not. */
-export function mayLearn(source: Source, to: Recipient): boolean {
+/** iBGP routes only go to other iBGP peers by reflection. */
+export function mayExport(source: Source, to: Recipient): boolean {
   return !to.internal || source.kind !== "internal" || source.client || to.client;
 }
 
@@ -38,10 +36,10 @@ export function outgoing(
   a: Attributes,
   source: Source,
   to: Recipient,
-  self: Self,
+  self: LocalRouter,
   address: Uint8Array | undefined,
 ): Attributes | undefined {
-  if (!mayLearn(source, to)) return undefined;
+  if (!mayExport(source, to)) return undefined;
   if (a.communities?.includes(Community.noAdvertise)) return undefined;
   if (!to.internal && a.communities?.some((c) => c === Community.noExport || c === Community.noExportSubconfed)) return undefined;
   const isOwn = a.nextHop.length === 0;
@@ -50,7 +48,7 @@ export function outgoing(
   if (!nextHop) return undefined;
   const { localPref, originatorId, clusterList, med, priority: _, ...common } = a;
   if (!to.internal) {
-    // What another AS says of its links is no concern of a third one.
+    // A received MED is not propagated to another AS.
     const ownMed = source.kind === "local" && med !== undefined ? { med } : {};
     return { ...common, ...ownMed, nextHop, asPath: prepend(a.asPath, [self.as]) };
   }
@@ -62,5 +60,5 @@ export function outgoing(
 }
 
 /** Whether a route may be sent with this next hop. */
-export const fits = (family: Family, { nextHop }: Attributes, extendedNextHop: boolean): boolean =>
+export const isValidNextHop = (family: Family, { nextHop }: Attributes, extendedNextHop: boolean): boolean =>
   family === IPV4 ? nextHop.length === 4 || extendedNextHop : nextHop.length !== 4;

@@ -1,4 +1,4 @@
-// Rules of a BGPFilter: the first that matches a route decides (a core).
+// Evaluates BGPFilter rules. The first matching rule decides.
 import { deepEqual } from "../../../api/equal.ts";
 import { contains, type Network } from "../../../api/rules/ip.ts";
 import { type Attributes, prepend, Segment } from "../model/attributes.ts";
@@ -14,7 +14,7 @@ export interface Rule {
   network?: { is: Network; operator: "Equal" | "NotEqual" | "In" | "NotIn"; lengths: readonly [least: number, most: number] };
   /** Only routes that peers have sent. */
   fromPeers?: boolean;
-  /** The link that packets take; a * stands for any letters. */
+  /** The route's interface, with * as a wildcard. */
   link?: string;
   /** Only routes that go to, or come from, peers inside or outside this AS. */
   internal?: boolean;
@@ -30,13 +30,13 @@ export interface Route {
   /** The peer that it comes from, or goes to, is in this AS. */
   internal: boolean;
   fromPeer: boolean;
-  /** Names of links that packets take. */
+  /** The interfaces of the route's gateways. */
   links: readonly string[];
-  /** In the kernel, unless a filter has set another. */
+  /** The default kernel priority. */
   priority: number;
 }
 
-/** Accepted with these attributes, rejected (null), or none of the rules' business (undefined). */
+/** The attributes if the route is accepted, null if it is rejected, or undefined if no rule matches. */
 export type Verdict = Attributes | null | undefined;
 
 const standard = ([high = 0, low = 0]: CommunityValue) => ((high << 16) | low) >>> 0;
@@ -47,8 +47,8 @@ function has({ communities = [], largeCommunities = [] }: Attributes, value: Com
   return false;
 }
 
-function isInNetwork(network: Network, { is, operator, lengths: [least, most] }: NonNullable<Rule["network"]>): boolean {
-  const isLength = network.prefix >= least && network.prefix <= most;
+function isInNetwork(network: Network, { is, operator, lengths: [min, max] }: NonNullable<Rule["network"]>): boolean {
+  const isLength = network.prefix >= min && network.prefix <= max;
   const isWithin = isLength && network.prefix >= is.prefix && contains(is, { family: network.family, value: network.base });
   const isEqual = network.prefix === is.prefix && network.base === is.base && network.family === is.family;
   if (operator === "Equal" || operator === "NotEqual") return isEqual === (operator === "Equal");
@@ -91,8 +91,8 @@ function operate(a: Attributes, operation: Operation): Attributes {
 
 export class Filter {
   readonly #rules: readonly Rule[];
-  /** What operations make of attributes, which many routes share. */
-  readonly #made = new Map<Rule, WeakMap<Attributes, Attributes>>();
+  /** Caches the results of operations, because many routes share their attributes. */
+  readonly #cache = new Map<Rule, WeakMap<Attributes, Attributes>>();
 
   constructor(rules: readonly Rule[]) {
     this.#rules = rules;
@@ -107,8 +107,8 @@ export class Filter {
     return this.#rules.length === 0;
   }
 
-  /** Whether it asks for the links that packets take, which may change. */
-  get asksForLinks(): boolean {
+  /** Whether any rule depends on a route's interface, which can change. */
+  get matchesInterfaces(): boolean {
     return this.#rules.some(({ link }) => link !== undefined);
   }
 
@@ -117,7 +117,7 @@ export class Filter {
     if (!rule) return undefined;
     if (!rule.accept) return null;
     if (rule.operations.length === 0) return route.attributes;
-    const made = this.#made.getOrInsertComputed(rule, () => new WeakMap());
-    return made.getOrInsertComputed(route.attributes, () => rule.operations.reduce(operate, route.attributes));
+    const results = this.#cache.getOrInsertComputed(rule, () => new WeakMap());
+    return results.getOrInsertComputed(route.attributes, () => rule.operations.reduce(operate, route.attributes));
   }
 }

@@ -1,21 +1,20 @@
-// What a peer has been told (Adj-RIB-Out): the number of the attributes for each
-// prefix, or for each path where it takes several. In pages, because most peers are
-// told of a few prefixes only.
-import { eachOf } from "./each.ts";
+// A peer's Adj-RIB-Out: the attribute ID for each prefix, or for each path with ADD-PATH. It is paged, because most
+// peers get few prefixes.
+import { nonZeroIndexes } from "./each.ts";
 import type { Prefixes } from "./prefixes.ts";
 import type { SharedAttributes } from "./shared-attributes.ts";
 
 const PAGE = 1024;
 
-/** Paths of a prefix by their number, with the attributes'. */
-export type Told = ReadonlyMap<number, number>;
+/** Maps path IDs to attribute IDs. */
+export type AdvertisedPaths = ReadonlyMap<number, number>;
 
 export class AdjOut {
   readonly #prefixes: Prefixes;
   readonly #attributes: SharedAttributes;
   readonly #pages: (Uint32Array | undefined)[] = [];
-  /** For peers that take several paths, instead of the pages. */
-  readonly #paths = new Map<number, Told>();
+  /** Used instead of the pages with ADD-PATH. */
+  readonly #paths = new Map<number, AdvertisedPaths>();
   #count = 0;
 
   constructor(prefixes: Prefixes, attributes: SharedAttributes) {
@@ -23,12 +22,12 @@ export class AdjOut {
     this.#attributes = attributes;
   }
 
-  /** How many routes the peer has from here. */
+  /** The number of advertised routes. */
   get count(): number {
     return this.#count;
   }
 
-  /** The attributes that it was told; 0 for none. */
+  /** Returns the advertised attribute ID, or 0. */
   get(prefix: number): number {
     return this.#pages[Math.floor(prefix / PAGE)]?.[prefix % PAGE] ?? 0;
   }
@@ -45,33 +44,32 @@ export class AdjOut {
     this.#keep(prefix, before !== 0, attributes !== 0);
   }
 
-  getPaths(prefix: number): Told {
+  getPaths(prefix: number): AdvertisedPaths {
     return this.#paths.get(prefix) ?? nothing;
   }
 
-  setPaths(prefix: number, told: Told): void {
+  setPaths(prefix: number, paths: AdvertisedPaths): void {
     const before = this.getPaths(prefix);
-    for (const attributes of told.values()) this.#attributes.hold(attributes);
+    for (const attributes of paths.values()) this.#attributes.hold(attributes);
     for (const attributes of before.values()) this.#attributes.release(attributes);
-    if (told.size === 0) this.#paths.delete(prefix);
-    else this.#paths.set(prefix, told);
-    this.#count += told.size - before.size;
-    this.#keep(prefix, before.size > 0, told.size > 0);
+    if (paths.size === 0) this.#paths.delete(prefix);
+    else this.#paths.set(prefix, paths);
+    this.#count += paths.size - before.size;
+    this.#keep(prefix, before.size > 0, paths.size > 0);
   }
 
-  /** The number of a prefix has to stay while the peer may have to be told that it is gone. */
+  /** An advertised prefix keeps its ID until it is withdrawn. */
   #keep(prefix: number, had: boolean, has: boolean): void {
     if (has && !had) this.#prefixes.hold(prefix);
     if (had && !has) this.#prefixes.release(prefix);
   }
 
-  /** Prefixes that the peer has from here. */
   *prefixes(): Generator<number> {
-    for (const [at, page] of this.#pages.entries()) if (page) for (const i of eachOf(page)) yield at * PAGE + i;
+    for (const [at, page] of this.#pages.entries()) if (page) for (const i of nonZeroIndexes(page)) yield at * PAGE + i;
     yield* [...this.#paths.keys()];
   }
 
-  /** What the peer was told differs from everything that it could be told. */
+  /** Makes every route differ from the Loc-RIB, so that it is sent again. */
   invalidate(): void {
     const { unknown } = this.#attributes;
     for (const prefix of this.prefixes()) {
@@ -80,7 +78,6 @@ export class AdjOut {
     }
   }
 
-  /** Forgets all, as the peer has done by then. */
   clear(): void {
     for (const prefix of this.prefixes()) {
       if (this.get(prefix) !== 0) this.set(prefix, 0);
@@ -90,4 +87,4 @@ export class AdjOut {
   }
 }
 
-const nothing: Told = new Map();
+const nothing: AdvertisedPaths = new Map();

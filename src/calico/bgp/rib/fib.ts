@@ -1,49 +1,48 @@
-// Routes as the kernel shall have them, and as it has them: only what differs is
-// changed. A core.
+// Computes the changes that bring the kernel's routes in line with the Loc-RIB.
 import { deepEqual } from "../../../api/equal.ts";
 import { contains, type Network } from "../../../api/rules/ip.ts";
-import { eachOf } from "./each.ts";
-import type { Way } from "./hops.ts";
-import { Marks } from "./marks.ts";
+import { DirtySet } from "./dirty-set.ts";
+import { nonZeroIndexes } from "./each.ts";
+import type { Gateway } from "./hops.ts";
 import { grown } from "./prefixes.ts";
 import type { Rib } from "./rib.ts";
 import type { SharedAttributes } from "./shared-attributes.ts";
 
-/** Where packets go: to one of the ways, or, without any, nowhere. */
+/** A target without gateways is a blackhole. */
 export interface Target {
-  /** Of the route: the kernel takes the one with the least. */
+  /** The route's metric. The kernel prefers the lowest. */
   priority: number;
-  ways: readonly Way[];
+  gateways: readonly Gateway[];
 }
 
 export interface RouteChange {
-  /** Its number in the family's table. */
+  /** The prefix ID. */
   prefix: number;
   before: Target | undefined;
   after: Target | undefined;
 }
 
 export interface FibSettings {
-  /** Of routes for which no filter sets another. */
+  /** The default priority, which filters can override. */
   priority: number;
-  /** The most ways to a prefix. */
+  /** The maximum number of ECMP gateways. */
   maxPaths: number;
 }
 
-const keyOfWay = ({ gateway, link }: Way) => `${link}/${Buffer.from(gateway).toString("latin1")}`;
+const gatewayKey = ({ gateway, link }: Gateway) => `${link}/${Buffer.from(gateway).toString("latin1")}`;
 
 export class Fib {
   readonly #rib: Rib;
   readonly #attributes: SharedAttributes;
   readonly #settings: FibSettings;
-  readonly #marks = new Marks();
-  /** What the kernel has for each prefix: a target's number, 0 for nothing. */
+  readonly #dirty = new DirtySet();
+  /** The installed target ID for each prefix, or 0. */
   #installed = new Uint32Array(1024);
   readonly #targets: (Target | undefined)[] = [undefined];
-  readonly #numbers = new Map<string, number>();
+  readonly #targetIds = new Map<string, number>();
   #count = 0;
-  /** Networks whose routes somebody else brings into the kernel. */
-  #others: readonly Network[] = [];
+  /** Networks whose routes another component programs. */
+  #excluded: readonly Network[] = [];
 
   constructor(rib: Rib, attributes: SharedAttributes, settings: FibSettings) {
     this.#rib = rib;
@@ -57,27 +56,27 @@ export class Fib {
   }
 
   get isSettled(): boolean {
-    return this.#marks.isEmpty;
+    return this.#dirty.isEmpty;
   }
 
-  /** The best path to a prefix may be another. */
+  /** Marks a prefix whose best path may have changed. */
   changed(prefix: number): void {
-    this.#marks.add(prefix);
+    this.#dirty.add(prefix);
   }
 
-  /** Leaves routes into these networks to somebody else. */
-  leave(networks: readonly Network[]): void {
-    if (deepEqual(networks, this.#others)) return;
-    this.#others = networks;
-    for (let prefix = 1; prefix < this.#rib.prefixes.end; prefix++) if (this.#rib.bestOf(prefix) !== 0) this.#marks.add(prefix);
+  /** Stops programming routes within these networks. */
+  exclude(networks: readonly Network[]): void {
+    if (deepEqual(networks, this.#excluded)) return;
+    this.#excluded = networks;
+    for (let prefix = 1; prefix < this.#rib.prefixes.end; prefix++) if (this.#rib.bestOf(prefix) !== 0) this.#dirty.add(prefix);
   }
 
-  /** At most so many changes to carry out now. They count as done, until `failed` says otherwise. */
+  /** Returns up to `limit` changes. They count as applied unless failed() is called. */
   take(limit: number): RouteChange[] {
     const changes: RouteChange[] = [];
     // Most routes have attributes in common, and with them the target.
     const known = new Map<number, number>();
-    this.#marks.take((prefix) => {
+    this.#dirty.take((prefix) => {
       const [before, after] = [this.#installed[prefix] ?? 0, this.#wanted(prefix, known)];
       if (before !== after) {
         this.#set(prefix, after);
@@ -88,68 +87,67 @@ export class Fib {
     return changes;
   }
 
-  /** The kernel has refused a route. The next listing tells what it has, and the route is tried again then. */
+  /** Records that the kernel rejected a route. The next resync retries it. */
   failed({ prefix, after }: RouteChange): void {
-    if (after && this.#installed[prefix] === this.#number(after)) this.#set(prefix, 0);
+    if (after && this.#installed[prefix] === this.#targetId(after)) this.#set(prefix, 0);
   }
 
-  /**
-   * Takes in what a listing of the kernel's routes has: all that bear this speaker's
-   * mark. Returns those that stand beside another one to the same prefix.
-   */
+  /** Replaces the installed state with a dump of this speaker's kernel routes. Returns the deletions of duplicates. */
   listed(routes: readonly { prefix: number; target: Target }[]): RouteChange[] {
     const found = new Map<number, number>();
     const surplus: RouteChange[] = [];
     for (const { prefix, target } of routes) {
       if (found.has(prefix)) surplus.push({ prefix, before: target, after: undefined });
-      else found.set(prefix, this.#number(target));
+      else found.set(prefix, this.#targetId(target));
     }
-    for (const prefix of eachOf(this.#installed)) {
+    for (const prefix of nonZeroIndexes(this.#installed)) {
       if (found.has(prefix)) continue;
       this.#set(prefix, 0);
-      this.#marks.add(prefix);
+      this.#dirty.add(prefix);
     }
     for (const [prefix, target] of found) {
       if ((this.#installed[prefix] ?? 0) !== target) this.#set(prefix, target);
-      this.#marks.add(prefix);
+      this.#dirty.add(prefix);
     }
     return surplus;
   }
 
   #wanted(prefix: number, known: Map<number, number>): number {
-    const taken = this.#rib.takenFor(prefix);
-    if (taken.length === 0 || (this.#others.length > 0 && this.#isLeft(prefix))) return 0;
+    const selected = this.#rib.selectedPaths(prefix);
+    if (selected.length === 0 || (this.#excluded.length > 0 && this.#isExcluded(prefix))) return 0;
     const { accepted } = this.#rib.paths;
-    const first = accepted[taken[0]!]!;
-    const single = taken.length === 1 ? known.get(first) : undefined;
+    const first = accepted[selected[0]!]!;
+    const single = selected.length === 1 ? known.get(first) : undefined;
     if (single !== undefined) return single;
-    const ways = new Map<string, Way>();
-    for (const path of taken)
-      for (const way of this.#attributes.hopOf(accepted[path]!).ways ?? [])
-        if (ways.size < this.#settings.maxPaths) ways.set(keyOfWay(way), way);
+    const gateways = new Map<string, Gateway>();
+    for (const path of selected)
+      for (const gateway of this.#attributes.hopOf(accepted[path]!).gateways ?? [])
+        if (gateways.size < this.#settings.maxPaths) gateways.set(gatewayKey(gateway), gateway);
     const { priority } = this.#attributes.get(first);
-    // Where this host's own routes lead is somebody else's concern, unless packets have to end here.
-    const isNone = ways.size === 0 && priority === undefined;
-    const target = isNone ? 0 : this.#number({ priority: priority ?? this.#settings.priority, ways: [...ways.values()] });
-    if (taken.length === 1) known.set(first, target);
+    // Local routes are only installed if they have a priority, and then as blackholes.
+    const isNone = gateways.size === 0 && priority === undefined;
+    const target = isNone ? 0 : this.#targetId({ priority: priority ?? this.#settings.priority, gateways: [...gateways.values()] });
+    if (selected.length === 1) known.set(first, target);
     return target;
   }
 
-  #isLeft(prefix: number): boolean {
+  #isExcluded(prefix: number): boolean {
     const { family, base, prefix: length } = this.#rib.prefixes.networkOf(prefix);
-    // This host's own networks end here, whoever leads to the others.
-    const isOwn = this.#rib.takenFor(prefix).some((path) => this.#attributes.hopOf(this.#rib.paths.accepted[path]!).address.length === 0);
-    return !isOwn && this.#others.some((n) => n.prefix <= length && contains(n, { family, value: base }));
+    // This host's own blackhole routes are always installed.
+    const isOwn = this.#rib
+      .selectedPaths(prefix)
+      .some((path) => this.#attributes.hopOf(this.#rib.paths.accepted[path]!).address.length === 0);
+    return !isOwn && this.#excluded.some((n) => n.prefix <= length && contains(n, { family, value: base }));
   }
 
-  /** Targets are few, and stay. */
-  #number(target: Target | undefined): number {
+  /** Interns a target. There are few, so they are never freed. */
+  #targetId(target: Target | undefined): number {
     if (!target) return 0;
-    const key = `${target.priority} ${target.ways.map(keyOfWay).sort().join()}`;
-    let number = this.#numbers.get(key);
+    const key = `${target.priority} ${target.gateways.map(gatewayKey).sort().join()}`;
+    let number = this.#targetIds.get(key);
     if (number === undefined) {
       number = this.#targets.push(target) - 1;
-      this.#numbers.set(key, number);
+      this.#targetIds.set(key, number);
     }
     return number;
   }

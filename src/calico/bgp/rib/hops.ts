@@ -1,39 +1,37 @@
-// Next hops of routes, and how this host reaches them: whoever knows the kernel's
-// routes tells. Each is there once, however many routes have it.
+// Interns BGP next hops, together with the gateways that they resolve to.
 
-/** A neighbour that packets are handed to. */
-export interface Way {
-  /** Empty where the address is on the link itself. */
+/** A directly connected router. */
+export interface Gateway {
   gateway: Uint8Array;
   /** The link's index, and its name. */
   link: number;
   name: string;
 }
 
-export interface Hop {
+export interface NextHop {
   /** 4 or 16 bytes; none for this host itself. */
   readonly address: Uint8Array;
-  /** Undefined while nobody has said, or where no way leads there. */
-  ways: readonly Way[] | undefined;
-  /** Of the route that leads there: less is nearer (RFC 4271 section 9.1.2.2 e). */
+  /** Undefined if it is unresolved or unreachable. */
+  gateways: readonly Gateway[] | undefined;
+  /** The IGP cost (RFC 4271 section 9.1.2.2 e). */
   cost: number;
   users: number;
 }
 
 const keyOf = (address: Uint8Array) => Buffer.from(address).toString("latin1");
 
-export class Hops {
-  readonly #hops = new Map<string, Hop>();
-  /** Those that nobody has been asked about yet. */
-  #fresh: Hop[] = [];
+export class NextHops {
+  readonly #hops = new Map<string, NextHop>();
+  /** New next hops that are not resolved yet. */
+  #fresh: NextHop[] = [];
 
-  /** @param nextHop as attributes have it; of two addresses the first counts */
-  hold(nextHop: Uint8Array): Hop {
+  /** @param nextHop the attribute's value. Of a global and a link-local address, the first is used. */
+  hold(nextHop: Uint8Array): NextHop {
     const address = nextHop.length === 32 ? nextHop.subarray(0, 16) : nextHop;
     const key = keyOf(address);
     let hop = this.#hops.get(key);
     if (!hop) {
-      hop = { address, ways: address.length === 0 ? [] : undefined, cost: 0, users: 0 };
+      hop = { address, gateways: address.length === 0 ? [] : undefined, cost: 0, users: 0 };
       this.#hops.set(key, hop);
       if (address.length > 0) this.#fresh.push(hop);
     }
@@ -41,19 +39,19 @@ export class Hops {
     return hop;
   }
 
-  release(hop: Hop): void {
+  release(hop: NextHop): void {
     if (--hop.users === 0) this.#hops.delete(keyOf(hop.address));
   }
 
-  /** Those whose ways have to be found out, each once. */
-  takeFresh(): Hop[] {
+  /** Returns the next hops that are new since the last call. */
+  takeFresh(): NextHop[] {
     const taken = this.#fresh.filter((hop) => hop.users > 0);
     this.#fresh = [];
     return taken;
   }
 
   /** All but this host itself. */
-  all(): Hop[] {
+  all(): NextHop[] {
     return [...this.#hops.values()].filter((hop) => hop.address.length > 0);
   }
 }

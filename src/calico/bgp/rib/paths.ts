@@ -1,29 +1,28 @@
-// All routes of a family that peers have sent (Adj-RIB-In) or that are this host's
-// own: a column for each thing there is to know of one, and no objects. Those to
-// the same prefix are a list.
+// The received (Adj-RIB-In) and local paths of one family, stored in columns instead of objects. The paths of a prefix
+// form a linked list.
 import { grown } from "./prefixes.ts";
 
 const FIRST_CAPACITY = 1024;
 
 export class Paths {
   #capacity = FIRST_CAPACITY;
-  /** Numbers run from 1 on; 0 ends a list. */
+  /** Path IDs start at 1, and 0 ends a list. */
   prefix = new Uint32Array(FIRST_CAPACITY);
   next = new Uint32Array(FIRST_CAPACITY);
   source = new Uint32Array(FIRST_CAPACITY);
-  /** What the peer calls it, where it sends several to a prefix. */
-  label = new Uint32Array(FIRST_CAPACITY);
-  /** Attributes as they came, and as the import policy left them: 0 where it refused the route. */
+  /** The peer's ADD-PATH identifier. */
+  pathId = new Uint32Array(FIRST_CAPACITY);
+  /** The attribute IDs before and after the import policy. `accepted` is 0 for a rejected route. */
   received = new Uint32Array(FIRST_CAPACITY);
   accepted = new Uint32Array(FIRST_CAPACITY);
-  /** Seconds, of the speaker's clock. */
+  /** In seconds on the speaker's clock. */
   since = new Uint32Array(FIRST_CAPACITY);
-  /** From before the session was lost (RFC 4724). */
+  /** Set for routes that are retained during a graceful restart (RFC 4724). */
   stale = new Uint8Array(FIRST_CAPACITY);
   #free = 0;
   #used = 0;
 
-  /** All numbers are below it. A free one has the source 0. */
+  /** An upper bound of all IDs. A free ID has the source 0. */
   get end(): number {
     return this.#used + 1;
   }
@@ -50,7 +49,7 @@ export class Paths {
     this.prefix = more(this.prefix);
     this.next = more(this.next);
     this.source = more(this.source);
-    this.label = more(this.label);
+    this.pathId = more(this.pathId);
     this.received = more(this.received);
     this.accepted = more(this.accepted);
     this.since = more(this.since);

@@ -1,12 +1,10 @@
-// The prefixes that somebody has a route to, each with a number from 1 on. A
-// million of them take 20 MB (IPv4): columns of numbers and a hash table in them,
-// no object for a prefix.
+// Interns prefixes as reference-counted IDs from 1 on. It is a hash table in typed arrays, so a million IPv4 prefixes take 20 MB.
 import { formatAddress, type Network } from "../../../api/rules/ip.ts";
 import { type Family, IPV4, names, widths } from "../model/family.ts";
 
 const FIRST_CAPACITY = 1024;
 
-/** A column of twice as many numbers, with those that there are. */
+/** Returns a longer copy of a column. */
 export function grown<C extends Uint8Array | Uint32Array>(column: C, length: number): C {
   const next = new (column.constructor as new (length: number) => C)(length);
   next.set(column);
@@ -17,16 +15,15 @@ export class Prefixes {
   readonly family: Family;
   /** Words of 32 bits in an address. */
   readonly #words: number;
-  /** So that nobody outside can choose prefixes that all fall into one bucket. */
+  /** Prevents hash flooding. */
   readonly #seed: number;
   #capacity = FIRST_CAPACITY;
   #addresses: Uint32Array;
   #lengths = new Uint8Array(FIRST_CAPACITY);
-  /** The next prefix in the same bucket, or the next number that is free. */
+  /** The next prefix in the same bucket, or the next free ID. */
   #next = new Uint32Array(FIRST_CAPACITY);
   #buckets = new Uint32Array(FIRST_CAPACITY);
-  /** How many refer to each. */
-  #holds = new Uint32Array(FIRST_CAPACITY);
+  #refCounts = new Uint32Array(FIRST_CAPACITY);
   #free = 0;
   #used = 0;
   #count = 0;
@@ -40,20 +37,16 @@ export class Prefixes {
     this.#addresses = new Uint32Array(FIRST_CAPACITY * this.#words);
   }
 
-  /** How many there are. */
   get count(): number {
     return this.#count;
   }
 
-  /** All numbers are below it. */
+  /** An upper bound of all IDs. */
   get end(): number {
     return this.#used + 1;
   }
 
-  /**
-   * The number of a prefix whose bytes stand there; it gets one if it has none.
-   * Bits past its length count as zero. The caller has to hold it.
-   */
+  /** Returns a prefix's ID, which is allocated if needed. Bits beyond the length are ignored. The caller must hold() it. */
   add(bytes: Uint8Array, at: number, length: number): number {
     const bucket = this.#read(bytes, at, length);
     const found = this.#find(bucket, length);
@@ -70,19 +63,19 @@ export class Prefixes {
     return this.#insert(id, bucket, length);
   }
 
-  /** The number of a prefix; 0 where it has none. */
+  /** Returns a prefix's ID, or 0. */
   find(bytes: Uint8Array, at: number, length: number): number {
     return this.#find(this.#read(bytes, at, length), length);
   }
 
-  /** Keeps the number of a prefix until as many releases. */
+  /** Increments the reference count. */
   hold(id: number): void {
-    this.#holds[id]!++;
+    this.#refCounts[id]!++;
   }
 
-  /** Once nobody holds it, the number will be another prefix's; until the next `add` it can still be read. */
+  /** Frees the ID with its last reference. It stays readable until the next add(). */
   release(id: number): void {
-    if (--this.#holds[id]! === 0) this.#remove(id);
+    if (--this.#refCounts[id]! === 0) this.#remove(id);
   }
 
   #remove(id: number): void {
@@ -97,7 +90,7 @@ export class Prefixes {
     this.#count--;
   }
 
-  /** Writes the length and the bytes, as messages have them. @returns where they end */
+  /** Writes the prefix in NLRI encoding, and returns the end offset. */
   write(id: number, into: Uint8Array, at: number): number {
     const length = this.#lengths[id]!;
     into[at++] = length;
@@ -128,7 +121,7 @@ export class Prefixes {
     return { family: names[this.family]!, base, prefix };
   }
 
-  /** A prefix in a message, which need not have a number. */
+  /** Decodes a prefix without interning it. */
   read(bytes: Uint8Array, at: number, length: number): Network {
     this.#read(bytes, at, length);
     return this.#network(this.#key, length);
@@ -187,13 +180,13 @@ export class Prefixes {
     return id;
   }
 
-  /** Only when no number is free, so every one below the new one is in use. */
+  /** Only called when no ID is free, so all lower IDs are in use. */
   #grow(): void {
     this.#capacity *= 2;
     this.#addresses = grown(this.#addresses, this.#capacity * this.#words);
     this.#lengths = grown(this.#lengths, this.#capacity);
     this.#next = grown(this.#next, this.#capacity);
-    this.#holds = grown(this.#holds, this.#capacity);
+    this.#refCounts = grown(this.#refCounts, this.#capacity);
     this.#buckets = new Uint32Array(this.#capacity);
     for (let id = 1; id < this.#used; id++) {
       const bucket = this.#bucketOf(this.#addresses.subarray(id * this.#words, (id + 1) * this.#words), this.#lengths[id]!);

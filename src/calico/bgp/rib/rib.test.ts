@@ -4,13 +4,13 @@ import { seed, seeded } from "../../../testing/seed.ts";
 import type { Attributes } from "../model/attributes.ts";
 import { address } from "../testing.ts";
 import { type Candidate, type Source, select } from "./decision.ts";
+import { DirtySet } from "./dirty-set.ts";
 import { Fib } from "./fib.ts";
-import { Marks } from "./marks.ts";
 import { Prefixes } from "./prefixes.ts";
 import { Rib } from "./rib.ts";
 import { SharedAttributes } from "./shared-attributes.ts";
 
-test("prefixes keep their numbers while somebody holds them, whatever comes and goes beside them", () => {
+test("prefixes keep their IDs while they are referenced", () => {
   for (const family of [0, 1] as const) {
     const random = seeded();
     const table = new Prefixes(family, seed);
@@ -19,7 +19,7 @@ test("prefixes keep their numbers while somebody holds them, whatever comes and 
       const width = family === 0 ? 32 : 128;
       const value = (BigInt(Math.floor(random() * 3000)) << BigInt(width - 12)) | 5n;
       const network = networkOf({ family: family === 0 ? "IPv4" : "IPv6", value }, Math.floor(random() * (width + 1)));
-      // Bits past the length are not the prefix's.
+      // Bits beyond the length are ignored.
       const bytes = bytesOf({ family: network.family, value });
       const text = formatNetwork(network);
       const known = model.get(text);
@@ -37,8 +37,8 @@ test("prefixes keep their numbers while somebody holds them, whatever comes and 
   }
 });
 
-test("marks are taken in order, also those that are added meanwhile", () => {
-  const marks = new Marks();
+test("dirty IDs are visited in order, including those added meanwhile", () => {
+  const marks = new DirtySet();
   for (const id of [5000, 3, 64, 3]) marks.add(id);
   const found: number[] = [];
   marks.take((id) => {
@@ -94,7 +94,7 @@ describe("the decision process", () => {
     expect(select([b, a])[0]).toBe(a);
   });
 
-  test("prefers a route from outside, and of two reflected ones the one that fewer reflectors have passed on", () => {
+  test("prefers eBGP routes, and then the shorter CLUSTER_LIST", () => {
     const internal = other({}, { kind: "internal", identifier: 1 });
     expect(select([internal, base])[0]).toBe(base);
     const once = other({ originatorId: 7, clusterList: [1] }, { kind: "internal", address: address("10.0.0.200") });
@@ -102,7 +102,7 @@ describe("the decision process", () => {
     expect(select([twice, once])[0]).toBe(once);
   });
 
-  test("lets packets take all ways that only names tell apart", () => {
+  test("returns all paths that only the final tie-breakers distinguish", () => {
     const [a, b, far] = [
       other({ nextHop: address("10.0.0.3") }),
       other({ nextHop: address("10.0.0.2") }, { identifier: 1 }),
@@ -122,20 +122,20 @@ function tables() {
     const id = shared.add(attributes({ nextHop: address(hop) }));
     rib.announce(from, place(third), 0, id, id, 0);
     shared.release(id);
-    for (const fresh of shared.hops.takeFresh()) Object.assign(fresh, { ways: [{ gateway: fresh.address, link: 2, name: "eth0" }] });
+    for (const fresh of shared.hops.takeFresh()) Object.assign(fresh, { gateways: [{ gateway: fresh.address, link: 2, name: "eth0" }] });
   };
-  /** What the kernel has to do. */
+  /** Returns the pending kernel changes. */
   const changes = () => {
     rib.decide((prefix) => fib.changed(prefix));
     return fib.take(100).map(({ prefix, before, after }) => {
-      const text = (target: typeof before) => target?.ways.map(({ gateway }) => gateway.join(".")).join("+") ?? "-";
+      const text = (target: typeof before) => target?.gateways.map(({ gateway }) => gateway.join(".")).join("+") ?? "-";
       return `${rib.prefixes.textOf(prefix)} ${text(before)} → ${text(after)}`;
     });
   };
   return { shared, rib, fib, place, announce, changes };
 }
 
-test("the kernel is told of differences only, with all ways that are equally good", () => {
+test("the kernel only gets differences, with all equal-cost gateways", () => {
   const { rib, place, announce, changes } = tables();
   announce(2, 1, "10.0.0.2");
   expect(changes()).toEqual(["10.1.1.0/24 - → 10.0.0.2"]);
@@ -149,13 +149,13 @@ test("the kernel is told of differences only, with all ways that are equally goo
   expect(changes()).toEqual(["10.1.1.0/24 10.0.0.3 → -"]);
 });
 
-test("what somebody did to the kernel's routes is undone after a listing", () => {
+test("a resync undoes other programs' changes to the kernel's routes", () => {
   const { rib, fib, place, announce, changes } = tables();
   for (const third of [1, 2, 3]) announce(2, third, "10.0.0.2");
   changes();
   const number = (third: number) => rib.prefixes.add(place(third).bytes, 0, 24);
-  const to = (hop: string, priority = 1024) => ({ priority, ways: [{ gateway: address(hop), link: 2, name: "eth0" }] });
-  // One is right, one leads elsewhere, one is gone, one is left over, and one stands there twice.
+  const to = (hop: string, priority = 1024) => ({ priority, gateways: [{ gateway: address(hop), link: 2, name: "eth0" }] });
+  // The dump has a correct, a wrong, a missing, an extra and a duplicate route.
   const listed = [
     { prefix: number(1), target: to("10.0.0.2") },
     { prefix: number(1), target: to("10.0.0.2", 5) },
@@ -166,12 +166,12 @@ test("what somebody did to the kernel's routes is undone after a listing", () =>
   expect(changes()).toEqual(["10.1.2.0/24 10.0.0.66 → 10.0.0.2", "10.1.3.0/24 - → 10.0.0.2", "10.1.9.0/24 10.0.0.2 → -"]);
 });
 
-test("routes that somebody else brings into the kernel are left alone, and taken over when nobody does any more", () => {
+test("routes in excluded networks are skipped, and installed when the exclusion ends", () => {
   const { fib, announce, changes } = tables();
   for (const third of [1, 2]) announce(2, third, "10.0.0.2");
-  fib.leave([parseNetwork("10.1.1.0/24")]);
+  fib.exclude([parseNetwork("10.1.1.0/24")]);
   expect(changes()).toEqual(["10.1.2.0/24 - → 10.0.0.2"]);
-  fib.leave([]);
+  fib.exclude([]);
   expect(changes()).toEqual(["10.1.1.0/24 - → 10.0.0.2"]);
 });
 
@@ -184,5 +184,5 @@ test("nothing is left of routes that are gone", () => {
   for (const from of [2, 3]) expect(rib.drop(from)).toBe(100);
   changes();
   changes();
-  expect([shared.count, rib.prefixes.count, rib.taken]).toEqual([before, 0, 0]);
+  expect([shared.count, rib.prefixes.count, rib.selectedCount]).toEqual([before, 0, 0]);
 });

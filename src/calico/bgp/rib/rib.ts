@@ -1,9 +1,7 @@
-// The routes of a family: what came from whom, and which of them are taken
-// (Loc-RIB). Changes mark their prefixes; `decide` looks at each of those once,
-// however often it changed.
+// One family's paths, and the selected ones (Loc-RIB). Changes mark their prefixes as dirty, and decide() processes each once.
 import type { Family } from "../model/family.ts";
 import { type Candidate, type Source, select } from "./decision.ts";
-import { Marks } from "./marks.ts";
+import { DirtySet } from "./dirty-set.ts";
 import { Paths } from "./paths.ts";
 import { grown, Prefixes } from "./prefixes.ts";
 import type { SharedAttributes } from "./shared-attributes.ts";
@@ -12,7 +10,7 @@ interface PathCandidate extends Candidate {
   path: number;
 }
 
-/** Where a prefix stands in a message. */
+/** The location of a prefix in a message. */
 export interface PrefixBytes {
   bytes: Uint8Array;
   at: number;
@@ -24,18 +22,18 @@ export class Rib {
   readonly prefixes: Prefixes;
   readonly paths = new Paths();
   readonly #attributes: SharedAttributes;
-  /** By number; 0 is nobody. */
+  /** Looks up a source by its ID, which is never 0. */
   readonly #sources: (number: number) => Source;
-  /** The first path to each prefix, and the one that is taken. */
+  /** Each prefix's first path, and its best. */
   #first = new Uint32Array(1024);
   #best = new Uint32Array(1024);
   /** Whether the prefix is held here: from its first path until `decide` has seen that there is none. */
   #held = new Uint8Array(1024);
-  /** All paths that are taken, the best one first, where there are several. */
-  readonly #equal = new Map<number, readonly number[]>();
-  readonly #changed = new Marks();
-  /** Prefixes that have a path which is taken. */
-  #taken = 0;
+  /** The ECMP paths of prefixes that have several, with the best first. */
+  readonly #multipath = new Map<number, readonly number[]>();
+  readonly #changed = new DirtySet();
+  /** The number of prefixes with a best path. */
+  #selectedCount = 0;
 
   constructor(family: Family, seed: number, attributes: SharedAttributes, sources: (number: number) => Source) {
     this.family = family;
@@ -44,8 +42,8 @@ export class Rib {
     this.#sources = sources;
   }
 
-  get taken(): number {
-    return this.#taken;
+  get selectedCount(): number {
+    return this.#selectedCount;
   }
 
   /** The best path to a prefix, or 0. */
@@ -53,29 +51,28 @@ export class Rib {
     return this.#best[prefix] ?? 0;
   }
 
-  /** All paths to a prefix that packets may take, the best one first. */
-  takenFor(prefix: number): readonly number[] {
+  /** Returns a prefix's ECMP paths, with the best first. */
+  selectedPaths(prefix: number): readonly number[] {
     const best = this.bestOf(prefix);
-    return best === 0 ? [] : (this.#equal.get(prefix) ?? [best]);
+    return best === 0 ? [] : (this.#multipath.get(prefix) ?? [best]);
   }
 
-  /** All paths to a prefix, also those that nobody can take. */
+  /** Includes rejected and unreachable paths. */
   *pathsTo(prefix: number): Generator<number> {
     for (let path = this.#first[prefix] ?? 0; path !== 0; path = this.paths.next[path]!) yield path;
   }
 
-  /** All paths to a prefix that packets could take. */
+  /** Yields the accepted paths with a reachable next hop. */
   *usablePathsTo(prefix: number): Generator<number> {
     for (const path of this.pathsTo(prefix)) if (this.#isUsable(path)) yield path;
   }
 
   /**
-   * Adds a route, or puts it in the place of the source's earlier one.
-   * @param label the number that the source gave the path
-   * @param accepted the attributes after the import policy; 0 where it refused the route
-   * @returns whether the source had none to the prefix
+   * Adds or replaces a source's route.
+   * @param accepted the attribute ID after the import policy, or 0 if it rejected the route
+   * @returns whether the route is new
    */
-  announce(source: number, { bytes, at, length }: PrefixBytes, label: number, received: number, accepted: number, now: number): boolean {
+  announce(source: number, { bytes, at, length }: PrefixBytes, pathId: number, received: number, accepted: number, now: number): boolean {
     const { paths, prefixes } = this;
     const prefix = prefixes.add(bytes, at, length);
     if (prefix >= this.#first.length) {
@@ -87,7 +84,7 @@ export class Rib {
       this.#held[prefix] = 1;
       prefixes.hold(prefix);
     }
-    let path = this.#find(prefix, source, label);
+    let path = this.#find(prefix, source, pathId);
     const isNew = path === 0;
     if (isNew) {
       path = paths.add();
@@ -95,7 +92,7 @@ export class Rib {
       paths.next[path] = this.#first[prefix]!;
       this.#first[prefix] = path;
       paths.source[path] = source;
-      paths.label[path] = label;
+      paths.pathId[path] = pathId;
     } else {
       paths.stale[path] = 0;
       if (paths.received[path] === received && paths.accepted[path] === accepted) return false;
@@ -112,14 +109,13 @@ export class Rib {
   }
 
   /** @returns whether the source had such a route */
-  withdraw(source: number, { bytes, at, length }: PrefixBytes, label: number): boolean {
+  withdraw(source: number, { bytes, at, length }: PrefixBytes, pathId: number): boolean {
     const prefix = this.prefixes.find(bytes, at, length);
-    const path = prefix === 0 ? 0 : this.#find(prefix, source, label);
+    const path = prefix === 0 ? 0 : this.#find(prefix, source, pathId);
     if (path !== 0) this.#remove(path);
     return path !== 0;
   }
 
-  /** Marks all routes of a source as from before. */
   markStale(source: number): void {
     const { paths } = this;
     for (let path = 1; path < paths.end; path++) if (paths.source[path] === source) paths.stale[path] = 1;
@@ -137,7 +133,7 @@ export class Rib {
     return count;
   }
 
-  /** Asks the import policy again for all routes of a source. @param accept gives the attributes that a path is taken with, or 0 */
+  /** Reruns the import policy for a source's routes. `accept` returns a path's attribute ID, or 0. */
   reconsider(source: number, accept: (path: number) => number): void {
     const { paths } = this;
     for (let path = 1; path < paths.end; path++) {
@@ -151,7 +147,7 @@ export class Rib {
     }
   }
 
-  /** Has `decide` look at every prefix whose routes the condition holds for. */
+  /** Marks the prefixes of all matching paths as dirty. */
   recheck(matters: (accepted: number) => boolean): void {
     const { paths } = this;
     for (let path = 1; path < paths.end; path++)
@@ -162,16 +158,16 @@ export class Rib {
     return this.#changed.isEmpty;
   }
 
-  /** Chooses anew for each prefix that something has changed for, and tells of it. */
+  /** Selects the best paths of all dirty prefixes, and calls `changed` for each. */
   decide(changed: (prefix: number) => void): void {
     this.#changed.take((prefix) => {
       const first = this.#first[prefix]!;
       const chosen = first !== 0 && this.paths.next[first] === 0 ? this.#only(first) : this.#choose(prefix);
       const best = chosen.length === 0 ? 0 : chosen[0]!;
-      this.#taken += (best === 0 ? 0 : 1) - (this.#best[prefix] === 0 ? 0 : 1);
+      this.#selectedCount += (best === 0 ? 0 : 1) - (this.#best[prefix] === 0 ? 0 : 1);
       this.#best[prefix] = best;
-      if (chosen.length > 1) this.#equal.set(prefix, chosen);
-      else if (this.#equal.size > 0) this.#equal.delete(prefix);
+      if (chosen.length > 1) this.#multipath.set(prefix, chosen);
+      else if (this.#multipath.size > 0) this.#multipath.delete(prefix);
       changed(prefix);
       if (first === 0 && this.#held[prefix] === 1) {
         this.#held[prefix] = 0;
@@ -181,7 +177,7 @@ export class Rib {
     });
   }
 
-  /** Most prefixes have a single path. */
+  /** A reused result for the common case of a single path. */
   readonly #one = [0];
   #only(path: number): readonly number[] {
     this.#one[0] = path;
@@ -190,7 +186,7 @@ export class Rib {
 
   #isUsable(path: number): boolean {
     const accepted = this.paths.accepted[path]!;
-    return accepted !== 0 && this.#attributes.hopOf(accepted).ways !== undefined;
+    return accepted !== 0 && this.#attributes.hopOf(accepted).gateways !== undefined;
   }
 
   #choose(prefix: number): readonly number[] {
@@ -204,10 +200,10 @@ export class Rib {
     return candidates.length === 0 ? none : select(candidates).map(({ path }) => path);
   }
 
-  #find(prefix: number, source: number, label: number): number {
+  #find(prefix: number, source: number, pathId: number): number {
     const { paths } = this;
     let path = this.#first[prefix]!;
-    while (path !== 0 && (paths.source[path] !== source || paths.label[path] !== label)) path = paths.next[path]!;
+    while (path !== 0 && (paths.source[path] !== source || paths.pathId[path] !== pathId)) path = paths.next[path]!;
     return path;
   }
 

@@ -1,13 +1,12 @@
-// Attributes of routes, each set once, with a number from 1 on. A full table has a
-// million routes and a tenth as many sets of attributes.
+// Interns attribute sets as reference-counted IDs from 1 on. A full table has a million routes, and a tenth as many sets.
 import type { Attributes } from "../model/attributes.ts";
 import { encodeAttributes } from "../wire/writer.ts";
-import { type Hop, Hops } from "./hops.ts";
+import { type NextHop, NextHops } from "./hops.ts";
 
 interface Entry {
   attributes: Attributes;
   key: string;
-  hop: Hop;
+  hop: NextHop;
   holds: number;
 }
 
@@ -15,19 +14,19 @@ const keyOf = (a: Attributes): string =>
   `${a.priority ?? ""}/${Buffer.concat([Uint8Array.of(a.nextHop.length), a.nextHop, encodeAttributes(a, true)]).toString("latin1")}`;
 
 export class SharedAttributes {
-  readonly hops = new Hops();
+  readonly hops = new NextHops();
   readonly #ids = new Map<string, number>();
   readonly #entries: (Entry | undefined)[] = [undefined];
   readonly #free: number[] = [];
 
-  /** Stands for attributes that are none of the others. */
+  /** A sentinel that differs from all real attributes. */
   readonly unknown = this.add({ origin: 0, asPath: [], nextHop: new Uint8Array(0), priority: -1 });
 
   get count(): number {
     return this.#ids.size;
   }
 
-  /** The number of these attributes, held once for the caller. */
+  /** Returns the ID, with one reference for the caller. */
   add(attributes: Attributes): number {
     const key = keyOf(attributes);
     let id = this.#ids.get(key);
@@ -44,7 +43,7 @@ export class SharedAttributes {
     return this.#entries[id]!.attributes;
   }
 
-  hopOf(id: number): Hop {
+  hopOf(id: number): NextHop {
     return this.#entries[id]!.hop;
   }
 
@@ -52,7 +51,7 @@ export class SharedAttributes {
     this.#entries[id]!.holds++;
   }
 
-  /** Nothing happens for 0, which stands for none. */
+  /** Does nothing for 0. */
   release(id: number): void {
     const entry = this.#entries[id];
     if (!entry || --entry.holds > 0) return;

@@ -1,24 +1,23 @@
-// How long a peer rests after a failure (DampPeerOscillations of RFC 4271 section
-// 8.1.1): twice as long each time, until it has been up for a while.
+// The IdleHoldTime after a failure (DampPeerOscillations, RFC 4271 section 8.1.1). It doubles each time, until a session is stable.
 
 export class Backoff {
   readonly #first: number;
-  readonly #most: number;
+  readonly #max: number;
   #failures = 0;
 
   /** Milliseconds. */
-  constructor([first, most]: readonly [first: number, most: number]) {
+  constructor([first, max]: readonly [first: number, most: number]) {
     this.#first = first;
-    this.#most = most;
+    this.#max = max;
   }
 
   reset(): void {
     this.#failures = 0;
   }
 
-  /** @param up milliseconds that the session had been established @returns milliseconds to rest */
+  /** Returns the next idle time. `up` is how long the session was established. Both are in milliseconds. */
   failed(up: number): number {
-    if (up > this.#most) this.#failures = 0;
-    return Math.min(this.#most, this.#first * 2 ** this.#failures++);
+    if (up > this.#max) this.#failures = 0;
+    return Math.min(this.#max, this.#first * 2 ** this.#failures++);
   }
 }

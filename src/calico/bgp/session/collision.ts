@@ -1,34 +1,32 @@
-// Which of two connections to a peer goes on (RFC 4271 section 6.8).
+// Connection collision detection (RFC 4271 section 6.8).
 //
-// By the RFC's letter each side judges by what has reached it. While messages are on
-// their way, one side can so close a connection that the other one has just confirmed
-// instead of the second: both are lost. Here the speaker with the higher identifier
-// alone decides, and it confirms a connection only once the other one can't come
-// through any more. The other speaker goes on with both until it is told.
+// In the RFC, each side decides from the messages that it has received, so both connections can be lost in a race.
+// Here, only the speaker with the higher identifier decides, and it confirms a connection only once the other cannot
+// succeed. The other speaker keeps both until one is closed.
 import type { State } from "./events.ts";
 
 export interface Contender {
   state: State;
-  /** Whether this side has made it. */
+  /** Whether this side initiated it. */
   ours: boolean;
-  /** Whether there had been a session for a while when it came: the peer has restarted, or somebody else speaks. */
+  /** Whether it arrived well after a session was established, which suggests that the peer restarted. */
   isLate: boolean;
 }
 
 export type Verdict =
   | "goes on"
-  /** Until the other one has ended, if it does. */
+  /** It is paused until the other connection has ended. */
   | "waits"
   /** The other one ends. */
   | "replaces"
   | "ends";
 
 /**
- * What becomes of a connection on which the peer's OPEN has come, beside a rival.
+ * Decides what happens to a connection that has received OPEN while another exists.
  * @param isHigher whether this speaker has the higher identifier
- * @param isGraceful whether both sides can restart without losing routes (RFC 4724 section 4.2)
+ * @param isGraceful whether both sides support graceful restart (RFC 4724 section 4.2)
  */
-export function judge({ ours, isLate }: Contender, rival: Contender, isHigher: boolean, isGraceful: boolean): Verdict {
+export function resolveCollision({ ours, isLate }: Contender, rival: Contender, isHigher: boolean, isGraceful: boolean): Verdict {
   switch (rival.state) {
     case "Established": {
       const decides = isLate ? isGraceful : !isHigher && !ours;
@@ -36,7 +34,7 @@ export function judge({ ours, isLate }: Contender, rival: Contender, isHigher: b
     }
     case "OpenConfirm":
     case "OpenSent":
-      // The peer knows only of the last one that it has made.
+      // If the peer opened both, it only knows the newer one.
       if (ours === rival.ours) return rival.state === "OpenConfirm" ? "replaces" : "goes on";
       if (!isHigher) return "goes on";
       if (ours) return "replaces";

@@ -5,13 +5,13 @@ import { seed, seeded } from "../../../testing/seed.ts";
 import type { Capabilities } from "../wire/open.ts";
 import { Peer } from "./peer.ts";
 
-/** Milliseconds: the most that something is on its way, and the most between the two starts. */
-const DELAY = 4;
-const APART = 6;
-/** In that time both have agreed, without a rest after a failure. */
-const SOON = 100;
-/** In that time they have after a failure, too. */
-const LATER = 20_000;
+/** In milliseconds. */
+const MAX_DELAY = 4;
+const MAX_START_OFFSET = 6;
+/** Both sides must agree within this time, which excludes a backoff. */
+const FAST_DEADLINE = 100;
+/** They must agree within this time after a failure. */
+const RETRY_DEADLINE = 20_000;
 
 interface End {
   side: Side;
@@ -34,22 +34,22 @@ interface Outcome {
   agree: boolean;
 }
 
-interface Meeting {
+interface Scenario {
   isGraceful: boolean;
-  /** A connection, or what is about to become one, is lost meanwhile. */
+  /** Whether a connection or an attempt is lost during the test. */
   breaks?: boolean;
-  /** Milliseconds until both are looked at. */
+  /** The duration in milliseconds. */
   until: number;
 }
 
-function meet(from: number, { isGraceful, breaks = false, until }: Meeting): Outcome {
+function simulate(from: number, { isGraceful, breaks = false, until }: Scenario): Outcome {
   const random = seeded(from);
   const queue: { at: number; act(): void }[] = [];
   let [now, lastId] = [0, 0];
   const later = (ms: number, act: () => void) => void queue.push({ at: now + ms, act });
-  /** After all that was sent to that end before. */
+  /** Delivers an event after all earlier ones for that end. */
   const arrive = (end: End, act: () => void) => {
-    end.latest = Math.max(end.latest, now + random() * DELAY) + 1e-6;
+    end.latest = Math.max(end.latest, now + random() * MAX_DELAY) + 1e-6;
     later(end.latest - now, act);
   };
   const capabilities: Capabilities = {
@@ -91,7 +91,7 @@ function meet(from: number, { isGraceful, breaks = false, until }: Meeting): Out
       if (near.isClosed) return;
       far.id = ++lastId;
       to.ends.set(far.id, far);
-      // The system answers before the program takes it.
+      // The kernel completes the handshake before the program accepts the connection.
       arrive(near, () => near.isClosed || side.peer.connected(near.id, now));
       arrive(far, () => {
         if (to.peer.accepted(far.id, now)) return;
@@ -102,14 +102,14 @@ function meet(from: number, { isGraceful, breaks = false, until }: Meeting): Out
     return near.id;
   }
 
-  for (const { peer } of sides) later(random() * APART, () => peer.start(now));
+  for (const { peer } of sides) later(random() * MAX_START_OFFSET, () => peer.start(now));
   const lose = (end: End) => {
     if (end.isClosed) return;
     end.isClosed = true;
     if (end.id !== 0) end.side.peer.closed(end.id, now);
   };
   if (breaks)
-    later(random() * (APART + 5 * DELAY), () => {
+    later(random() * (MAX_START_OFFSET + 5 * MAX_DELAY), () => {
       const ends = sides.flatMap(({ ends }) => [...ends.values()]);
       const end = ends[Math.floor(random() * ends.length)];
       for (const each of end ? [end, end.other] : []) lose(each);
@@ -127,21 +127,21 @@ function meet(from: number, { isGraceful, breaks = false, until }: Meeting): Out
   return { logs: sides.map(({ log }) => log), agree: a !== undefined && a.other === b };
 }
 
-test("of two peers that connect at once each keeps the connection that the other one keeps, at the first try", () => {
+test("peers that connect simultaneously keep the same connection, at the first attempt", () => {
   const wrong: unknown[] = [];
   for (const isGraceful of [false, true])
     for (let i = 0; i < 2000; i++) {
-      const { logs, agree } = meet(seed * 10_000 + i, { isGraceful, until: SOON });
+      const { logs, agree } = simulate(seed * 10_000 + i, { isGraceful, until: FAST_DEADLINE });
       if (!agree || logs.some((log) => log.join() !== "up")) wrong.push({ i, isGraceful, logs, agree });
     }
   expect({ wrong: wrong.length, first: wrong[0] }).toEqual({ wrong: 0, first: undefined });
 });
 
-test("two that lose a connection while they meet find each other all the same", () => {
+test("peers that lose a connection during a collision still establish a session", () => {
   const wrong: unknown[] = [];
   for (const isGraceful of [false, true])
     for (let i = 0; i < 1000; i++) {
-      const { logs, agree } = meet(seed * 10_000 + i, { isGraceful, breaks: true, until: LATER });
+      const { logs, agree } = simulate(seed * 10_000 + i, { isGraceful, breaks: true, until: RETRY_DEADLINE });
       if (!agree || logs.some((log) => log.at(-1) !== "up")) wrong.push({ i, isGraceful, logs, agree });
     }
   expect({ wrong: wrong.length, first: wrong[0] }).toEqual({ wrong: 0, first: undefined });

@@ -1,5 +1,4 @@
-// The events that RFC 4271 section 8.1 gives a connection, by their numbers there,
-// and what comes of them.
+// The FSM's events, annotated with their numbers in RFC 4271 section 8.1.
 import type { Notification } from "../model/notification.ts";
 import type { OpenMessage } from "../wire/open.ts";
 
@@ -7,7 +6,7 @@ export const states = ["Idle", "Connect", "Active", "OpenSent", "OpenConfirm", "
 export type State = (typeof states)[number];
 
 export type Event =
-  /** 1 and 3 to 7: whoever runs the speaker, or the speaker itself, starts it, at once or after so many milliseconds. */
+  /** 1 and 3 to 7: a manual or automatic start, optionally delayed by `after` milliseconds. */
   | { type: "start"; passive?: boolean; after?: number }
   /** 2 */
   | { type: "stop"; why: Notification }
@@ -15,13 +14,13 @@ export type Event =
   | { type: "automaticStop"; why: Notification }
   /** 9 to 13 */
   | { type: "expired"; timer: TimerName }
-  /** 16 and 17: a connection that this side, or the other one, has made. 14 and 15 are the shell's: it drops what has no peer. */
+  /** 16 and 17: an outgoing or incoming connection. Events 14 and 15 are handled before the FSM. */
   | { type: "connected" }
   /** 18 */
   | { type: "disconnected" }
   /** 19 and 20 */
   | { type: "open"; open: OpenMessage }
-  /** 21, 22 and 28: a message that is wrong, with what the peer is to be told. */
+  /** 21, 22 and 28: an invalid message, with the NOTIFICATION to send. */
   | { type: "wrongMessage"; why: Notification }
   /** 23 */
   | { type: "collisionDump"; why: Notification }
@@ -34,15 +33,15 @@ export type Event =
 
 export type TimerName = "connectRetry" | "hold" | "keepalive" | "delayOpen" | "idleHold";
 
-/** What a connection's state machine asks for. */
+/** The FSM's actions. */
 export interface Effects {
   connect(): void;
-  /** Ends the connection, or the attempt, after what was sent. */
+  /** Closes the connection after pending writes, or aborts the attempt. */
   disconnect(): void;
   sendOpen(): void;
   sendKeepalive(): void;
   sendNotification(notification: Notification): void;
   established(): void;
-  /** It had been established, and is so no longer. @param notified whether either side has said why */
+  /** The session left Established. `notified` is true if a NOTIFICATION was sent or received. */
   down(notified: boolean): void;
 }

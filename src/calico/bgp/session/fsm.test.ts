@@ -4,13 +4,13 @@ import { Backoff } from "./backoff.ts";
 import type { Event, TimerName } from "./events.ts";
 import { Fsm, type FsmSettings } from "./fsm.ts";
 
-/** Runs a connection through events, each a second after the one before, and says what it did. */
+/** Feeds events to an FSM one second apart, and returns its actions. */
 function run(events: readonly Event[], settings: Partial<FsmSettings> = {}): string[] {
   const done: string[] = [];
-  const say = (what: string) => () => void done.push(what);
+  const record = (what: string) => () => void done.push(what);
   const effects = {
-    ...{ connect: say("connect"), disconnect: say("disconnect"), sendOpen: say("OPEN"), sendKeepalive: say("KEEPALIVE") },
-    ...{ sendNotification: (n: Parameters<typeof describe>[0]) => done.push(describe(n)), established: say("up") },
+    ...{ connect: record("connect"), disconnect: record("disconnect"), sendOpen: record("OPEN"), sendKeepalive: record("KEEPALIVE") },
+    ...{ sendNotification: (n: Parameters<typeof describe>[0]) => done.push(describe(n)), established: record("up") },
     down: (notified: boolean) => done.push(notified ? "down" : "lost"),
   };
   const all = { holdTime: 90_000, connectRetryTime: 5000, delayOpenTime: 0, passive: false, ...settings };
@@ -44,7 +44,7 @@ test("a session comes up, lives and is ended", () => {
   ]);
 });
 
-test("what can't be reached is tried again, and may connect meanwhile", () => {
+test("an unreachable peer is retried, and may connect meanwhile", () => {
   expect(run([start, disconnected, expired("connectRetry"), expired("connectRetry"), disconnected, connected])).toEqual([
     "connect → Connect",
     "Active",
@@ -61,18 +61,18 @@ test("with DelayOpen the peer's OPEN is answered, or the own one sent when the t
   expect(run([start, connected, expired("delayOpen")], late).slice(1)).toEqual(["Connect", "OPEN → OpenSent"]);
 });
 
-test("a passive one waits", () => {
+test("a passive session waits for the peer", () => {
   expect(run([start, expired("idleHold"), connected], { passive: true })).toEqual(["Active", "Active", "OPEN → OpenSent"]);
 });
 
 group("each state ends with what RFC 4271 and RFC 6608 say", () => {
   const wrong: Event = { type: "wrongMessage", why: notification(Code.update, 1) };
-  const said: Event = { type: "notification", notification: notification(Code.cease, 2) };
+  const ceaseEvent: Event = { type: "notification", notification: notification(Code.cease, 2) };
   const ends: [string, number, Event, string][] = [
     ["OpenSent", 2, expired("hold"), "Hold timer expired, disconnect"],
     ["OpenSent", 2, keepalive, "Unexpected message in OpenSent state, disconnect"],
     ["OpenSent", 2, update, "Unexpected message in OpenSent state, disconnect"],
-    ["OpenSent", 2, said, "disconnect"],
+    ["OpenSent", 2, ceaseEvent, "disconnect"],
     ["OpenConfirm", 3, expired("hold"), "Hold timer expired, disconnect"],
     ["OpenConfirm", 3, update, "Unexpected message in OpenConfirm state, disconnect"],
     ["OpenConfirm", 3, open, "Unexpected message in OpenConfirm state, disconnect"],
@@ -80,7 +80,7 @@ group("each state ends with what RFC 4271 and RFC 6608 say", () => {
     ["Established", 4, expired("hold"), "Hold timer expired, disconnect, down"],
     ["Established", 4, open, "Unexpected message in Established state, disconnect, down"],
     ["Established", 4, wrong, "Malformed attribute list, disconnect, down"],
-    ["Established", 4, said, "disconnect, down"],
+    ["Established", 4, ceaseEvent, "disconnect, down"],
     ["Established", 4, disconnected, "disconnect, lost"],
   ];
   for (const [state, length, event, right] of ends)
@@ -89,7 +89,7 @@ group("each state ends with what RFC 4271 and RFC 6608 say", () => {
     });
 });
 
-test("one that rests after a failure goes on doing so, whatever ends meanwhile", () => {
+test("automatic stops and collisions do not end the idle hold time", () => {
   const reset: Event = { type: "automaticStop", why: notification(Code.cease, Cease.maximumPrefixes) };
   expect(run([...up, reset, reset, expired("idleHold")]).slice(4)).toEqual([
     "Maximum number of prefixes reached, disconnect, down → Idle",
@@ -98,7 +98,7 @@ test("one that rests after a failure goes on doing so, whatever ends meanwhile",
   ]);
 });
 
-test("a peer that fails again and again rests longer each time, up to a limit, and starts afresh after a good while", () => {
+test("the idle hold time doubles up to a limit, and resets after a stable session", () => {
   const backoff = new Backoff([250, 1000]);
   const [short, long] = [10, 5000];
   expect([short, short, short, short, long, short].map((up) => backoff.failed(up))).toEqual([250, 500, 1000, 1000, 250, 500]);

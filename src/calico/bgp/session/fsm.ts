@@ -1,16 +1,13 @@
-// The state machine of a connection to a peer (RFC 4271 section 8.2.2). A core: it
-// is told of events and asks for effects.
+// The BGP finite state machine (RFC 4271 section 8.2.2). It does no I/O.
 //
-// It differs from the letter in one place: where no connection can be made, it goes
-// on listening (Active) instead of refusing the peer's own attempts (Idle), as all
-// known speakers do.
+// Like other implementations, it goes to Active instead of Idle when a connection attempt fails, so that the peer can still connect.
 import { type BgpError, Cease, Code, Fsm as FsmError, type Notification, notification, Open } from "../model/notification.ts";
 import type { Backoff } from "./backoff.ts";
 import type { Effects, Event, State } from "./events.ts";
 import { Timers } from "./timers.ts";
 
 export interface FsmSettings {
-  /** Milliseconds that the peer may be silent, as this side would have it; 0 for ever. */
+  /** The proposed hold time in milliseconds. 0 disables it. */
   holdTime: number;
   /** Milliseconds between keepalives; a third of the hold time without it. */
   keepaliveTime?: number;
@@ -30,7 +27,7 @@ export class Fsm {
   readonly #settings: FsmSettings;
   readonly #effects: Effects;
   #state: State = "Idle";
-  /** A connection beside another one ends with itself, and nothing is tried again. */
+  /** Set for the second connection in a collision, which is not retried. */
   once = false;
   readonly #backoff: Backoff;
   #hold = 0;
@@ -49,7 +46,7 @@ export class Fsm {
     return this.#state;
   }
 
-  /** Milliseconds that both sides agreed on. */
+  /** The negotiated hold time in milliseconds. */
   get holdTime(): number {
     return this.#hold;
   }
@@ -62,14 +59,14 @@ export class Fsm {
     return this.#state === "Established" ? now - this.#establishedAt : 0;
   }
 
-  /** Lets what is due happen. */
+  /** Fires the expired timers. */
   tick(now: number): void {
     for (let timer = this.timers.takeDue(now); timer; timer = this.timers.takeDue(now)) this.handle({ type: "expired", timer }, now);
   }
 
   handle(event: Event, now: number): void {
     if (event.type === "stop") return this.#stop(event.why);
-    // One that rests has nothing to end, and goes on resting.
+    // In Idle these events are ignored, so the IdleHoldTimer keeps running.
     const isEnd = event.type === "automaticStop" || event.type === "collisionDump";
     if (isEnd) return this.#state === "Idle" ? undefined : this.#fail(event.why, now);
     switch (this.#state) {
@@ -141,10 +138,10 @@ export class Fsm {
     this.#state = "OpenSent";
   }
 
-  /** The peer's OPEN is fine. @param theirs seconds */
-  #confirm(theirs: number, now: number): void {
+  /** Accepts the peer's OPEN. */
+  #confirm(peerHoldSeconds: number, now: number): void {
     const { holdTime, keepaliveTime } = this.#settings;
-    this.#hold = Math.min(holdTime, theirs * 1000);
+    this.#hold = Math.min(holdTime, peerHoldSeconds * 1000);
     const third = Math.max(this.#hold === 0 ? 0 : 1000, Math.floor(this.#hold / 3));
     this.#keepalive = this.#hold === 0 ? 0 : Math.min(keepaliveTime ?? third, third);
     this.#effects.sendKeepalive();
@@ -211,7 +208,7 @@ export class Fsm {
     this.timers.start("keepalive", now, this.#keepalive, true);
   }
 
-  /** What ends a connection in each state in which messages are exchanged. */
+  /** Handles the events that end a connection from OpenSent on. */
   #ended(event: Event, now: number): void {
     if (event.type === "wrongMessage") return this.#fail(event.why, now);
     if (event.type === "disconnected") return this.#fail(undefined, now);
@@ -224,16 +221,19 @@ export class Fsm {
     this.#end(state === "Established", true);
   }
 
-  /** @param why to tell the peer, if anything @param said by the peer */
-  #fail(why: Notification | undefined, now: number, said?: Notification): void {
+  /**
+   * @param why the NOTIFICATION to send
+   * @param received the peer's NOTIFICATION
+   */
+  #fail(why: Notification | undefined, now: number, received?: Notification): void {
     const { state } = this;
     const isOpen = state === "OpenSent" || state === "OpenConfirm" || state === "Established";
     if (why && isOpen) this.#effects.sendNotification(why);
     const up = this.age(now);
-    this.#end(state === "Established", (why !== undefined && isOpen) || said !== undefined);
+    this.#end(state === "Established", (why !== undefined && isOpen) || received !== undefined);
     if (this.once || state === "Idle") return;
-    // A peer that speaks another version may be asked again at once (event 24).
-    const isVersion = said?.code === Code.open && said.subcode === Open.unsupportedVersion;
+    // A version error is retried immediately (event 24).
+    const isVersion = received?.code === Code.open && received.subcode === Open.unsupportedVersion;
     this.timers.start("idleHold", now, isVersion ? 1 : this.#backoff.failed(up), true);
   }
 
@@ -245,7 +245,6 @@ export class Fsm {
   }
 }
 
-/** What a message's fault is as an event. */
-export const faultOf = (error: BgpError): Event => ({ type: "wrongMessage", why: error.notification });
+export const errorEvent = (error: BgpError): Event => ({ type: "wrongMessage", why: error.notification });
 
 export const collision: Notification = notification(Code.cease, Cease.collisionResolution);

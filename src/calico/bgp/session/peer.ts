@@ -1,5 +1,4 @@
-// A peer: the connection to it, and a second one while both sides connect at once
-// (RFC 4271 section 6.8). Bytes in, messages and bytes out.
+// The session with one peer. It has a second connection during a collision (RFC 4271 section 6.8).
 import type { Family } from "../model/family.ts";
 import { BgpError, Cease, Code, describe, type Notification, Open } from "../model/notification.ts";
 import { Frames, keepalive, type Message, MessageType } from "../wire/frame.ts";
@@ -8,65 +7,64 @@ import { decodeNotification, decodeRouteRefresh, encodeNotification } from "../w
 import type { Session } from "../wire/session.ts";
 import { decodeUpdate, type UpdateMessage } from "../wire/update.ts";
 import { Backoff } from "./backoff.ts";
-import { type Contender, judge } from "./collision.ts";
+import { type Contender, resolveCollision } from "./collision.ts";
 import type { Effects, State } from "./events.ts";
-import { collision, Fsm, type FsmSettings, faultOf } from "./fsm.ts";
+import { collision, errorEvent, Fsm, type FsmSettings } from "./fsm.ts";
 
 export interface PeerSettings extends FsmSettings {
   localAs: number;
-  /** Undefined: whatever the peer says, as long as it is another AS than this one. */
+  /** Undefined accepts any AS other than the local one. */
   remoteAs?: number;
-  /** In 32 bits. */
+  /** The local BGP Identifier. */
   identifier: number;
-  /** Milliseconds of rest after a failure: the first, and the most, to which it doubles. */
+  /** The initial and maximum backoff after a failure, in milliseconds. */
   idleHoldTime: readonly [first: number, most: number];
 }
 
-/** What both sides can do, once a session is established. */
 export interface Negotiated extends Session {
   remoteAs: number;
   remoteIdentifier: number;
   theirs: Capabilities;
 }
 
-/** What a peer asks for, and tells. Connections have numbers, which `connect` and whoever accepts them give. */
+/** Connections are identified by IDs, which connect() or the accepting side assigns. */
 export interface PeerEffects {
-  /** Begins to connect; the number stands for the attempt. */
+  /** Starts connecting, and returns the connection's ID. */
   connect(): number;
   send(connection: number, bytes: Uint8Array): void;
   /** Closes the connection after what was sent to it. */
   close(connection: number): void;
-  /** What this side can do, asked for with each OPEN. */
+  /** Returns the capabilities for each OPEN. */
   capabilities(): Capabilities;
   established(session: Negotiated): void;
-  /** @param notified whether either side has said why: the routes are gone then at once */
+  /** @param notified whether a NOTIFICATION was exchanged, which rules out a graceful restart */
   down(notified: boolean): void;
   update(message: UpdateMessage): void;
   refresh(family: Family): void;
 }
 
-/** Milliseconds in which a connection has to get its OPEN while another one waits for its end. */
-const PATIENCE = 5000;
-/** Milliseconds of a session in which a connection still comes that was begun before it. */
-const MEETING = 1000;
-/** What may come over a connection that waits: an OPEN and a KEEPALIVE. */
-const HELD = 2;
+/** The milliseconds that a connection has to receive OPEN while the other is paused. */
+const COLLISION_OPEN_TIMEOUT = 5000;
+/** A connection within this many milliseconds of a session's start counts as a collision, not as a restart. */
+const COLLISION_WINDOW = 1000;
+/** A paused connection buffers an OPEN and a KEEPALIVE. */
+const MAX_HELD_MESSAGES = 2;
 
 interface Connection extends Omit<Contender, "state"> {
   /** 0: none yet. */
   id: number;
   fsm: Fsm;
   frames: Frames;
-  /** Messages of one that waits for the end of the other one. */
+  /** The buffered messages while it is paused. */
   held?: Message[] | undefined;
   sent?: Capabilities | undefined;
   open?: OpenMessage | undefined;
-  /** What follows from both. */
+  /** Derived from both OPEN messages. */
   session?: Negotiated | undefined;
 }
 
-/** Nothing that was said over an earlier connection holds for the next. */
-function begin(connection: Connection, id: number, ours: boolean): void {
+/** Resets all per-connection state. */
+function resetConnection(connection: Connection, id: number, ours: boolean): void {
   const nothing = { held: undefined, sent: undefined, open: undefined, session: undefined };
   Object.assign(connection, { id, ours, isLate: false, frames: new Frames(), ...nothing });
 }
@@ -78,7 +76,7 @@ export class Peer {
   readonly #backoff: Backoff;
   #main: Connection;
   #other: Connection | undefined;
-  /** Of the last session that ended, or of the last attempt, in words. */
+  /** Why the last session or attempt failed. */
   lastError: string | undefined;
   /** Messages, by direction. */
   readonly counts = { received: 0, sent: 0 };
@@ -100,12 +98,12 @@ export class Peer {
   get keepaliveTime(): number {
     return this.#main.fsm.keepaliveTime;
   }
-  /** The number of the connection that routes go over; 0 without one. */
+  /** The ID of the main connection, or 0. */
   get connection(): number {
     return this.#main.id;
   }
 
-  /** @param after milliseconds for which it rests first, unless it is started again */
+  /** @param after a delay in milliseconds, which another start() cancels */
   start(now: number, after = 0): void {
     this.#main.fsm.handle({ type: "start", after }, now);
   }
@@ -115,7 +113,7 @@ export class Peer {
     this.#other = undefined;
   }
 
-  /** Ends the session for a reason of this side's; it is tried again after a rest. */
+  /** Ends the session, and retries after the backoff. */
   reset(why: Notification, now: number): void {
     this.#main.fsm.handle({ type: "automaticStop", why }, now);
   }
@@ -127,10 +125,10 @@ export class Peer {
 
   tick(now: number): void {
     for (const { fsm } of this.#both()) fsm.tick(now);
-    this.#goOn(now);
+    this.#resumePaused(now);
   }
 
-  /** An attempt of this side has come through. */
+  /** An outgoing connection was established. */
   connected(id: number, now: number): void {
     this.#with(id, now, (connection) => {
       // It is needed only if the other one fails.
@@ -139,20 +137,20 @@ export class Peer {
     });
   }
 
-  /** The peer has connected. False: it may not, for now. */
+  /** Handles an incoming connection. Returns false if it is rejected. */
   accepted(id: number, now: number): boolean {
     const main = this.#main;
     if (main.fsm.state === "Idle") return false;
     if (main.fsm.state === "Active" && main.id === 0) {
-      begin(main, id, false);
+      resetConnection(main, id, false);
       main.fsm.handle({ type: "connected" }, now);
       return true;
     }
-    // The last one to come is the one that the peer still knows of.
+    // The peer only knows its newest connection.
     this.#other?.fsm.handle({ type: "collisionDump", why: collision }, now);
     const other = this.#connection();
-    begin(other, id, false);
-    other.isLate = main.fsm.age(now) > MEETING;
+    resetConnection(other, id, false);
+    other.isLate = main.fsm.age(now) > COLLISION_WINDOW;
     other.fsm.once = true;
     this.#other = other;
     other.fsm.handle({ type: "start", passive: true }, now);
@@ -160,10 +158,10 @@ export class Peer {
     return true;
   }
 
-  /** A connection, or an attempt, has ended. @param why in words, where somebody knows */
+  /** A connection or an attempt has ended. */
   closed(id: number, now: number, why?: string): void {
     this.#with(id, now, (connection) => {
-      if (why !== undefined) this.#note(connection, why);
+      if (why !== undefined) this.#recordError(connection, why);
       connection.id = 0;
       connection.held = undefined;
       connection.fsm.handle({ type: "disconnected" }, now);
@@ -180,8 +178,8 @@ export class Peer {
         });
       } catch (error) {
         if (!(error instanceof BgpError)) throw error;
-        this.#note(connection, error.message);
-        connection.fsm.handle(faultOf(error), now);
+        this.#recordError(connection, error.message);
+        connection.fsm.handle(errorEvent(error), now);
       }
     });
   }
@@ -191,8 +189,8 @@ export class Peer {
     this.#send(this.#main, bytes);
   }
 
-  /** What ends a second connection says nothing of a session that goes on. */
-  #note(connection: Connection, why: string): void {
+  /** Records an error, unless it is that of a second connection to an established peer. */
+  #recordError(connection: Connection, why: string): void {
     if (connection === this.#main || this.state !== "Established") this.lastError = why;
   }
 
@@ -204,15 +202,15 @@ export class Peer {
     const connection = this.#both().find((c) => c.id === id);
     if (!connection) return;
     act(connection);
-    this.#goOn(now);
+    this.#resumePaused(now);
   }
 
   #rivalOf(connection: Connection): Connection | undefined {
     return connection === this.#main ? this.#other : this.#main;
   }
 
-  /** Forgets a second connection that has ended; one that has waited for that has its turn. */
-  #goOn(now: number): void {
+  /** Drops an ended second connection, and resumes one that was paused for it. */
+  #resumePaused(now: number): void {
     if (this.#other?.fsm.state === "Idle") this.#other = undefined;
     for (const connection of this.#both()) {
       const { held, id, fsm } = connection;
@@ -227,21 +225,21 @@ export class Peer {
   #message(connection: Connection, message: Message, now: number): void {
     const { fsm, held } = connection;
     const { type, body } = message;
-    const isGreeting = type === MessageType.open || type === MessageType.keepalive;
-    if (held && isGreeting && held.length < HELD) return void held.push({ type, body: body.slice() });
+    const isHandshake = type === MessageType.open || type === MessageType.keepalive;
+    if (held && isHandshake && held.length < MAX_HELD_MESSAGES) return void held.push({ type, body: body.slice() });
     switch (type) {
       case MessageType.open:
         return this.#open(connection, message, now);
       case MessageType.keepalive:
         return fsm.handle({ type: "keepalive" }, now);
       case MessageType.notification: {
-        const said = decodeNotification(body);
-        this.#note(connection, `Received: ${describe(said)}`);
-        // The peer goes on over the other connection, where it knew of no session yet: it is no end of its routes.
-        const isCollision = said.code === Code.cease && said.subcode === Cease.collisionResolution;
-        if (isCollision) this.#leave(connection);
+        const notification = decodeNotification(body);
+        this.#recordError(connection, `Received: ${describe(notification)}`);
+        // The peer continues on the other connection, so this must not discard its routes.
+        const isCollision = notification.code === Code.cease && notification.subcode === Cease.collisionResolution;
+        if (isCollision) this.#demote(connection);
         const isMove = fsm.state === "Established" && isCollision;
-        return fsm.handle(isMove ? { type: "disconnected" } : { type: "notification", notification: said }, now);
+        return fsm.handle(isMove ? { type: "disconnected" } : { type: "notification", notification }, now);
       }
     }
     fsm.handle({ type: "update" }, now);
@@ -256,7 +254,7 @@ export class Peer {
     const { localAs, remoteAs, identifier } = this.#settings;
     const isExpected = remoteAs === undefined ? open.as !== localAs : open.as === remoteAs;
     if (!isExpected || open.as === 0) throw new BgpError(Code.open, Open.badPeerAs);
-    // Within an AS an identifier is one speaker's (RFC 6286).
+    // Identifiers must be unique within an AS (RFC 6286).
     if (open.as === localAs && open.identifier === identifier) throw new BgpError(Code.open, Open.badIdentifier);
     if (connection.fsm.state === "OpenSent" || connection.fsm.timers.isRunning("delayOpen")) {
       connection.sent ??= this.#effects.capabilities();
@@ -267,7 +265,7 @@ export class Peer {
       }
       connection.open = open;
       const rival = this.#rivalOf(connection);
-      if (rival && !this.#prevails(connection, rival, open, now)) {
+      if (rival && !this.#survivesCollision(connection, rival, open, now)) {
         if (connection.held) connection.held.push({ ...message, body: message.body.slice() });
         return;
       }
@@ -275,37 +273,37 @@ export class Peer {
     connection.fsm.handle({ type: "open", open }, now);
   }
 
-  /** Whether a connection may go on beside another one, for now. */
-  #prevails(connection: Connection, rival: Connection, open: OpenMessage, now: number): boolean {
+  /** Resolves a collision, and returns whether this connection continues now. */
+  #survivesCollision(connection: Connection, rival: Connection, open: OpenMessage, now: number): boolean {
     const isGraceful = open.capabilities.gracefulRestart !== undefined && rival.open?.capabilities.gracefulRestart !== undefined;
     const of = ({ ours, isLate, fsm }: Connection): Contender => ({ ours, isLate, state: fsm.state });
-    const verdict = judge(of(connection), of(rival), this.#isHigherThan(open), isGraceful);
+    const verdict = resolveCollision(of(connection), of(rival), this.#isHigherThan(open), isGraceful);
     if (verdict === "waits") {
       connection.held = [];
-      rival.fsm.timers.start("hold", now, PATIENCE);
+      rival.fsm.timers.start("hold", now, COLLISION_OPEN_TIMEOUT);
     }
     if (verdict === "replaces") this.#dump(rival, now);
     if (verdict === "ends") this.#dump(connection, now);
     return verdict === "goes on" || verdict === "replaces";
   }
 
-  /** Of two connections, the speaker with the higher identifier chooses (RFC 6286 section 2.3 for those that share it). */
+  /** Equal identifiers are ordered by AS number (RFC 6286 section 2.3). */
   #isHigherThan({ identifier, as }: OpenMessage): boolean {
     const own = this.#settings;
     return own.identifier === identifier ? own.localAs > as : own.identifier > identifier;
   }
 
   #dump(connection: Connection, now: number): void {
-    this.#leave(connection);
+    this.#demote(connection);
     connection.fsm.handle({ type: "collisionDump", why: collision }, now);
   }
 
-  /** Before a connection ends for the sake of the other one, which so is the one that counts. */
-  #leave(connection: Connection): void {
+  /** Promotes the other connection before this one is closed. */
+  #demote(connection: Connection): void {
     if (connection === this.#main && this.#other) this.#promote(this.#other);
   }
 
-  /** Makes it the connection that counts. */
+  /** Makes it the main connection. */
   #promote(connection: Connection): void {
     if (connection === this.#main) return;
     const before = this.#main;
@@ -319,10 +317,10 @@ export class Peer {
     const rival = this.#other;
     if (!rival) return;
     const { state } = rival.fsm;
-    // The peer may have confirmed this one and prefer its own in the end: it closes one of them.
+    // The peer has the higher identifier, and will close one of the two.
     const isOpen = state === "OpenSent" || state === "OpenConfirm";
     if (isOpen && connection.ours && !rival.ours && !this.#isHigherThan(connection.open!)) return;
-    // A session from before the peer's restart ends without a word, so that its routes stay.
+    // Close a session from before the peer's restart without a NOTIFICATION, so that its routes are retained.
     rival.fsm.handle(state === "Established" ? { type: "disconnected" } : { type: "stop", why: collision }, 0);
     this.#other = undefined;
   }
@@ -338,7 +336,7 @@ export class Peer {
     };
     const own: Effects = {
       connect: () => {
-        begin(connection, effects.connect(), true);
+        resetConnection(connection, effects.connect(), true);
       },
       disconnect: close,
       sendOpen: () => {
@@ -348,10 +346,10 @@ export class Peer {
         this.#send(connection, encodeOpen(open));
       },
       sendKeepalive: () => this.#send(connection, keepalive),
-      sendNotification: (said) => {
-        // What becomes of a second connection says nothing of the session.
-        if (connection === this.#main) this.lastError = describe(said);
-        this.#send(connection, encodeNotification(said));
+      sendNotification: (notification) => {
+        // Errors of a second connection are not the session's.
+        if (connection === this.#main) this.lastError = describe(notification);
+        this.#send(connection, encodeNotification(notification));
       },
       established: () => {
         this.#promote(connection);

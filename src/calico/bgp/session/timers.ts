@@ -1,8 +1,7 @@
-// The timers of a connection (RFC 4271 section 10). They only say when something is
-// due: whoever has the clock asks.
+// A connection's timers (RFC 4271 section 10). They only store deadlines, which the caller polls.
 import type { TimerName } from "./events.ts";
 
-/** Timers of many speakers that started together would fire together: each takes 75 to 100 percent of its time. */
+/** A jittered timer runs for 75 to 100 percent of its duration. */
 const JITTER = 0.25;
 
 export class Timers {
@@ -13,7 +12,7 @@ export class Timers {
     this.#random = random;
   }
 
-  /** Starts it anew. 0 milliseconds stop it, as a hold time of 0 does. */
+  /** Starts or restarts a timer. A duration of 0 stops it. */
   start(timer: TimerName, now: number, ms: number, jitter = false): void {
     if (ms === 0) this.#due.delete(timer);
     else this.#due.set(timer, now + (jitter ? ms * (1 - JITTER * this.#random()) : ms));
@@ -38,7 +37,7 @@ export class Timers {
     return next;
   }
 
-  /** Takes one that is due, if there is one. */
+  /** Removes and returns an expired timer, if any. */
   takeDue(now: number): TimerName | undefined {
     for (const [timer, due] of this.#due) {
       if (due > now) continue;

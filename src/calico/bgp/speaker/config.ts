@@ -1,4 +1,3 @@
-// What a speaker is told to do.
 import type { Network } from "../../../api/rules/ip.ts";
 import type { BfdInterface } from "../../bfd/interfaces.ts";
 import type { Attributes } from "../model/attributes.ts";
@@ -6,13 +5,13 @@ import type { Family } from "../model/family.ts";
 import type { Filter } from "../policy/filter.ts";
 
 export interface NeighborConfig {
-  /** For people, and for telling which is which when the configuration changes. */
+  /** Shown in logs and on the control socket. */
   name: string;
   /** The peer's address: 4 or 16 bytes. */
   address: Uint8Array;
-  /** Undefined: any but this speaker's. */
+  /** Undefined accepts any AS other than the local one. */
   remoteAs?: number;
-  /** Instead of the speaker's own. */
+  /** Overrides the speaker's AS. */
   localAs?: number;
   families: readonly Family[];
   passive: boolean;
@@ -22,35 +21,34 @@ export interface NeighborConfig {
   connectRetryTime: number;
   delayOpenTime: number;
   idleHoldTime: readonly [first: number, most: number];
-  /** Seconds for which the peer keeps this speaker's routes while it restarts, and the other way round; 0: none. */
+  /** The graceful restart time in seconds. 0 disables it. */
   restartTime: number;
-  /** This speaker reflects routes to it. */
+  /** Whether it is a route reflector client. */
   client: boolean;
   nextHop: "auto" | "self" | "keep";
   allowedLocalAs: number;
   /** Exchange all paths to a prefix, not only the best. */
   addPaths: boolean;
-  /** Routes of a family after which the session ends. */
+  /** The session ends if the peer sends more routes of one family. */
   maxPrefixes?: number;
   /** By family. */
   import: readonly [Filter, Filter];
   export: readonly [Filter, Filter];
 }
 
-/** How a neighbour is reached. */
 export interface Transport {
   address: Uint8Array;
   port: number;
   /** This host's address; without it the kernel chooses. */
   source?: Uint8Array;
   password?: string;
-  /** The hops to it, where packets from farther away are to be dropped. */
+  /** The maximum hop count, for TTL security. */
   hops?: number;
-  /** BFD watches it where it is on the same link, by the first of these that is for the link, or by the usual times. */
+  /** Enables BFD if the peer is directly connected, with the first matching interface's timers or the defaults. */
   bfd?: readonly BfdInterface[];
 }
 
-/** A route of this host's own. */
+/** A locally originated route. */
 export interface OwnRoute {
   network: Network;
   attributes: Attributes;
@@ -58,17 +56,17 @@ export interface OwnRoute {
 
 export interface SpeakerConfig {
   as: number;
-  /** In 32 bits; an IPv4 address of the host, as a rule. */
+  /** The BGP Identifier, usually one of the host's IPv4 addresses. */
   identifier: number;
   clusterId: number;
   /** This host as a next hop, by family. */
   addresses: readonly [Uint8Array | undefined, Uint8Array | undefined];
-  /** Of routes in the kernel for which no filter sets another, by family. */
+  /** The default kernel priority, by family. */
   priority: readonly [number, number];
-  /** The most ways that packets to a prefix take. */
+  /** The maximum number of ECMP gateways. */
   maxPaths: number;
   neighbors: readonly NeighborConfig[];
   routes: readonly OwnRoute[];
-  /** Networks whose routes somebody else brings into the kernel. */
+  /** Networks whose routes another component programs. */
   others: readonly Network[];
 }

@@ -5,7 +5,7 @@ import { type Node, neighbor, own, Simulation } from "../testing.ts";
 const ipOf = (n: number) => `10.0.0.${n + 1}`;
 const networkOf = (n: number) => `10.${n + 1}.0.0/26`;
 
-/** Where packets for a network end: at the node that has it, nowhere, or in a circle. */
+/** Traces a packet to its destination, a dead end, or a loop. */
 function follow(network: Simulation, from: Node, prefix: string): string {
   const been = new Set<string>();
   for (let at = from; ; ) {
@@ -18,21 +18,21 @@ function follow(network: Simulation, from: Node, prefix: string): string {
   }
 }
 
-/** Nodes that are reached over links that are there. */
+/** Returns the nodes that are reachable over working links. */
 function reached(count: number, from: number, isLink: (a: number, b: number) => boolean): Set<number> {
   const found = new Set([from]);
   for (const a of found) for (let b = 0; b < count; b++) if (isLink(a, b)) found.add(b);
   return found;
 }
 
-test("whatever links come and go between ASes, packets end up where they have to, and never go round", () => {
+test("eBGP converges without loops, whichever links fail and recover", () => {
   const random = seeded();
   const COUNT = 7;
   for (let round = 0; round < 3; round++) {
     const network = new Simulation(seed + round);
     const wired = new Set<string>();
     const key = (a: number, b: number) => `${Math.min(a, b)} ${Math.max(a, b)}`;
-    // A ring, and some ways across.
+    // Build a ring with some shortcuts.
     for (let a = 0; a < COUNT; a++) {
       wired.add(key(a, (a + 1) % COUNT));
       if (random() < 0.6) wired.add(key(a, (a + 2 + Math.floor(random() * 3)) % COUNT));
@@ -46,7 +46,7 @@ test("whatever links come and go between ASes, packets end up where they have to
     for (let step = 0; step < 25; step++) {
       const link = [...wired][Math.floor(random() * wired.size)]!;
       const [a, b] = link.split(" ").map((n) => ipOf(Number(n))) as [string, string];
-      if (cut.delete(link)) network.mend(a, b);
+      if (cut.delete(link)) network.heal(a, b);
       else {
         cut.add(link);
         network.cut(a, b);
@@ -62,7 +62,7 @@ test("whatever links come and go between ASes, packets end up where they have to
   }
 });
 
-/** Peers of a node among so many, the first of which may be reflectors. */
+/** Configures node `a` of `count`. The first nodes are the reflectors. */
 function configOf(count: number, a: number, reflectors: number) {
   const isReflector = (n: number) => n < reflectors;
   return {
@@ -82,7 +82,7 @@ for (const [what, reflectors] of [
     for (let from = seed; from < seed + 20; from++) disturb(from, reflectors);
   });
 
-/** Ends and cuts off nodes at random, and looks for routes once all is well again. */
+/** Stops and partitions random nodes, and checks the routes after recovery. */
 function disturb(seed: number, reflectors: number): void {
   const random = seeded(seed);
   const COUNT = 8;
@@ -99,7 +99,7 @@ function disturb(seed: number, reflectors: number): void {
     } else if (a !== b) {
       network.cut(ipOf(a), ipOf(b));
       network.run(random() * 2000);
-      network.mend(ipOf(a), ipOf(b));
+      network.heal(ipOf(a), ipOf(b));
     }
     network.run(random() * 5000);
   }

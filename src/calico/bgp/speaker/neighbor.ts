@@ -1,9 +1,8 @@
-// A peer's side of the routes: what it sends goes into the tables, and what it has
-// to know comes out of them.
+// Connects one peer's session to the RIB: it imports received routes, and exports selected ones.
 import type { Attributes } from "../model/attributes.ts";
 import { afiOf, type Family, families, IPV4, IPV6, UNICAST } from "../model/family.ts";
 import { Cease, Code, type Notification, notification } from "../model/notification.ts";
-import { fits, mayLearn, outgoing, type Recipient, type Self } from "../policy/export.ts";
+import { isValidNextHop, type LocalRouter, mayExport, outgoing, type Recipient } from "../policy/export.ts";
 import type { Source } from "../rib/decision.ts";
 import type { Rib } from "../rib/rib.ts";
 import type { SharedAttributes } from "../rib/shared-attributes.ts";
@@ -12,18 +11,17 @@ import { eachPrefix, type Nlri } from "../wire/nlri.ts";
 import type { Capabilities } from "../wire/open.ts";
 import { encodeRouteRefresh } from "../wire/others.ts";
 import type { UpdateMessage } from "../wire/update.ts";
-import { Acceptance } from "./accept.ts";
 import type { NeighborConfig } from "./config.ts";
+import { ImportBatch } from "./import-batch.ts";
 import { type Memo, Outbox } from "./outbox.ts";
 
-/** What a neighbour has of its speaker. */
-export interface Surroundings {
-  self: Self;
+/** The parts of the speaker that a neighbour uses. */
+export interface NeighborHost {
+  self: LocalRouter;
   ribs: readonly [Rib, Rib];
   attributes: SharedAttributes;
-  /** Of routes in the kernel for which no filter sets another, by family. */
+  /** The default kernel priority, by family. */
   priority: readonly [number, number];
-  /** Whose number it is in the tables. */
   sourceOf(number: number): Source;
   /** Milliseconds. */
   now(): number;
@@ -37,61 +35,61 @@ export interface Surroundings {
   log(neighbor: Neighbor, message: string): void;
 }
 
-/** The most milliseconds that routes of a peer which is back wait for their confirmation (RFC 4724 section 4.2). */
-const STALE = 360_000;
+/** The maximum milliseconds that stale routes are kept after the session is back (RFC 4724 section 4.2). */
+const STALE_TIME = 360_000;
 
-/** Milliseconds after which a peer that reads nothing is given up, whatever it says (RFC 9687). */
-const SEND_HOLD = 480_000;
+/** The SendHoldTime in milliseconds (RFC 9687). */
+const SEND_HOLD_TIME = 480_000;
 
 export class Neighbor implements Source {
   config: NeighborConfig;
-  /** What its routes are marked with in the tables. */
+  /** Its source ID in the RIB. */
   readonly number: number;
   readonly peer: Peer;
-  readonly #s: Surroundings;
-  /** Of the session, or of the last one while its routes are kept. */
+  readonly #host: NeighborHost;
+  /** The current session, or the last one while its routes are retained. */
   session: Negotiated | undefined;
   #recipient: Recipient | undefined;
-  /** Since when it is in its state, of the speaker's clock. */
+  /** The time of the last state change, on the speaker's clock. */
   since: number;
   #outboxes: readonly (Outbox | undefined)[] = [undefined, undefined];
-  /** Since when bytes are on their way, and more have to wait; infinite while none are. */
+  /** When the pending write started, or Infinity without one. */
   #busySince = Number.POSITIVE_INFINITY;
   #isDisabled = false;
-  /** Messages with something wrong that didn't end the session. */
+  /** The number of UPDATE errors that did not end the session. */
   #faults = 0;
   /** Routes that it has sent, by family. */
   readonly received = [0, 0];
   readonly #stale = new Set<Family>();
   #staleUntil = Number.POSITIVE_INFINITY;
-  /** Families of which it has sent all routes. */
+  /** The families for which End-of-RIB was received. */
   readonly #complete = new Set<Family>();
 
-  constructor(config: NeighborConfig, number: number, surroundings: Surroundings) {
+  constructor(config: NeighborConfig, number: number, host: NeighborHost) {
     this.config = config;
     this.number = number;
-    this.#s = surroundings;
-    this.since = surroundings.now();
+    this.#host = host;
+    this.since = host.now();
     const { remoteAs, localAs: _, ...timers } = config;
     const settings: PeerSettings = {
       ...timers,
       localAs: this.localAs,
       ...(remoteAs === undefined ? {} : { remoteAs }),
-      identifier: surroundings.self.identifier,
+      identifier: host.self.identifier,
     };
     this.peer = new Peer(
       settings,
       {
-        connect: () => surroundings.connect(this),
-        send: surroundings.send,
-        close: surroundings.close,
+        connect: () => host.connect(this),
+        send: host.send,
+        close: host.close,
         capabilities: () => this.#capabilities(),
         established: (session) => this.#established(session),
         down: (notified) => this.#down(notified),
         update: (message) => this.#update(message),
         refresh: (family) => this.#outboxes[family]?.resend(),
       },
-      surroundings.random,
+      host.random,
     );
   }
 
@@ -108,37 +106,36 @@ export class Neighbor implements Source {
     return this.config.client;
   }
 
-  /** The AS that this speaker is in for it. */
+  /** The local AS for this peer. */
   get localAs(): number {
-    return this.config.localAs ?? this.#s.self.as;
+    return this.config.localAs ?? this.#host.self.as;
   }
 
-  /** Routes that it has from here. */
-  sent(family: Family): number {
+  advertisedCount(family: Family): number {
     return this.#outboxes[family]?.count ?? 0;
   }
 
-  /** Whether it has a route to the prefix from here. */
-  knows(family: Family, prefix: number): boolean {
+  /** Whether the prefix is advertised to it. */
+  isAdvertised(family: Family, prefix: number): boolean {
     return this.#outboxes[family]?.has(prefix) ?? false;
   }
 
-  /** Whether nothing more is to be expected of it before routes are chosen after a restart. */
+  /** Whether route selection after a restart no longer needs to wait for this peer. */
   get isComplete(): boolean {
     const { session } = this;
     if (this.peer.state !== "Established" || !session) return false;
-    // One that has restarted too waits for this speaker in turn.
+    // A peer that has also restarted is waiting for this speaker.
     const waits = session.theirs.gracefulRestart?.restarted ?? true;
     return waits || [...session.families].every((family) => this.#complete.has(family));
   }
 
   next(): number {
-    return Math.min(this.peer.next(), this.#staleUntil, this.#busySince + SEND_HOLD);
+    return Math.min(this.peer.next(), this.#staleUntil, this.#busySince + SEND_HOLD_TIME);
   }
 
   tick(now: number): void {
     this.peer.tick(now);
-    if (now >= this.#busySince + SEND_HOLD) {
+    if (now >= this.#busySince + SEND_HOLD_TIME) {
       this.#busySince = Number.POSITIVE_INFINITY;
       this.peer.reset(notification(Code.sendHoldTimer), now);
     }
@@ -147,7 +144,7 @@ export class Neighbor implements Source {
     this.#staleUntil = Number.POSITIVE_INFINITY;
   }
 
-  /** The connection has taken all that it was given. */
+  /** Called when all pending bytes are written. */
   written(): void {
     this.#busySince = Number.POSITIVE_INFINITY;
   }
@@ -156,28 +153,27 @@ export class Neighbor implements Source {
     this.#outboxes[family]?.changed(prefix);
   }
 
-  /** Sends what it has to know, as much as a connection takes at once. */
+  /** Sends the next batch of updates, unless a write is pending. */
   flush(): void {
     if (Number.isFinite(this.#busySince)) return;
     for (const outbox of this.#outboxes) {
       if (!outbox || outbox.isEmpty) continue;
       const messages = outbox.take();
       if (messages.length === 0) continue;
-      this.#busySince = this.#s.now();
+      this.#busySince = this.#host.now();
       this.peer.counts.sent += messages.length;
-      this.#s.send(this.peer.connection, Buffer.concat(messages));
+      this.#host.send(this.peer.connection, Buffer.concat(messages));
       return;
     }
   }
 
-  /** BFD has found it dead. @param independent its BFD goes on without its routing daemon */
-  lost(independent: boolean): void {
-    if (this.peer.state === "Established") this.peer.reset(notification(Code.cease, Cease.bfdDown), this.#s.now());
-    // A daemon that restarts may end its BFD too, and comes back for its routes (RFC 5882 section 4.3.2).
+  bfdDown(independent: boolean): void {
+    if (this.peer.state === "Established") this.peer.reset(notification(Code.cease, Cease.bfdDown), this.#host.now());
+    // Without the Control Plane Independent bit, BFD may only be down because of a graceful restart (RFC 5882 section 4.3.2).
     else if (independent) for (const family of [...this.#stale]) this.#dropStale(family);
   }
 
-  /** Takes another configuration, which the session can go on with; what concerns its beginning holds from the next one on. */
+  /** Applies a configuration that needs no session reset. OPEN parameters apply to the next session. */
   reconfigure(config: NeighborConfig, isOtherCluster = false): void {
     const before = this.config;
     this.config = config;
@@ -195,28 +191,28 @@ export class Neighbor implements Source {
     return { internal: session.internal, client, as: session.remoteAs, identifier: session.remoteIdentifier, nextHop };
   }
 
-  /** Somebody has ended the session until somebody begins it again. */
+  /** Whether it is administratively disabled. */
   get isDisabled(): boolean {
     return this.#isDisabled;
   }
 
   disable(why: Notification): void {
     this.#isDisabled = true;
-    this.peer.stop(why, this.#s.now());
-    this.since = this.#s.now();
+    this.peer.stop(why, this.#host.now());
+    this.since = this.#host.now();
   }
 
   enable(): void {
     if (!this.#isDisabled) return;
     this.#isDisabled = false;
-    this.since = this.#s.now();
-    this.peer.start(this.#s.now());
+    this.since = this.#host.now();
+    this.peer.start(this.#host.now());
   }
 
   restart(why: Notification): void {
-    this.peer.stop(why, this.#s.now());
+    this.peer.stop(why, this.#host.now());
     this.#isDisabled = false;
-    this.peer.start(this.#s.now());
+    this.peer.start(this.#host.now());
   }
 
   /** Has both sides send all their routes again. */
@@ -227,30 +223,29 @@ export class Neighbor implements Source {
     }
   }
 
-  /** Its routes that are taken. */
-  preferred(family: Family): number {
-    const rib = this.#s.ribs[family];
+  bestPathCount(family: Family): number {
+    const rib = this.#host.ribs[family];
     let count = 0;
     for (let path = 1; path < rib.paths.end; path++)
       if (rib.paths.source[path] === this.number && rib.bestOf(rib.paths.prefix[path]!) === path) count++;
     return count;
   }
 
-  /** Ends all, with its routes. */
+  /** Ends the session, and removes its routes. */
   remove(why: Notification): void {
-    this.peer.stop(why, this.#s.now());
+    this.peer.stop(why, this.#host.now());
     for (const family of families) this.#drop(family);
   }
 
   #capabilities(): Capabilities {
     const { families: wanted, restartTime, addPaths } = this.config;
-    const restarted = this.#s.isRestarting();
+    const restarted = this.#host.isRestarting();
     return {
       families: new Set(wanted),
       fourOctetAs: true,
       routeRefresh: true,
-      extendedNextHop: wanted.includes(IPV4) && this.#s.self.addresses[IPV6] !== undefined,
-      // Routes stay in the kernel meanwhile.
+      extendedNextHop: wanted.includes(IPV4) && this.#host.self.addresses[IPV6] !== undefined,
+      // Forwarding state is preserved, because routes stay in the kernel.
       ...(restartTime > 0
         ? { gracefulRestart: { restarted, time: Math.min(restartTime, 4095), families: new Map(wanted.map((f) => [f, restarted])) } }
         : {}),
@@ -259,7 +254,7 @@ export class Neighbor implements Source {
   }
 
   #established(session: Negotiated): void {
-    const { ribs, attributes, now } = this.#s;
+    const { ribs, attributes, now } = this.#host;
     this.session = session;
     this.since = now();
     this.#recipient = this.#asRecipient(session);
@@ -267,7 +262,7 @@ export class Neighbor implements Source {
     this.#complete.clear();
     const kept = session.theirs.gracefulRestart?.families;
     for (const family of [...this.#stale]) if (!session.families.has(family) || !kept?.get(family)) this.#dropStale(family);
-    if (this.#stale.size > 0) this.#staleUntil = now() + STALE;
+    if (this.#stale.size > 0) this.#staleUntil = now() + STALE_TIME;
     this.#outboxes = families.map((family) =>
       session.families.has(family)
         ? new Outbox({
@@ -276,52 +271,52 @@ export class Neighbor implements Source {
           })
         : undefined,
     );
-    this.#s.log(this, "session established");
+    this.#host.log(this, "session established");
   }
 
   #down(notified: boolean): void {
     const session = this.session!;
-    this.since = this.#s.now();
+    this.since = this.#host.now();
     this.#busySince = Number.POSITIVE_INFINITY;
     for (const outbox of this.#outboxes) outbox?.clear();
     this.#outboxes = [undefined, undefined];
     this.#complete.clear();
     const restart = this.config.restartTime > 0 && !notified ? session.theirs.gracefulRestart : undefined;
     for (const family of session.families) {
-      // What was not confirmed since the last restart is gone.
+      // Routes that are still stale from the previous restart are deleted.
       if (this.#stale.has(family)) this.#dropStale(family);
       if (!restart?.families.has(family)) this.#drop(family);
       else {
-        this.#s.ribs[family].markStale(this.number);
+        this.#host.ribs[family].markStale(this.number);
         this.#stale.add(family);
       }
     }
-    if (restart && this.#stale.size > 0) this.#staleUntil = this.#s.now() + restart.time * 1000;
-    this.#s.log(
+    if (restart && this.#stale.size > 0) this.#staleUntil = this.#host.now() + restart.time * 1000;
+    this.#host.log(
       this,
       `session ended: ${this.peer.lastError ?? "connection closed"}${restart ? "; its routes are kept while it restarts" : ""}`,
     );
   }
 
   #drop(family: Family): void {
-    this.#s.ribs[family].drop(this.number);
+    this.#host.ribs[family].drop(this.number);
     this.received[family] = 0;
     this.#stale.delete(family);
   }
 
   #dropStale(family: Family): void {
-    this.received[family]! -= this.#s.ribs[family].drop(this.number, true);
+    this.received[family]! -= this.#host.ribs[family].drop(this.number, true);
     this.#stale.delete(family);
   }
 
   #update({ withdrawn, announced, endOfRib, faults }: UpdateMessage): void {
     for (const fault of faults) {
-      // The first, second, fourth, eighth …: a peer can't fill the disk with them.
+      // Log only at powers of two, so that a peer cannot fill the disk.
       const count = ++this.#faults;
-      if ((count & (count - 1)) === 0) this.#s.log(this, `UPDATE: ${fault}${count === 1 ? "" : ` (fault ${count} of this peer)`}`);
+      if ((count & (count - 1)) === 0) this.#host.log(this, `UPDATE: ${fault}${count === 1 ? "" : ` (fault ${count} of this peer)`}`);
     }
     for (const nlri of withdrawn) {
-      const rib = this.#s.ribs[nlri.family];
+      const rib = this.#host.ribs[nlri.family];
       eachPrefix(nlri, (path, length, at) => {
         if (rib.withdraw(this.number, { bytes: nlri.bytes, at, length }, path)) this.received[nlri.family]!--;
       });
@@ -334,26 +329,26 @@ export class Neighbor implements Source {
 
   #announced(nlri: Nlri, attributes: Attributes): void {
     const { family, bytes } = nlri;
-    const { ribs, attributes: shared, now } = this.#s;
+    const { ribs, attributes: shared, now } = this.#host;
     const [rib, seconds] = [ribs[family], Math.floor(now() / 1000)];
     const received = shared.add(attributes);
-    const acceptance = this.#acceptance(family);
+    const batch = this.#importBatch(family);
     eachPrefix(nlri, (path, length, at) => {
-      const accepted = acceptance.of(received, () => rib.prefixes.read(bytes, at, length));
+      const accepted = batch.of(received, () => rib.prefixes.read(bytes, at, length));
       if (rib.announce(this.number, { bytes, at, length }, path, received, accepted, seconds)) this.received[family]!++;
     });
-    acceptance.release();
+    batch.release();
     shared.release(received);
-    const most = this.config.maxPrefixes;
-    if (most === undefined || this.received[family]! <= most) return;
-    const data = Uint8Array.of(0, afiOf[family], UNICAST, most >>> 24, (most >>> 16) & 0xff, (most >>> 8) & 0xff, most & 0xff);
+    const limit = this.config.maxPrefixes;
+    if (limit === undefined || this.received[family]! <= limit) return;
+    const data = Uint8Array.of(0, afiOf[family], UNICAST, limit >>> 24, (limit >>> 16) & 0xff, (limit >>> 8) & 0xff, limit & 0xff);
     this.peer.reset(notification(Code.cease, Cease.maximumPrefixes, data), now());
   }
 
-  #acceptance(family: Family): Acceptance {
-    const { attributes, self, priority } = this.#s;
+  #importBatch(family: Family): ImportBatch {
+    const { attributes, self, priority } = this.#host;
     const from = { internal: this.session!.internal, allowedLocalAs: this.config.allowedLocalAs };
-    return new Acceptance({
+    return new ImportBatch({
       attributes,
       from,
       self: { ...self, as: this.localAs },
@@ -362,28 +357,28 @@ export class Neighbor implements Source {
     });
   }
 
-  /** Asks the import policy again, for all that the peer has sent. */
+  /** Reruns the import policy for all of the peer's routes. */
   reimport(family: Family): void {
     if (!this.session) return;
-    const rib = this.#s.ribs[family];
-    const acceptance = this.#acceptance(family);
-    rib.reconsider(this.number, (path) => acceptance.of(rib.paths.received[path]!, () => rib.prefixes.networkOf(rib.paths.prefix[path]!)));
-    acceptance.release();
+    const rib = this.#host.ribs[family];
+    const batch = this.#importBatch(family);
+    rib.reconsider(this.number, (path) => batch.of(rib.paths.received[path]!, () => rib.prefixes.networkOf(rib.paths.prefix[path]!)));
+    batch.release();
   }
 
   #outgoing(family: Family, path: number, memo: Memo): Attributes | undefined {
-    const { ribs, attributes: shared, self, sourceOf, priority } = this.#s;
+    const { ribs, attributes: shared, self, sourceOf, priority } = this.#host;
     const { paths, prefixes } = ribs[family];
     const [number, accepted] = [paths.source[path]!, paths.accepted[path]!];
     const source = sourceOf(number);
-    if (source === this || !mayLearn(source, this.#recipient!)) return undefined;
+    if (source === this || !mayExport(source, this.#recipient!)) return undefined;
     let attributes = shared.get(accepted);
     const filter = this.config.export[family];
     if (!filter.isEmpty) {
       const verdict = filter.verdict({
         ...{ network: prefixes.networkOf(paths.prefix[path]!), attributes, priority: priority[family] },
         ...{ internal: this.session!.internal, fromPeer: source.kind !== "local" },
-        links: (shared.hopOf(accepted).ways ?? []).map(({ name }) => name),
+        links: (shared.hopOf(accepted).gateways ?? []).map(({ name }) => name),
       });
       if (verdict === null) return undefined;
       attributes = verdict ?? attributes;
@@ -391,16 +386,16 @@ export class Neighbor implements Source {
     return memo
       .getOrInsertComputed(attributes, () => new Map())
       .getOrInsertComputed(number, () => {
-        const made = outgoing(attributes, source, this.#recipient!, { ...self, as: this.localAs }, this.#nextHop(family));
-        return made && fits(family, made, this.session!.extendedNextHop) ? made : undefined;
+        const exported = outgoing(attributes, source, this.#recipient!, { ...self, as: this.localAs }, this.#nextHop(family));
+        return exported && isValidNextHop(family, exported, this.session!.extendedNextHop) ? exported : undefined;
       });
   }
 
-  /** This host, for packets that the peer sends. */
+  /** Returns this host's next hop address for the peer. */
   #nextHop(family: Family): Uint8Array | undefined {
-    const local = this.#s.localAddress?.(this.peer.connection);
+    const local = this.#host.localAddress?.(this.peer.connection);
     if (local?.length === (family === IPV4 ? 4 : 16)) return local;
-    const { addresses } = this.#s.self;
+    const { addresses } = this.#host.self;
     return addresses[family] ?? (this.session!.extendedNextHop ? addresses[IPV6] : undefined);
   }
 }

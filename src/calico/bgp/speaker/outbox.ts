@@ -1,111 +1,108 @@
-// What a peer still has to be told of a family's routes. Only the marks of changed
-// prefixes wait for a slow peer; what it is told is worked out when it can take it.
+// A peer's pending updates for one family. Only dirty prefixes are queued, and messages are built when the peer can receive them.
 import type { Attributes } from "../model/attributes.ts";
 import type { Family } from "../model/family.ts";
 import { AdjOut } from "../rib/adj-out.ts";
-import { Marks } from "../rib/marks.ts";
+import { DirtySet } from "../rib/dirty-set.ts";
 import type { Rib } from "../rib/rib.ts";
 import type { SharedAttributes } from "../rib/shared-attributes.ts";
 import type { Session } from "../wire/session.ts";
 import { announce, endOfRib, type Prefixes, withdraw } from "../wire/writer.ts";
 
-/** Prefixes that are looked at in one go: about 100 KB of messages. */
+/** The number of prefixes per batch: about 100 KB of messages. */
 const BATCH = 16_384;
 
-/** Prefixes to announce or withdraw, each with the number of its path. */
+/** Prefixes to announce or withdraw, with their ADD-PATH identifiers. */
 interface Entries {
   prefixes: number[];
-  labels: number[];
+  pathIds: number[];
 }
 
-/** What one batch has worked out for attributes that many routes share. */
+/** Caches a batch's exported attributes, by input attributes and source. */
 export type Memo = Map<Attributes, Map<number, Attributes | undefined>>;
 
 export interface OutboxSettings {
   rib: Rib;
   attributes: SharedAttributes;
   session: Session;
-  /** What the peer is told of a path; undefined: nothing. */
+  /** Returns a path's exported attributes, or undefined if it is not exported. */
   outgoing(path: number, memo: Memo): Attributes | undefined;
 }
 
 export class Outbox {
   readonly #o: OutboxSettings;
   readonly #family: Family;
-  readonly #marks = new Marks();
+  readonly #dirty = new DirtySet();
   readonly #adjOut: AdjOut;
-  readonly #withPaths: boolean;
-  /** The peer has to hear when it knows all. */
-  #tellsEnd = true;
+  readonly #addPath: boolean;
+  #needsEndOfRib = true;
 
   constructor(o: OutboxSettings) {
     this.#o = o;
     this.#family = o.rib.family;
     this.#adjOut = new AdjOut(o.rib.prefixes, o.attributes);
-    this.#withPaths = o.session.sendsPaths.has(this.#family);
+    this.#addPath = o.session.sendsPaths.has(this.#family);
     this.#markAll();
   }
 
-  /** Routes that the peer has from here. */
+  /** The number of advertised routes. */
   get count(): number {
     return this.#adjOut.count;
   }
 
-  /** Whether the peer has been told of the prefix. */
   has(prefix: number): boolean {
     return this.#adjOut.get(prefix) !== 0 || this.#adjOut.getPaths(prefix).size > 0;
   }
 
   get isEmpty(): boolean {
-    return this.#marks.isEmpty && !this.#tellsEnd;
+    return this.#dirty.isEmpty && !this.#needsEndOfRib;
   }
 
   changed(prefix: number): void {
-    this.#marks.add(prefix);
+    this.#dirty.add(prefix);
   }
 
-  /** The peer wants all of them again. */
+  /** Sends all routes again. */
   resend(): void {
     this.#adjOut.invalidate();
     this.recheck();
   }
 
-  /** What the peer may know is different now. */
+  /** Re-evaluates all routes after the export policy changed. */
   recheck(): void {
-    for (const prefix of this.#adjOut.prefixes()) this.#marks.add(prefix);
+    for (const prefix of this.#adjOut.prefixes()) this.#dirty.add(prefix);
     this.#markAll();
   }
 
-  /** The session is over, and the peer has forgotten all. */
+  /** Called when the session has ended. */
   clear(): void {
     this.#adjOut.clear();
-    this.#marks.clear();
+    this.#dirty.clear();
   }
 
   #markAll(): void {
     const { rib } = this.#o;
-    for (let prefix = 1; prefix < rib.prefixes.end; prefix++) if (rib.bestOf(prefix) !== 0) this.#marks.add(prefix);
+    for (let prefix = 1; prefix < rib.prefixes.end; prefix++) if (rib.bestOf(prefix) !== 0) this.#dirty.add(prefix);
   }
 
-  /** The next messages, as many as a batch makes; none when the peer knows all. */
+  /** Returns the next batch of messages, or none if the peer is up-to-date. */
   take(): Uint8Array[] {
     const { attributes, session } = this.#o;
     const batch = new Batch(this.#o);
     let left = BATCH;
-    this.#marks.take((prefix) => {
-      if (this.#withPaths) this.#comparePaths(prefix, batch);
+    this.#dirty.take((prefix) => {
+      if (this.#addPath) this.#comparePaths(prefix, batch);
       else this.#compare(prefix, batch);
       return --left > 0;
     });
-    const messages = batch.gone.prefixes.length === 0 ? [] : withdraw(this.#family, this.#written(batch.gone));
-    for (const [id, entries] of batch.fresh) {
-      const prefixes = this.#written(entries);
-      // Where attributes fill a message by themselves, the peer may at least not keep the route that was.
+    const messages = batch.withdrawn.prefixes.length === 0 ? [] : withdraw(this.#family, this.#encoder(batch.withdrawn));
+    for (const [id, entries] of batch.announced) {
+      const prefixes = this.#encoder(entries);
+      // If the attributes do not fit into a message, withdraw the old route instead.
       messages.push(...(announce(this.#family, attributes.get(id), prefixes, session) ?? withdraw(this.#family, prefixes)));
     }
     batch.release();
-    if (this.#marks.isEmpty && this.#tellsEnd) {
-      this.#tellsEnd = false;
+    if (this.#dirty.isEmpty && this.#needsEndOfRib) {
+      this.#needsEndOfRib = false;
       messages.push(endOfRib(this.#family));
     }
     return messages;
@@ -113,62 +110,63 @@ export class Outbox {
 
   #compare(prefix: number, batch: Batch): void {
     const best = this.#o.rib.bestOf(prefix);
-    const [told, wanted] = [this.#adjOut.get(prefix), best === 0 ? 0 : batch.numberFor(best)];
-    if (told === wanted) return;
+    const [advertised, wanted] = [this.#adjOut.get(prefix), best === 0 ? 0 : batch.attributesFor(best)];
+    if (advertised === wanted) return;
     this.#adjOut.set(prefix, wanted);
     batch.add(wanted, prefix, 0);
   }
 
   #comparePaths(prefix: number, batch: Batch): void {
-    const told = this.#adjOut.getPaths(prefix);
+    const advertised = this.#adjOut.getPaths(prefix);
     const wanted = new Map<number, number>();
     for (const path of this.#o.rib.usablePathsTo(prefix)) {
-      const id = batch.numberFor(path);
+      const id = batch.attributesFor(path);
       if (id !== 0) wanted.set(path, id);
     }
-    for (const path of told.keys()) if (!wanted.has(path)) batch.add(0, prefix, path);
-    for (const [path, id] of wanted) if (told.get(path) !== id) batch.add(id, prefix, path);
+    for (const path of advertised.keys()) if (!wanted.has(path)) batch.add(0, prefix, path);
+    for (const [path, id] of wanted) if (advertised.get(path) !== id) batch.add(id, prefix, path);
     this.#adjOut.setPaths(prefix, wanted);
   }
 
-  #written({ prefixes, labels }: Entries): Prefixes {
+  #encoder({ prefixes, pathIds }: Entries): Prefixes {
     const table = this.#o.rib.prefixes;
-    if (!this.#withPaths) return { count: prefixes.length, write: (n, into, at) => table.write(prefixes[n]!, into, at) };
+    if (!this.#addPath) return { count: prefixes.length, write: (n, into, at) => table.write(prefixes[n]!, into, at) };
     const write: Prefixes["write"] = (n, into, at) => {
-      const label = labels[n]!;
-      for (let shift = 24; shift >= 0; shift -= 8) into[at++] = (label >>> shift) & 0xff;
+      const pathId = pathIds[n]!;
+      for (let shift = 24; shift >= 0; shift -= 8) into[at++] = (pathId >>> shift) & 0xff;
       return table.write(prefixes[n]!, into, at);
     };
     return { count: prefixes.length, write };
   }
 }
 
-/** Routes to tell a peer of, those with the same attributes together. */
+/** Groups routes by their attributes. */
 class Batch {
-  readonly gone: Entries = { prefixes: [], labels: [] };
-  readonly fresh = new Map<number, Entries>();
+  readonly withdrawn: Entries = { prefixes: [], pathIds: [] };
+  readonly announced = new Map<number, Entries>();
   readonly #o: OutboxSettings;
   readonly #memo: Memo = new Map();
-  readonly #numbers = new Map<Attributes, number>();
+  readonly #ids = new Map<Attributes, number>();
 
   constructor(o: OutboxSettings) {
     this.#o = o;
   }
 
-  /** The number of the attributes that the peer is told for a path; 0: it is not told of it. */
-  numberFor(path: number): number {
+  /** Returns a path's exported attribute ID, or 0 if it is not exported. */
+  attributesFor(path: number): number {
     const attributes = this.#o.outgoing(path, this.#memo);
     if (!attributes) return 0;
-    return this.#numbers.getOrInsertComputed(attributes, () => this.#o.attributes.add(attributes));
+    return this.#ids.getOrInsertComputed(attributes, () => this.#o.attributes.add(attributes));
   }
 
-  add(attributes: number, prefix: number, label: number): void {
-    const entries = attributes === 0 ? this.gone : this.fresh.getOrInsertComputed(attributes, () => ({ prefixes: [], labels: [] }));
+  add(attributes: number, prefix: number, pathId: number): void {
+    const entries =
+      attributes === 0 ? this.withdrawn : this.announced.getOrInsertComputed(attributes, () => ({ prefixes: [], pathIds: [] }));
     entries.prefixes.push(prefix);
-    entries.labels.push(label);
+    entries.pathIds.push(pathId);
   }
 
   release(): void {
-    for (const number of this.#numbers.values()) this.#o.attributes.release(number);
+    for (const number of this.#ids.values()) this.#o.attributes.release(number);
   }
 }

@@ -23,7 +23,7 @@ const attributesAt = (node: Node, prefix: string) => {
   return best === 0 ? undefined : node.speaker.attributes.get(rib.paths.accepted[best]!);
 };
 const stateOf = (node: Node, ip: string) => [...node.speaker.neighbors].find(({ config }) => config.name === ip)!.peer.state;
-/** Of a speaker that can restart without losing its routes. */
+/** Builds an OPEN with the graceful restart capability. */
 const openOf = (ip: string) => {
   const gracefulRestart = { restarted: false, time: 120, families: new Map<Family, boolean>([[IPV4, true]]) };
   const capabilities = {
@@ -47,7 +47,7 @@ function pair(more: Parameters<typeof neighbor>[1] = {}, seed = 1) {
   return { network, a, b };
 }
 
-test("two speakers tell each other of their own routes, whoever connects first", () => {
+test("two speakers exchange their routes, whichever connects first", () => {
   for (let seed = 0; seed < 20; seed++) {
     const { a, b } = pair({}, seed);
     expect([seed, Object.fromEntries(a.routes())]).toEqual([seed, { "10.1.0.0/26": "own", "10.2.0.0/26": "10.0.0.2" }]);
@@ -55,7 +55,7 @@ test("two speakers tell each other of their own routes, whoever connects first",
   }
 });
 
-test("a route that goes is withdrawn, and so are all of a peer that says that it ends", () => {
+test("removed routes are withdrawn, as are all routes of a peer that sends Cease", () => {
   const { network, a, b } = pair({ restartTime: 120 });
   network.configure(b, { routes: [own("10.3.0.0/26")] });
   network.run(100);
@@ -66,25 +66,25 @@ test("a route that goes is withdrawn, and so are all of a peer that says that it
   expect(a.log.at(-1)).toContain("Received: Administrative shutdown");
 });
 
-test("a peer that falls silent is given up when the hold time is over, and found again", () => {
+test("a silent peer is dropped after the hold time, and reconnects", () => {
   const { network, a } = pair();
   network.silence("10.0.0.1", "10.0.0.2");
   network.run(80_000);
   expect(a.routes().size).toBe(2);
   network.run(11_000);
   expect(a.routes().size).toBe(1);
-  network.mend("10.0.0.1", "10.0.0.2");
+  network.heal("10.0.0.1", "10.0.0.2");
   network.run(60_000);
   expect(a.routes().size).toBe(2);
 });
 
-test("a peer that BFD finds dead loses its routes at once, but for one that only restarts its daemon", () => {
+test("BFD down removes a peer's routes immediately, except during a graceful restart", () => {
   const lose = (independent: boolean, first: "silence" | "remove") => {
     const { network, a, b } = pair({ restartTime: 120 });
     if (first === "silence") network.silence("10.0.0.1", "10.0.0.2");
     else network.remove(b);
     network.run(500);
-    network.act(a, () => a.speaker.lost(address("10.0.0.2"), independent));
+    network.act(a, () => a.speaker.bfdDown(address("10.0.0.2"), independent));
     network.run(500);
     return a.routes().size;
   };
@@ -92,7 +92,7 @@ test("a peer that BFD finds dead loses its routes at once, but for one that only
 });
 
 describe("a peer that restarts", () => {
-  test("keeps its routes with the others until it has told them anew, without those that it doesn't tell", () => {
+  test("keeps its routes until End-of-RIB, and then loses the stale ones", () => {
     const { network, a, b } = pair({ restartTime: 120 });
     const neighbors = b.config.neighbors;
     network.remove(b);
@@ -113,7 +113,7 @@ describe("a peer that restarts", () => {
     expect(a.routes().size).toBe(1);
   });
 
-  test("is believed before its old connection is known to be gone, if it can restart without losing its routes", () => {
+  test("replaces its old connection immediately if it supports graceful restart", () => {
     for (const restartTime of [120, 0]) {
       const { network, a, b } = pair({ restartTime });
       const { neighbors } = b.config;
@@ -125,13 +125,13 @@ describe("a peer that restarts", () => {
       expect([restartTime, routes.at(-1), stateOf(again, "10.0.0.1") === "Established"]).toEqual(
         restartTime > 0 ? [120, "10.9.0.0/26", true] : [0, "10.2.0.0/26", false],
       );
-      // Anyone else has to wait until the silence has lasted too long.
+      // Other peers must wait for the hold timer.
       network.run(150_000);
       expect([...a.routes().keys()].sort()).toEqual(["10.1.0.0/26", "10.9.0.0/26"]);
     }
   });
 
-  describe("has not done so where its second connection was only on its way when the first one became a session", () => {
+  describe("is distinguished from a late colliding connection", () => {
     const cross = () => {
       const { network, a, b } = pair({ restartTime: 120 });
       let second = 0;
@@ -164,23 +164,23 @@ describe("a peer that restarts", () => {
     });
   });
 
-  test("begins a session when BFD has found the neighbour, and doesn't wait for ever", () => {
+  test("waits for BFD before connecting, up to a limit", () => {
     const begins = (restartTime: number, foundAfter: number) => {
       const { network, b } = pair({ restartTime });
       network.remove(b);
       const [start, other] = [network.now, address("10.0.0.1")];
       const again = network.add("10.0.0.2", { neighbors: b.config.neighbors }, 15_000, [other]);
       network.run(foundAfter);
-      network.act(again, () => again.speaker.found(other));
+      network.act(again, () => again.speaker.bfdUp(other));
       network.run(100);
       return [stateOf(again, "10.0.0.1"), first(again).since - start >= foundAfter];
     };
     expect([begins(120, 700), begins(120, 9800)]).toEqual(Array(2).fill(["Established", true]));
-    // It has begun by itself: after 10 s, or when the other side keeps no routes any longer.
+    // The wait ends after 10 s, or after the restart time if that is shorter.
     expect([begins(120, 11_000), begins(2, 5000), begins(0, 1000)]).toEqual(Array(3).fill(["Established", false]));
   });
 
-  test("chooses no route before its peers have told theirs", () => {
+  test("defers route selection until its peers have sent their routes", () => {
     const { network, a, b } = pair({ restartTime: 120 });
     network.remove(b);
     const again = network.add("10.0.0.2", { neighbors: b.config.neighbors }, 15_000);
@@ -202,7 +202,7 @@ describe("between ASes", () => {
     return { network, a, b, c };
   };
 
-  test("the path grows, the next hop is the neighbour, and what one says of its links stays with the next", () => {
+  test("the AS_PATH grows, the next hop is rewritten, and MED is not propagated", () => {
     const { b, c } = chain();
     expect(attributesAt(b, "10.1.0.0/26")).toMatchObject({ asPath: [{ ases: [1] }], med: 7 });
     const there = attributesAt(c, "10.1.0.0/26")!;
@@ -214,7 +214,7 @@ describe("between ASes", () => {
     ]);
   });
 
-  test("routes that stay in an AS are not told, and a next hop is kept where it has to be", () => {
+  test("NO_EXPORT routes stay in the AS, and the next hop can be kept", () => {
     const { network, a, c } = chain({ nextHop: "keep" });
     expect(attributesAt(c, "10.1.0.0/26")!.nextHop).toEqual(address("10.0.0.1"));
     network.configure(a, { routes: [own("10.1.0.0/26", { communities: [0xffffff01] })] });
@@ -222,7 +222,7 @@ describe("between ASes", () => {
     expect(c.routes().size).toBe(0);
   });
 
-  test("a peer of the wrong AS is told so", () => {
+  test("a peer with the wrong AS gets a NOTIFICATION", () => {
     const network = new Simulation(4);
     const a = network.add("10.0.0.1", { neighbors: [neighbor("10.0.0.2", { remoteAs: 9 })] });
     network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1")] });
@@ -231,7 +231,7 @@ describe("between ASes", () => {
   });
 });
 
-test("a reflector passes routes of its clients on to all, with who began them and where they were", () => {
+test("a reflector sends its clients' routes to all, with ORIGINATOR_ID and CLUSTER_LIST", () => {
   const network = new Simulation(5);
   const reflector = network.add("10.0.0.9", {
     neighbors: [neighbor("10.0.0.1", { client: true }), neighbor("10.0.0.2", { client: true }), neighbor("10.0.0.3"), neighbor("10.0.0.4")],
@@ -241,14 +241,14 @@ test("a reflector passes routes of its clients on to all, with who began them an
   );
   network.run(10_000);
   expect(reflector.routes().size).toBe(4);
-  // Clients learn all; the others what clients have, and not each other's.
+  // Clients learn all routes. Non-clients only learn those of clients.
   expect(clients.map((c) => c.routes().size)).toEqual([4, 4, 3, 3]);
   expect(attributesAt(clients[1]!, "10.1.0.0/26")).toMatchObject({
     ...{ nextHop: address("10.0.0.1"), originatorId: 0x0a000001, clusterList: [0x0a000009], localPref: 100 },
   });
 });
 
-test("all paths reach a peer that takes them", () => {
+test("ADD-PATH peers receive all paths", () => {
   const network = new Simulation(6);
   const paths = { addPaths: true };
   const client = { ...paths, client: true };
@@ -256,17 +256,17 @@ test("all paths reach a peer that takes them", () => {
   for (const n of [1, 2]) network.add(`10.0.0.${n}`, { neighbors: [neighbor("10.0.0.9", paths)], routes: [own("10.7.0.0/26")] });
   const taker = network.add("10.0.0.3", { neighbors: [neighbor("10.0.0.9", paths)] });
   network.run(10_000);
-  const ways = () => {
+  const gateways = () => {
     const rib = taker.speaker.ribs[0];
-    return rib.takenFor(1).map((path) => taker.speaker.attributes.get(rib.paths.accepted[path]!).nextHop[3]);
+    return rib.selectedPaths(1).map((path) => taker.speaker.attributes.get(rib.paths.accepted[path]!).nextHop[3]);
   };
-  expect(ways()).toEqual([1, 2]);
+  expect(gateways()).toEqual([1, 2]);
   network.remove(network.nodes.get("10.0.0.1")!);
   network.run(1000);
-  expect(ways()).toEqual([2]);
+  expect(gateways()).toEqual([2]);
 });
 
-test("other filters change what was accepted and told, without a new session", () => {
+test("filter changes apply without a new session", () => {
   const { network, a, b } = pair();
   const none = new Filter([{ accept: false, operations: [] }]);
   const all = new Filter([]);
@@ -278,7 +278,7 @@ test("other filters change what was accepted and told, without a new session", (
   expect([a.routes().size, b.routes().size, a.log.length]).toEqual([2, 1, 1]);
 });
 
-test("what a peer can do is asked anew in each session, whoever connects", () => {
+test("capabilities are renegotiated in each session", () => {
   const network = new Simulation(8);
   const a = network.add("10.0.0.1", { neighbors: [neighbor("10.0.0.2", { passive: true, addPaths: true })] });
   const add = (addPaths: boolean) => network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1", { addPaths })] });
@@ -293,7 +293,7 @@ test("what a peer can do is asked anew in each session, whoever connects", () =>
   expect([stateOf(a, "10.0.0.2"), before, takesPaths()]).toEqual(["Established", true, false]);
 });
 
-test("a session ends at the route that is one too many", () => {
+test("exceeding the prefix limit ends the session", () => {
   const network = new Simulation(7);
   const a = network.add("10.0.0.1", { neighbors: [neighbor("10.0.0.2", { maxPrefixes: 3 })] });
   const b = network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1")], routes: [1, 2, 3].map((n) => own(`10.${n}.0.0/26`)) });
@@ -304,7 +304,7 @@ test("a session ends at the route that is one too many", () => {
   expect([a.routes().size, first(b).peer.lastError]).toEqual([0, "Received: Maximum number of prefixes reached"]);
 });
 
-test("a peer that comes and goes all the time is heard less and less", () => {
+test("a flapping peer is damped", () => {
   const { network, a, b } = pair();
   const { neighbors } = b.config;
   let node = b;
@@ -315,12 +315,12 @@ test("a peer that comes and goes all the time is heard less and less", () => {
     network.run(150);
   }
   expect(a.log.filter((line) => line.includes("session established")).length).toBeLessThan(12);
-  // Once it stays, it has its routes there again.
+  // Its routes return once it is stable.
   network.run(60_000);
   expect(a.routes().size).toBe(2);
 });
 
-test("nonsense in a session costs no more than the session, and leaves nothing behind", () => {
+test("garbage only ends the session, and leaks nothing", () => {
   const random = seeded();
   const { network, a, b } = pair({}, seed);
   const [before, prefixes] = [a.speaker.attributes.count, a.speaker.ribs[0].prefixes.count];
@@ -350,7 +350,7 @@ test("a peer that reads nothing is given up, and served again once it does", () 
   network.run(15_000);
   expect(a.log.at(-1)).toContain("Send hold timer expired");
   a.isStuck = false;
-  network.mend("10.0.0.1", "10.0.0.2");
+  network.heal("10.0.0.1", "10.0.0.2");
   network.act(b, () => first(b).restart(shutdown(Cease.administrativeReset)));
   network.run(70_000);
   expect([...b.routes().keys()].sort()).toEqual(["10.2.0.0/26", "10.3.0.0/26"]);

@@ -1,49 +1,46 @@
-// A BGP speaker without sockets and clocks: connections, bytes and time in; bytes,
-// attempts to connect, and routes for the kernel out. Whoever drives it calls
-// `settle` after what has happened, and carries out the effects.
+// A BGP speaker without I/O. The caller feeds in connections, bytes and time, calls settle(), and executes the effects.
 import { bytesOf } from "../../../api/rules/ip.ts";
 import { type Family, families, IPV4, IPV6 } from "../model/family.ts";
 import { Cease, Code, type Notification, notification, shutdown } from "../model/notification.ts";
-import type { Self } from "../policy/export.ts";
+import type { LocalRouter } from "../policy/export.ts";
 import type { Source } from "../rib/decision.ts";
 import { Fib } from "../rib/fib.ts";
-import type { Hop, Way } from "../rib/hops.ts";
+import type { Gateway, NextHop } from "../rib/hops.ts";
 import { Rib } from "../rib/rib.ts";
 import { SharedAttributes } from "../rib/shared-attributes.ts";
 import type { NeighborConfig, OwnRoute, SpeakerConfig } from "./config.ts";
-import { Neighbor, type Surroundings } from "./neighbor.ts";
+import { Neighbor, type NeighborHost } from "./neighbor.ts";
 
 export type Effect =
-  /** `connected` or `closed` has to follow, with the number. */
+  /** The caller must follow up with connected() or closed(). */
   | { type: "connect"; connection: number; neighbor: NeighborConfig }
-  /** `written` has to follow once all has been taken. */
+  /** The caller must call written() once all bytes are sent. */
   | { type: "send"; connection: number; bytes: Uint8Array }
-  /** After what was sent. Nothing is to follow. */
+  /** Close after pending writes. No call follows. */
   | { type: "close"; connection: number }
   | { type: "log"; neighbor: string; message: string };
 
 export interface SpeakerOptions {
-  /** Milliseconds that only grow. */
+  /** A monotonic clock in milliseconds. */
   now(): number;
   /** From 0 up to 1. */
   random(): number;
-  /** Routes of an earlier run are in the kernel: for so many milliseconds at most they stay as they are, until the peers have told theirs. */
+  /** Set after a restart: the maximum milliseconds to defer route selection while waiting for End-of-RIB. */
   restart?: number;
   /**
-   * Addresses of neighbours that BFD has to find first, after a restart. While their own BFD still takes the earlier
-   * run for alive, its end is yet to come: a session that is there by then would end with it, and for a second failure
-   * in a row they drop the routes that they have kept (RFC 4724 section 4.2).
+   * Neighbours to which BGP only connects once BFD is up. After a restart, their old BFD session is yet to fail. That
+   * would end the new BGP session, and a second consecutive failure deletes the retained routes (RFC 4724 section 4.2).
    */
-  unfound?: readonly Uint8Array[];
+  awaitingBfd?: readonly Uint8Array[];
   /** This host's address on a connection, where that is to be the next hop instead of the configured address. */
   localAddress?(connection: number): Uint8Array | undefined;
 }
 
-/** The most milliseconds that a neighbour waits for BFD to find it: its own may not run. */
-const UNFOUND = 10_000;
+/** In milliseconds. The wait is limited, because the peer may not run BFD. */
+const BFD_WAIT = 10_000;
 
-/** The source of this host's own routes; 0 is nobody. */
-const OWN = 1;
+/** The source ID of local routes. 0 is unused. */
+const LOCAL_SOURCE = 1;
 
 export class Speaker {
   readonly attributes = new SharedAttributes();
@@ -52,23 +49,23 @@ export class Speaker {
   readonly #config: SpeakerConfig;
   readonly #o: SpeakerOptions;
   readonly #sources: (Source | undefined)[];
-  readonly #unfound: Set<string>;
+  readonly #awaitingBfd: Set<string>;
   readonly #startedAt: number;
   #neighbors: ReadonlySet<Neighbor> = new Set();
-  readonly #self: Self & { clusterId: number };
+  readonly #self: LocalRouter & { clusterId: number };
   readonly #connections = new Map<number, Neighbor>();
   #effects: Effect[] = [];
   #lastConnection = 0;
-  /** When routes are chosen after a restart, whatever peers still lack. */
+  /** The deadline for deferring route selection. */
   #restartUntil: number;
   #own: readonly OwnRoute[] = [];
-  /** Next hops of which something new is known. */
-  readonly #resolved = new Set<Hop>();
+  /** Next hops whose resolution has changed. */
+  readonly #resolved = new Set<NextHop>();
 
   constructor(config: SpeakerConfig, options: SpeakerOptions) {
     this.#config = config;
     this.#o = options;
-    this.#unfound = new Set(options.unfound?.map((address) => address.join(".")));
+    this.#awaitingBfd = new Set(options.awaitingBfd?.map((address) => address.join(".")));
     this.#startedAt = options.now();
     const { as, identifier, clusterId, addresses } = config;
     this.#self = { as, identifier, clusterId, addresses };
@@ -92,7 +89,6 @@ export class Speaker {
     return this.#config.identifier;
   }
 
-  /** Whose number it is in the tables. */
   sourceOf(number: number): Source {
     return this.#sources[number]!;
   }
@@ -101,11 +97,11 @@ export class Speaker {
     return this.#o.now() < this.#restartUntil;
   }
 
-  /** Takes other neighbours and routes. Who the speaker is can't change: its AS, identifier, addresses and priorities. */
+  /** Updates neighbours and routes. The AS, identifier, addresses and priorities cannot change. */
   configure({ neighbors, routes, others, clusterId }: Pick<SpeakerConfig, "neighbors" | "routes" | "others" | "clusterId">): void {
     const isOtherCluster = this.#self.clusterId !== clusterId;
     this.#self.clusterId = clusterId;
-    for (const fib of this.fibs) fib.leave(others);
+    for (const fib of this.fibs) fib.exclude(others);
     const known = new Map([...this.#neighbors].map((n) => [n.address.join("."), n]));
     const stay = new Set<Neighbor>();
     const fresh: NeighborConfig[] = [];
@@ -128,17 +124,17 @@ export class Speaker {
   }
 
   #add(config: NeighborConfig): Neighbor {
-    const free = this.#sources.indexOf(undefined, OWN);
-    const neighbor = new Neighbor(config, free < 0 ? this.#sources.length : free, this.#surroundings());
+    const free = this.#sources.indexOf(undefined, LOCAL_SOURCE);
+    const neighbor = new Neighbor(config, free < 0 ? this.#sources.length : free, this.#neighborHost());
     this.#sources[neighbor.number] = neighbor;
     const now = this.#o.now();
-    // One that keeps no routes for long has none to lose.
-    const most = this.#unfound.has(config.address.join(".")) ? Math.min(UNFOUND, config.restartTime * 1000) : 0;
-    neighbor.peer.start(now, Math.max(0, this.#startedAt + most - now));
+    // Waiting longer than the restart time would not preserve any routes.
+    const maxWait = this.#awaitingBfd.has(config.address.join(".")) ? Math.min(BFD_WAIT, config.restartTime * 1000) : 0;
+    neighbor.peer.start(now, Math.max(0, this.#startedAt + maxWait - now));
     return neighbor;
   }
 
-  /** Ends all sessions, with words for the peers. */
+  /** Ends all sessions with a NOTIFICATION. */
   stop(why: Notification = shutdown(Cease.administrativeShutdown)): void {
     for (const { peer } of this.#neighbors) peer.stop(why, this.#o.now());
   }
@@ -147,7 +143,7 @@ export class Speaker {
     this.#connections.get(connection)?.peer.connected(connection, this.#o.now());
   }
 
-  /** The number of a connection that a peer has made; undefined where it may not. @param address its own */
+  /** Registers an incoming connection from this address. Returns its ID, or undefined if it is rejected. */
   accept(address: Uint8Array): number | undefined {
     const neighbor = [...this.#neighbors].find((n) => Buffer.compare(n.address, address) === 0);
     if (!neighbor) return undefined;
@@ -162,48 +158,47 @@ export class Speaker {
     this.#connections.get(connection)?.peer.received(connection, bytes, this.#o.now());
   }
 
-  /** A connection has taken all that it was given. */
+  /** Reports that all bytes of a connection are written. */
   written(connection: number): void {
     const neighbor = this.#connections.get(connection);
     if (neighbor?.peer.connection === connection) neighbor.written();
   }
 
-  /** A connection, or an attempt, has ended by itself. @param why in words */
+  /** Reports that a connection or an attempt has ended. */
   closed(connection: number, why?: string): void {
     const neighbor = this.#connections.get(connection);
     this.#connections.delete(connection);
     neighbor?.peer.closed(connection, this.#o.now(), why);
   }
 
-  /** BFD has found a neighbour, or doesn't watch it. */
-  found(address: Uint8Array): void {
-    if (!this.#unfound.delete(address.join("."))) return;
+  /** Also called for neighbours that BFD does not monitor. */
+  bfdUp(address: Uint8Array): void {
+    if (!this.#awaitingBfd.delete(address.join("."))) return;
     for (const neighbor of this.#neighbors)
       if (!neighbor.isDisabled && Buffer.compare(neighbor.address, address) === 0) neighbor.peer.start(this.#o.now());
   }
 
-  /** BFD has found a neighbour dead. @param independent its BFD goes on without its routing daemon */
-  lost(address: Uint8Array, independent: boolean): void {
-    for (const neighbor of this.#neighbors) if (Buffer.compare(neighbor.address, address) === 0) neighbor.lost(independent);
+  /** @param independent the peer's Control Plane Independent bit */
+  bfdDown(address: Uint8Array, independent: boolean): void {
+    for (const neighbor of this.#neighbors) if (Buffer.compare(neighbor.address, address) === 0) neighbor.bfdDown(independent);
   }
 
-  /** How packets get to a next hop; undefined: they don't. */
-  resolved(hop: Hop, ways: readonly Way[] | undefined, cost: number): void {
-    hop.ways = ways;
+  /** Sets a next hop's gateways. Undefined means unreachable. */
+  resolved(hop: NextHop, gateways: readonly Gateway[] | undefined, cost: number): void {
+    hop.gateways = gateways;
     hop.cost = cost;
     this.#resolved.add(hop);
   }
 
-  /** Looks again at all routes by next hops that are reached in another way. */
+  /** Re-evaluates the routes whose next hops have changed. */
   #recheck(): void {
     if (this.#resolved.size === 0) return;
     for (const rib of this.ribs) rib.recheck((accepted) => this.#resolved.has(this.attributes.hopOf(accepted)));
     this.#resolved.clear();
     for (const neighbor of this.#neighbors)
-      for (const family of families) if (neighbor.config.import[family].asksForLinks) neighbor.reimport(family);
+      for (const family of families) if (neighbor.config.import[family].matchesInterfaces) neighbor.reimport(family);
   }
 
-  /** When `tick` has to be called at the latest. */
   next(): number {
     let next = this.isRestarting ? this.#restartUntil : Number.POSITIVE_INFINITY;
     for (const neighbor of this.#neighbors) next = Math.min(next, neighbor.next());
@@ -215,7 +210,7 @@ export class Speaker {
     for (const neighbor of this.#neighbors) neighbor.tick(now);
   }
 
-  /** Chooses routes, and tells peers as much as their connections take. */
+  /** Selects routes, and sends as many updates as the connections accept. */
   settle(): void {
     this.#recheck();
     if (this.isRestarting) {
@@ -234,14 +229,14 @@ export class Speaker {
     for (const neighbor of this.#neighbors) neighbor.flush();
   }
 
-  /** What has to be done since the last call, in order. */
+  /** Returns the effects since the last call, in order. */
   takeEffects(): Effect[] {
     const taken = this.#effects;
     this.#effects = [];
     return taken;
   }
 
-  /** Brings this host's own routes to those that are wanted. */
+  /** Replaces the local routes. */
   #advertise(routes: readonly OwnRoute[]): void {
     const place = ({ network }: OwnRoute) => ({
       bytes: bytesOf({ family: network.family, value: network.base }),
@@ -251,16 +246,16 @@ export class Speaker {
     const ribOf = ({ network }: OwnRoute) => this.ribs[network.family === "IPv4" ? IPV4 : IPV6];
     const key = (r: OwnRoute) => `${r.network.family} ${r.network.base}/${r.network.prefix}`;
     const stay = new Set(routes.map(key));
-    for (const route of this.#own) if (!stay.has(key(route))) ribOf(route).withdraw(OWN, place(route), 0);
+    for (const route of this.#own) if (!stay.has(key(route))) ribOf(route).withdraw(LOCAL_SOURCE, place(route), 0);
     for (const route of routes) {
       const id = this.attributes.add(route.attributes);
-      ribOf(route).announce(OWN, place(route), 0, id, id, Math.floor(this.#o.now() / 1000));
+      ribOf(route).announce(LOCAL_SOURCE, place(route), 0, id, id, Math.floor(this.#o.now() / 1000));
       this.attributes.release(id);
     }
     this.#own = routes;
   }
 
-  #surroundings(): Surroundings {
+  #neighborHost(): NeighborHost {
     return {
       ...{ self: this.#self, priority: this.#config.priority, ribs: this.ribs, attributes: this.attributes },
       ...this.#o,
@@ -282,7 +277,7 @@ export class Speaker {
   }
 }
 
-/** Whether a session can go on with another configuration. */
+/** Whether a configuration change needs no session reset. */
 function isSameSession(a: NeighborConfig, b: NeighborConfig): boolean {
   const rest = ({ remoteAs, localAs, families: exchanged, holdTime, keepaliveTime, addPaths }: NeighborConfig) =>
     JSON.stringify([remoteAs, localAs, exchanged, holdTime, keepaliveTime, addPaths]);

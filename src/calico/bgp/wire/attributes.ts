@@ -1,6 +1,4 @@
-// Path attributes on the wire. What a malformed one does to the message is a
-// matter of RFC 7606: the session goes on wherever the routes can be told apart
-// from the fault.
+// Decodes path attributes, with the error handling of RFC 7606.
 import { type AsSegment, type Attributes, type OpaqueAttribute, pathLength, Segment, Type } from "../model/attributes.ts";
 import { BgpError, Code, Update } from "../model/notification.ts";
 import { AS_TRANS } from "./open.ts";
@@ -9,20 +7,20 @@ import type { Session } from "./session.ts";
 const Flag = { optional: 0x80, transitive: 0x40, partial: 0x20, extended: 0x10 } as const;
 const kind = Flag.optional | Flag.transitive;
 
-/** What becomes of a malformed attribute: it alone is left out, or its routes count as withdrawn. */
+/** RFC 7606's "attribute discard" and "treat-as-withdraw". */
 type Fault = "discard" | "withdraw";
 
 export interface ReadAttributes {
-  /** Without next hop, which each family has its own of. */
+  /** The next hop is separate, because it depends on the family. */
   attributes: Omit<Attributes, "nextHop">;
   nextHop?: Uint8Array;
   mpReach?: Uint8Array;
   mpUnreach?: Uint8Array;
   /** The routes count as withdrawn. */
   withdraw: boolean;
-  /** Names of attributes that routes can't do without, apart from the next hop. */
+  /** The names of missing mandatory attributes, other than NEXT_HOP. */
   missing: string[];
-  /** What was wrong, in words for the log. */
+  /** Error messages for the log. */
   faults: string[];
 }
 
@@ -39,7 +37,7 @@ interface Row {
   /** Puts the value into the draft; false where it is malformed. */
   read(draft: Draft, value: Uint8Array, session: Session): boolean;
   fault: Fault;
-  /** It means nothing from a peer of another AS. */
+  /** It is ignored from eBGP peers. */
   internal?: true;
 }
 
@@ -53,7 +51,7 @@ function numbers(value: Uint8Array): number[] {
 
 const isList = (value: Uint8Array, size: number) => value.length > 0 && value.length % size === 0;
 
-/** Undefined where a segment is of an unknown kind, empty, or not whole, or where there is an AS 0 (RFC 7607). */
+/** Returns undefined for an unknown, empty or truncated segment, or for AS 0 (RFC 7607). */
 function readPath(value: Uint8Array, size: 2 | 4): AsSegment[] | undefined {
   const path: AsSegment[] = [];
   for (let at = 0; at < value.length; ) {
@@ -72,13 +70,13 @@ const optional = Flag.optional;
 const transitive = Flag.transitive;
 const both = kind;
 
-/** Stores a value that `read` makes of the bytes, if it makes any. */
+/** Builds a reader that stores the decoded value under `key`. */
 const into =
   <K extends keyof Draft>(key: K, read: (value: Uint8Array, session: Session) => Draft[K] | undefined): Row["read"] =>
   (draft, value, session) => {
-    const made = read(value, session);
-    if (made !== undefined) draft[key] = made;
-    return made !== undefined;
+    const decoded = read(value, session);
+    if (decoded !== undefined) draft[key] = decoded;
+    return decoded !== undefined;
   };
 const number = (value: Uint8Array) => (value.length === 4 ? u32(value) : undefined);
 const aggregator = (value: Uint8Array, size: number) => {
@@ -136,7 +134,7 @@ const rows: Readonly<Record<number, Row>> = {
   },
 };
 
-/** The session can't go on after a second one; of others the first counts. */
+/** A duplicate of these resets the session. For other attributes, the first is used. */
 const once: ReadonlySet<number> = new Set([Type.mpReach, Type.mpUnreach]);
 
 const mandatory = [Type.origin, Type.asPath] as const;
@@ -191,7 +189,7 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): ReadAttri
   };
 }
 
-/** Puts AS numbers of four bytes back where a speaker on the way had only two (RFC 6793 section 4.2.3). */
+/** Merges AS4_PATH and AS4_AGGREGATOR into the two-octet attributes (RFC 6793 section 4.2.3). */
 function mergeFourOctets(draft: Draft, path: readonly AsSegment[] | undefined, aggregator: Draft["as4Aggregator"]): void {
   if (draft.aggregator && draft.aggregator.as !== AS_TRANS) return;
   if (draft.aggregator && aggregator) draft.aggregator = aggregator;

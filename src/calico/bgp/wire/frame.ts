@@ -1,13 +1,13 @@
-// Messages in a stream of bytes (RFC 4271 section 4.1).
+// Message framing (RFC 4271 section 4.1).
 import { BgpError, Code, Header } from "../model/notification.ts";
 
 export const MessageType = { open: 1, update: 2, notification: 3, keepalive: 4, routeRefresh: 5 } as const;
 
 export const HEADER = 19;
-export const LONGEST = 4096;
+export const MAX_MESSAGE_LENGTH = 4096;
 
-/** The shortest message of each type, with its header; ROUTE-REFRESH has an error of its own for that. */
-const shortest: Readonly<Record<number, number>> = {
+/** The minimum length of each message type. ROUTE-REFRESH checks its own. */
+const minLengths: Readonly<Record<number, number>> = {
   [MessageType.open]: 29,
   [MessageType.update]: 23,
   [MessageType.notification]: 21,
@@ -17,19 +17,16 @@ const shortest: Readonly<Record<number, number>> = {
 
 export interface Message {
   type: number;
-  /** What follows the header. It is valid until more bytes are given. */
+  /** The bytes after the header. They are only valid until the next push(). */
   body: Uint8Array;
 }
 
-/** Finds messages in what a connection brings, in pieces of any size. */
+/** Splits a byte stream into messages. */
 export class Frames {
-  /** What has come of a message that isn't whole: less than one. */
+  /** The start of an incomplete message. */
   #rest: Uint8Array = new Uint8Array(0);
 
-  /**
-   * Calls `take` for each message that is whole. Ends early when it returns false.
-   * Throws a BgpError at a header that is wrong.
-   */
+  /** Calls `take` for each complete message, until it returns false. Throws BgpError for an invalid header. */
   push(bytes: Uint8Array, take: (message: Message) => boolean): void {
     const all = this.#rest.length === 0 ? bytes : Buffer.concat([this.#rest, bytes]);
     let at = 0;
@@ -45,15 +42,15 @@ export class Frames {
   }
 }
 
-/** The length of the message that begins there. */
+/** Validates a header, and returns the message's length. */
 function check(bytes: Uint8Array, at: number): number {
   for (let i = 0; i < 16; i++) if (bytes[at + i] !== 0xff) throw new BgpError(Code.header, Header.notSynchronized);
   const length = (bytes[at + 16]! << 8) | bytes[at + 17]!;
   const type = bytes[at + 18]!;
-  const least = shortest[type];
-  const isLength = length >= (least ?? HEADER) && length <= LONGEST && (type !== MessageType.keepalive || length === HEADER);
+  const minLength = minLengths[type];
+  const isLength = length >= (minLength ?? HEADER) && length <= MAX_MESSAGE_LENGTH && (type !== MessageType.keepalive || length === HEADER);
   if (!isLength) throw new BgpError(Code.header, Header.badLength, bytes.slice(at + 16, at + 18));
-  if (least === undefined) throw new BgpError(Code.header, Header.badType, Uint8Array.of(type));
+  if (minLength === undefined) throw new BgpError(Code.header, Header.badType, Uint8Array.of(type));
   return length;
 }
 

@@ -5,8 +5,8 @@ import { decodeOpen, encodeOpen, type OpenMessage } from "./open.ts";
 import { decodeRouteRefresh, encodeRouteRefresh } from "./others.ts";
 import { hex } from "./testing.ts";
 
-/** The code, subcode and data that a peer is told, or what the call returns. */
-function told(act: () => unknown): unknown {
+/** Returns the NOTIFICATION that a call throws, or its result. */
+function outcome(act: () => unknown): unknown {
   try {
     return act();
   } catch (error) {
@@ -18,7 +18,7 @@ function told(act: () => unknown): unknown {
 
 const marker = "ff".repeat(16);
 
-test("messages are found in pieces of any size", () => {
+test("messages are reassembled from chunks of any size", () => {
   const stream = Buffer.concat([keepalive, frame(MessageType.notification, Uint8Array.of(6, 2)), keepalive]);
   for (let size = 1; size <= stream.length; size++) {
     const frames = new Frames();
@@ -39,7 +39,7 @@ test("headers that are wrong end the session with the codes of RFC 4271 section 
     ["UPDATE that is too short", `${marker} 0016 02`, [1, 2, "0016"]],
     ["type", `${marker} 0013 09`, [1, 3, "09"]],
   ];
-  const read = (text: string) => told(() => new Frames().push(hex(text), () => true));
+  const read = (text: string) => outcome(() => new Frames().push(hex(text), () => true));
   expect(cases.map(([name, text]) => [name, read(text)])).toEqual(cases.map(([name, , right]) => [name, right]));
 });
 
@@ -62,11 +62,11 @@ const body = (message: Uint8Array): Uint8Array => {
 };
 
 describe("OPEN", () => {
-  test("brings all capabilities to the other side", () => {
+  test("round-trips all capabilities", () => {
     expect(decodeOpen(body(encodeOpen(plain)))).toEqual(plain);
   });
 
-  test("of a speaker without capabilities is about IPv4 alone", () => {
+  test("without capabilities means IPv4 only", () => {
     const { as, capabilities } = decodeOpen(hex("04 fc00 005a 0a000001 00"));
     expect([as, [...capabilities.families], capabilities.fourOctetAs]).toEqual([64_512, [0], false]);
   });
@@ -89,20 +89,22 @@ describe("OPEN", () => {
       ["a capability that is longer than its parameter", "04 fc00 005a 0a000001 04 02 02 41 04", [2, 0, ""]],
       ["half a capability", "04 fc00 005a 0a000001 03 02 01 41", [2, 0, ""]],
     ];
-    expect(cases.map(([name, text]) => [name, told(() => decodeOpen(hex(text)))])).toEqual(cases.map(([name, , right]) => [name, right]));
+    expect(cases.map(([name, text]) => [name, outcome(() => decodeOpen(hex(text)))])).toEqual(
+      cases.map(([name, , right]) => [name, right]),
+    );
   });
 });
 
 test("ROUTE-REFRESH names a family, and one of another length is an error", () => {
   expect(decodeRouteRefresh(body(encodeRouteRefresh(1)))).toBe(1);
   expect(decodeRouteRefresh(hex("0001 01 01"))).toBeUndefined();
-  expect(told(() => decodeRouteRefresh(hex("0001")))).toEqual([7, 1, `${marker}0015050001`]);
+  expect(outcome(() => decodeRouteRefresh(hex("0001")))).toEqual([7, 1, `${marker}0015050001`]);
 });
 
 describe("a shutdown communication", () => {
   test("is cut at a character where it is too long", () => {
-    const said = shutdown(2, "ü".repeat(200));
-    expect([said.data[0], communicationOf(said)]).toEqual([254, "ü".repeat(127)]);
+    const cease = shutdown(2, "ü".repeat(200));
+    expect([cease.data[0], communicationOf(cease)]).toEqual([254, "ü".repeat(127)]);
   });
 
   test("can't bring line breaks into a log", () => {

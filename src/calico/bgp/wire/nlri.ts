@@ -1,18 +1,17 @@
-// Prefixes as UPDATE has them (RFC 4271 section 4.3, RFC 7911 section 3).
+// The NLRI encoding (RFC 4271 section 4.3, RFC 7911 section 3).
 import { type Family, widths } from "../model/family.ts";
 
-/** Prefixes of one family in a message: bytes that are checked, and read where they are. */
+/** One family's prefixes in a message. They are validated and then read in place. */
 export interface Nlri {
   family: Family;
   bytes: Uint8Array;
-  /** Each prefix has the number of a path in front. */
+  /** Whether each prefix starts with an ADD-PATH identifier. */
   hasPaths: boolean;
 }
 
 const bytesFor = (length: number): number => (length + 7) >> 3;
 
-/** Whether the bytes are prefixes of the family from first to last. */
-export function isWhole({ family, bytes, hasPaths }: Nlri): boolean {
+export function isWellFormed({ family, bytes, hasPaths }: Nlri): boolean {
   const head = hasPaths ? 4 : 0;
   let at = 0;
   while (at < bytes.length) {
@@ -23,7 +22,7 @@ export function isWhole({ family, bytes, hasPaths }: Nlri): boolean {
   return at === bytes.length;
 }
 
-/** Calls `take` for each prefix with its path's number, or 0, its length, and where its bytes begin. */
+/** Calls `take` with each prefix's path identifier (or 0), length and offset. */
 export function eachPrefix({ bytes, hasPaths }: Nlri, take: (path: number, length: number, at: number) => void): void {
   for (let at = 0; at < bytes.length; ) {
     let path = 0;
@@ -37,5 +36,5 @@ export function eachPrefix({ bytes, hasPaths }: Nlri, take: (path: number, lengt
   }
 }
 
-/** The most bytes that a prefix takes, with the number of a path. */
-export const LONGEST_PREFIX = 21;
+/** This includes the path identifier. */
+export const MAX_PREFIX_BYTES = 21;

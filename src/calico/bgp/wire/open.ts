@@ -3,7 +3,7 @@ import { afiOf, type Family, families, familyOf, IPV4, IPV6, UNICAST } from "../
 import { BgpError, Code, Open } from "../model/notification.ts";
 import { frame, MessageType } from "./frame.ts";
 
-/** What stands for an AS number of more than 16 bits where only 16 fit (RFC 6793). */
+/** The two-octet placeholder for a four-octet AS number (RFC 6793). */
 export const AS_TRANS = 23_456;
 
 export const CapabilityCode = {
@@ -16,16 +16,16 @@ export const CapabilityCode = {
 } as const;
 
 export interface GracefulRestart {
-  /** It has just restarted, and waits for the routes of its peers. */
+  /** The Restart State bit. */
   restarted: boolean;
-  /** Seconds that it needs at most, up to 4095. */
+  /** The Restart Time in seconds, up to 4095. */
   time: number;
-  /** Families whose routes may be kept meanwhile, and whether it went on forwarding. */
+  /** The families whose routes may be retained, with their Forwarding State bits. */
   families: ReadonlyMap<Family, boolean>;
 }
 
 export interface Capabilities {
-  /** IPv4 alone where the peer names none. */
+  /** Only IPv4 if the peer announces none. */
   families: ReadonlySet<Family>;
   fourOctetAs: boolean;
   routeRefresh: boolean;
@@ -55,7 +55,7 @@ const u32 = (b: Uint8Array, at: number) => ((b[at]! << 24) | (b[at + 1]! << 16) 
 const of16 = (n: number) => [n >> 8, n & 0xff];
 const of32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
 
-/** Reads what follows the header. Throws a BgpError. What depends on who is expected is checked elsewhere. */
+/** Decodes the body, and throws BgpError. The caller checks it against the peer's configuration. */
 export function decodeOpen(body: Uint8Array): OpenMessage {
   if (body[0] !== VERSION) throw new BgpError(Code.open, Open.unsupportedVersion, Uint8Array.from(of16(VERSION)));
   const holdTime = u16(body, 3);
@@ -92,7 +92,7 @@ function parameters(body: Uint8Array): { type: number; value: Uint8Array }[] {
   return found;
 }
 
-/** Gathers capabilities one by one. One of a length that it can't have counts as not announced. */
+/** Collects capabilities. One with an invalid length is ignored. */
 class ReadCapabilities {
   as: number | undefined;
   readonly #families = new Set<Family>();
@@ -123,9 +123,9 @@ class ReadCapabilities {
     } else if (code === CapabilityCode.addPath && length % 4 === 0) {
       for (let at = 0; at < length; at += 4) {
         const family = familyOf(u16(value, at), value[at + 2]!);
-        const ways = value[at + 3]!;
-        if (family !== undefined && ways >= 1 && ways <= 3)
-          this.#addPath.set(family, { receive: (ways & 1) !== 0, send: (ways & 2) !== 0 });
+        const modes = value[at + 3]!;
+        if (family !== undefined && modes >= 1 && modes <= 3)
+          this.#addPath.set(family, { receive: (modes & 1) !== 0, send: (modes & 2) !== 0 });
       }
     }
   }
@@ -156,8 +156,8 @@ export function encodeOpen({ as, holdTime, identifier, capabilities: c }: OpenMe
   }
   if (c.fourOctetAs) add(CapabilityCode.fourOctetAs, of32(as));
   if (c.addPath.size > 0) {
-    const ways = [...c.addPath].flatMap(([family, way]) => [0, afiOf[family], UNICAST, (way.receive ? 1 : 0) | (way.send ? 2 : 0)]);
-    add(CapabilityCode.addPath, ways);
+    const modes = [...c.addPath].flatMap(([family, mode]) => [0, afiOf[family], UNICAST, (mode.receive ? 1 : 0) | (mode.send ? 2 : 0)]);
+    add(CapabilityCode.addPath, modes);
   }
   const short = as > 0xffff ? AS_TRANS : as;
   const parameter = list.length === 0 ? [] : [CAPABILITIES, list.length, ...list];

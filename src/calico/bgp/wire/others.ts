@@ -8,7 +8,7 @@ export const decodeNotification = (body: Uint8Array): Notification => ({ code: b
 export const encodeNotification = ({ code, subcode, data }: Notification): Uint8Array =>
   frame(MessageType.notification, Uint8Array.from([code, subcode, ...data]));
 
-/** The family whose routes are asked for again; undefined for one that isn't exchanged, or for a subtype that means something else (RFC 7313). */
+/** Returns undefined for an unsupported family, or for another subtype (RFC 7313). */
 export function decodeRouteRefresh(body: Uint8Array): Family | undefined {
   if (body.length !== 4) throw new BgpError(Code.refresh, 1, frame(MessageType.routeRefresh, body));
   return body[2] === 0 ? familyOf((body[0]! << 8) | body[1]!, body[3]!) : undefined;

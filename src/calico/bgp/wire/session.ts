@@ -1,4 +1,4 @@
-// What both sides of a session have agreed on, as far as messages depend on it.
+// The negotiated parameters that affect message encoding.
 import type { Family } from "../model/family.ts";
 
 export interface Session {
@@ -8,10 +8,9 @@ export interface Session {
   fourOctetAs: boolean;
   /** IPv4 routes may have IPv6 next hops. */
   extendedNextHop: boolean;
-  /** Whose routes are exchanged. */
   families: ReadonlySet<Family>;
-  /** Families whose prefixes come with the number of a path. */
+  /** The families that are received with ADD-PATH. */
   receivesPaths: ReadonlySet<Family>;
-  /** The same for what is sent. */
+  /** The families that are sent with ADD-PATH. */
   sendsPaths: ReadonlySet<Family>;
 }

@@ -11,7 +11,7 @@ export const session = (more: Partial<Session> = {}): Session => ({
   ...more,
 });
 
-/** Prefixes as messages have them. @param path the number of a path in front of each */
+/** Encodes prefixes as NLRI, each with the ADD-PATH identifier `path` if that is given. */
 export function prefixes(texts: readonly string[], path?: number): Prefixes {
   const each = texts.map((text) => {
     const { family, base, prefix } = parseNetwork(text);

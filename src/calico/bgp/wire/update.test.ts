@@ -39,18 +39,18 @@ test("as many prefixes as fit go into each message, in either family, with and w
     for (const path of [undefined, 7]) {
       const paths = new Set(path === undefined ? [] : [family]);
       const list = prefixes(lists[family], path);
-      const said = bodies(announce(family, { ...full, nextHop }, list, { fourOctetAs: true, sendsPaths: paths }));
+      const encoded = bodies(announce(family, { ...full, nextHop }, list, { fourOctetAs: true, sendsPaths: paths }));
       const gone = bodies(withdraw(family, list));
       const read = (b: Uint8Array) => decodeUpdate(b, session({ receivesPaths: paths }));
-      const there = said.flatMap((b) => read(b).announced.flatMap(({ nlri }) => textsOf(nlri)));
+      const there = encoded.flatMap((b) => read(b).announced.flatMap(({ nlri }) => textsOf(nlri)));
       expect([there.length, new Set(there).size]).toEqual([1200, 1200]);
       expect(gone.flatMap((b) => read(b).withdrawn.flatMap(textsOf))).toEqual(there);
-      expect(Math.max(...[...said, ...gone].map((b) => b.length + HEADER))).toBeLessThanOrEqual(4096);
+      expect(Math.max(...[...encoded, ...gone].map((b) => b.length + HEADER))).toBeLessThanOrEqual(4096);
     }
   }
 });
 
-test("the end of a family's routes is a message of its own", () => {
+test("End-of-RIB is a message of its own", () => {
   for (const family of [0, 1] as const) expect(decodeUpdate(endOfRib(family).subarray(HEADER), session()).endOfRib).toBe(family);
 });
 
@@ -130,14 +130,14 @@ test("each fault in an UPDATE has the effect that RFC 7606 gives it", () => {
   expect(found).toEqual(cases.map(([name, , right]) => [name, right]));
 });
 
-test("a path that went through a speaker of two-octet numbers gets its numbers back", () => {
+test("AS4_PATH restores four-octet AS numbers", () => {
   const old = session({ fourOctetAs: false });
   const through = (path: string, as4: string, more = "") =>
     decodeUpdate(update(`${ORIGIN} ${path} ${HOP} ${as4} ${more}`), old).announced[0]!.attributes.asPath;
   const as4 = "c0 11 06 02 01 fa56ea00";
   expect(through("40 02 06 02 02 fc01 5ba0", as4)).toEqual([{ type: 2, ases: [64_513, 4_200_000_000] }]);
-  // Longer than the path that it is to complete: somebody has lost ASes on the way.
+  // An AS4_PATH that is longer than the AS_PATH is ignored.
   expect(through("40 02 04 02 01 5ba0", "c0 11 0a 02 02 fa56ea00 fa56ea01")).toEqual([{ type: 2, ases: [23_456] }]);
-  // The aggregator came after the last one that knew of four octets.
+  // It is also ignored if a two-octet speaker aggregated the route.
   expect(through("40 02 04 02 01 5ba0", as4, "c0 07 06 fc01 0a000001")).toEqual([{ type: 2, ases: [23_456] }]);
 });

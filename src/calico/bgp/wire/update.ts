@@ -1,10 +1,9 @@
-// UPDATE: routes that are gone, and routes that are new (RFC 4271 section 4.3,
-// RFC 4760).
+// Decodes UPDATE messages (RFC 4271 section 4.3, RFC 4760).
 import type { Attributes } from "../model/attributes.ts";
 import { type Family, familyOf, IPV4, IPV6 } from "../model/family.ts";
 import { BgpError, Code, Update } from "../model/notification.ts";
 import { decodeAttributes, type ReadAttributes } from "./attributes.ts";
-import { isWhole, type Nlri } from "./nlri.ts";
+import { isWellFormed, type Nlri } from "./nlri.ts";
 import type { Session } from "./session.ts";
 
 export interface Announced {
@@ -12,24 +11,24 @@ export interface Announced {
   attributes: Attributes;
 }
 
-/** The bytes of prefixes are those of the message. */
+/** The NLRI are views of the message's bytes. */
 export interface UpdateMessage {
   withdrawn: Nlri[];
   announced: Announced[];
   /** All routes of the family have been sent (RFC 4724 section 2). */
   endOfRib?: Family;
-  /** What was wrong without ending the session, in words. */
+  /** Errors that did not end the session. */
   faults: string[];
 }
 
 const u16 = (b: Uint8Array, at: number) => (b[at]! << 8) | b[at + 1]!;
 
 function checked(nlri: Nlri, subcode: number): Nlri {
-  if (!isWhole(nlri)) throw new BgpError(Code.update, subcode);
+  if (!isWellFormed(nlri)) throw new BgpError(Code.update, subcode);
   return nlri;
 }
 
-/** Reads what follows the header. Throws a BgpError where the session has to end. */
+/** Decodes the body. Throws BgpError if the session must be reset. */
 export function decodeUpdate(body: Uint8Array, session: Session): UpdateMessage {
   const withdrawnLength = u16(body, 0);
   const attributesAt = 4 + withdrawnLength;
@@ -54,29 +53,29 @@ export function decodeUpdate(body: Uint8Array, session: Session): UpdateMessage 
     ...(fresh.bytes.length > 0 ? [{ nlri: fresh, nextHop: read.nextHop }] : []),
     ...(reach && reach.nlri.bytes.length > 0 ? [reach] : []),
   ];
-  // Whether routes were meant can't be told then (RFC 7606 section 5.2).
+  // Treat-as-withdraw is not possible without NLRI (RFC 7606 section 5.2).
   if (read.withdraw && found.length === 0) throw new BgpError(Code.update, Update.malformedAttributes);
   const withdrawn = gone.filter(({ family, bytes }) => bytes.length > 0 && session.families.has(family));
   const exchanged = found.filter(({ nlri }) => session.families.has(nlri.family));
-  return { withdrawn, ...sorted(exchanged, read, withdrawn) };
+  return { withdrawn, ...classifyRoutes(exchanged, read, withdrawn) };
 }
 
-/** Routes with attributes that nothing can be made of are added to those that are withdrawn. */
-function sorted(found: readonly { nlri: Nlri; nextHop?: Uint8Array | undefined }[], read: ReadAttributes, withdrawn: Nlri[]) {
+/** Returns the valid announcements, and adds the others to `withdrawn`. */
+function classifyRoutes(found: readonly { nlri: Nlri; nextHop?: Uint8Array | undefined }[], read: ReadAttributes, withdrawn: Nlri[]) {
   const faults = [...read.faults];
   const announced: Announced[] = [];
   for (const { nlri, nextHop } of found) {
-    const lacks = [...read.missing, ...(nextHop ? [] : ["NEXT_HOP"])];
-    if (lacks.length > 0) faults.push(`${lacks.join(" and ")} missing, so the routes are treated as withdrawn`);
+    const missing = [...read.missing, ...(nextHop ? [] : ["NEXT_HOP"])];
+    if (missing.length > 0) faults.push(`${missing.join(" and ")} missing, so the routes are treated as withdrawn`);
     const isUsable = nextHop !== undefined && isHost(nextHop);
     if (nextHop && !isUsable) faults.push("the next hop is not a host address, so the routes are treated as withdrawn");
-    if (read.withdraw || lacks.length > 0 || !isUsable) withdrawn.push(nlri);
+    if (read.withdraw || missing.length > 0 || !isUsable) withdrawn.push(nlri);
     else announced.push({ nlri, attributes: { ...read.attributes, nextHop } });
   }
   return { announced, faults };
 }
 
-/** Whether packets can be sent to it: neither zero, nor loopback, nor for many. */
+/** Whether an address is not unspecified, loopback or multicast. */
 function isHost(address: Uint8Array): boolean {
   if (address.length === 4) return address[0] !== 0 && address[0] !== 127 && address[0]! < 224;
   const isSmall = address.subarray(0, 15).every((byte) => byte === 0) && address[15]! <= 1;
@@ -98,7 +97,7 @@ function decodeReach(value: Uint8Array, session: Session): { nlri: Nlri; nextHop
   const length = value[3]!;
   const isLength = length === 16 || length === 32;
   const fits = family === IPV6 ? isLength : length === 4 || (session.extendedNextHop && isLength);
-  // A byte that once told of more addresses stands between the next hop and the prefixes.
+  // A reserved byte follows the next hop.
   const at = 5 + length;
   if (!fits || at > value.length) throw wrong();
   const nlri = checked({ family, bytes: value.subarray(at), hasPaths: session.receivesPaths.has(family) }, Update.optionalAttribute);

@@ -1,8 +1,8 @@
-// UPDATE as it is sent: as many prefixes in a message as fit.
+// Encodes UPDATE messages, with as many prefixes in each as fit.
 import { type AsSegment, type Attributes, Type } from "../model/attributes.ts";
 import { afiOf, type Family, IPV4, UNICAST } from "../model/family.ts";
-import { frame, HEADER, LONGEST, MessageType } from "./frame.ts";
-import { LONGEST_PREFIX } from "./nlri.ts";
+import { frame, HEADER, MAX_MESSAGE_LENGTH, MessageType } from "./frame.ts";
+import { MAX_PREFIX_BYTES } from "./nlri.ts";
 import { AS_TRANS } from "./open.ts";
 
 /** What the encoding depends on. */
@@ -11,10 +11,10 @@ export interface Encoding {
   sendsPaths: ReadonlySet<Family>;
 }
 
-/** Prefixes to send, each written where it belongs. */
+/** A list of prefixes that are written directly into the message. */
 export interface Prefixes {
   readonly count: number;
-  /** Writes the n-th, with the number of its path where the session has them. @returns where it ends */
+  /** Writes the nth prefix, with its path identifier under ADD-PATH. Returns the end offset. */
   write(n: number, into: Uint8Array, at: number): number;
 }
 
@@ -61,26 +61,23 @@ export function encodeAttributes(a: Attributes, fourOctetAs: boolean): Uint8Arra
   return Uint8Array.from(out);
 }
 
-/** A message that is filled from front to back. */
-const buffer = new Uint8Array(LONGEST);
+/** A scratch buffer for the current message. */
+const buffer = new Uint8Array(MAX_MESSAGE_LENGTH);
 const u16At = (at: number, n: number) => {
   buffer[at] = n >> 8;
   buffer[at + 1] = n & 0xff;
 };
 
 /** Writes as many prefixes as fit from `from` on; returns the first that didn't, and where the last ends. */
-function fill(prefixes: Prefixes, from: number, start: number, room: number): { next: number; end: number } {
+function fill(prefixes: Prefixes, from: number, start: number, limit: number): { next: number; end: number } {
   let [next, end] = [from, start];
-  while (next < prefixes.count && end + LONGEST_PREFIX <= room) end = prefixes.write(next++, buffer, end);
+  while (next < prefixes.count && end + MAX_PREFIX_BYTES <= limit) end = prefixes.write(next++, buffer, end);
   return { next, end };
 }
 
 const finish = (length: number) => frame(MessageType.update, buffer.subarray(HEADER, length));
 
-/**
- * Messages that announce prefixes with the same attributes; undefined where the
- * attributes leave no room for a prefix.
- */
+/** Announces prefixes with the same attributes. Returns undefined if the attributes leave no space for a prefix. */
 export function announce(family: Family, attributes: Attributes, prefixes: Prefixes, { fourOctetAs }: Encoding): Uint8Array[] | undefined {
   const { nextHop } = attributes;
   const plain = family === IPV4 && nextHop.length === 4;
@@ -91,23 +88,23 @@ export function announce(family: Family, attributes: Attributes, prefixes: Prefi
   u16At(HEADER, 0);
   if (plain) {
     const start = ATTRIBUTES + list.length;
-    if (start + LONGEST_PREFIX > LONGEST) return undefined;
+    if (start + MAX_PREFIX_BYTES > MAX_MESSAGE_LENGTH) return undefined;
     for (let at = 0; at < prefixes.count; ) {
       u16At(HEADER + 2, list.length);
       buffer.set(list, ATTRIBUTES);
-      const { next, end } = fill(prefixes, at, start, LONGEST);
+      const { next, end } = fill(prefixes, at, start, MAX_MESSAGE_LENGTH);
       messages.push(finish(end));
       at = next;
     }
     return messages;
   }
-  // The prefixes stand in an attribute, which has to be the first (RFC 7606 section 5.1).
+  // MP_REACH_NLRI must be the first attribute (RFC 7606 section 5.1).
   const head = [OPTIONAL | EXTENDED, Type.mpReach, 0, 0, 0, afiOf[family], UNICAST, nextHop.length, ...nextHop, 0];
-  const room = LONGEST - list.length;
-  if (ATTRIBUTES + head.length + LONGEST_PREFIX > room) return undefined;
+  const limit = MAX_MESSAGE_LENGTH - list.length;
+  if (ATTRIBUTES + head.length + MAX_PREFIX_BYTES > limit) return undefined;
   for (let at = 0; at < prefixes.count; ) {
     buffer.set(head, ATTRIBUTES);
-    const { next, end } = fill(prefixes, at, ATTRIBUTES + head.length, room);
+    const { next, end } = fill(prefixes, at, ATTRIBUTES + head.length, limit);
     u16At(ATTRIBUTES + 2, end - ATTRIBUTES - 4);
     buffer.set(list, end);
     u16At(HEADER + 2, end + list.length - ATTRIBUTES);
@@ -117,13 +114,12 @@ export function announce(family: Family, attributes: Attributes, prefixes: Prefi
   return messages;
 }
 
-/** Messages that withdraw prefixes. */
 export function withdraw(family: Family, prefixes: Prefixes): Uint8Array[] {
   const messages: Uint8Array[] = [];
   for (let at = 0; at < prefixes.count; ) {
     if (family === IPV4) {
       const start = HEADER + 2;
-      const { next, end } = fill(prefixes, at, start, LONGEST - 2);
+      const { next, end } = fill(prefixes, at, start, MAX_MESSAGE_LENGTH - 2);
       u16At(HEADER, end - start);
       u16At(end, 0);
       messages.push(finish(end + 2));
@@ -133,7 +129,7 @@ export function withdraw(family: Family, prefixes: Prefixes): Uint8Array[] {
     const [start, head] = [HEADER + 4, [OPTIONAL | EXTENDED, Type.mpUnreach, 0, 0, 0, afiOf[family], UNICAST]];
     u16At(HEADER, 0);
     buffer.set(head, start);
-    const { next, end } = fill(prefixes, at, start + head.length, LONGEST);
+    const { next, end } = fill(prefixes, at, start + head.length, MAX_MESSAGE_LENGTH);
     u16At(start + 2, end - start - 4);
     u16At(HEADER + 2, end - start);
     messages.push(finish(end));
@@ -142,7 +138,6 @@ export function withdraw(family: Family, prefixes: Prefixes): Uint8Array[] {
   return messages;
 }
 
-/** Says that all routes of the family have been sent. */
 export function endOfRib(family: Family): Uint8Array {
   const attribute = family === IPV4 ? [] : [OPTIONAL, Type.mpUnreach, 3, 0, afiOf[family], UNICAST];
   return frame(MessageType.update, Uint8Array.from([0, 0, 0, attribute.length, ...attribute]));

@@ -29,7 +29,7 @@ const make = async (name: string, spec: object): Promise<void> => {
     metadata: { name },
     spec,
   });
-  // A definition is served soon after it is there.
+  // Retry until the CRD is served.
   if (code === 404) await make(name, spec);
 };
 await make("v4", { cidr: "10.7.0.0/16" });

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { type CalicoPolicy, calicoPolicy } from "./calico.ts";
 
-test("a rule about requests, which only upstream's definitions let in, allows nothing", () => {
+test("an HTTP rule, which only upstream's CRDs accept, allows nothing", () => {
   const ingress = [
     { action: "Allow", http: { methods: ["GET"] } },
     { action: "Allow", protocol: "TCP" },

@@ -1,4 +1,4 @@
-// Calico's resources (projectcalico.org/v3) as the calculation graph knows them.
+// Converts Calico's resources (projectcalico.org/v3) to the calculation graph's model.
 import type { KubeObject } from "../../../api/object.ts";
 import { formatAddress, type Network, networkOf, parseAddress, parseNetwork, widthOf } from "../../../api/rules/ip.ts";
 import { and, type Labels, type Selector } from "../model/selector.ts";
@@ -43,7 +43,7 @@ interface CalicoRule {
   notICMP?: IcmpMatch;
   source?: CalicoEntity;
   destination?: CalicoEntity;
-  /** What a request has to be like. Nothing here reads requests, so such a rule allows none. */
+  /** HTTP matching is not supported, so such rules are dropped. */
   http?: object;
 }
 
@@ -53,7 +53,7 @@ export interface CalicoPolicy extends KubeObject {
     tier?: string;
     order?: number;
     selector?: string;
-    /** Of global policies alone. */
+    /** Only global policies have this. */
     namespaceSelector?: string;
     serviceAccountSelector?: string;
     doNotTrack?: boolean;
@@ -87,11 +87,11 @@ export interface CalicoTier extends KubeObject {
 
 const hasNamespace: Selector = { op: "has", key: NAMESPACE };
 
-/** In an expression about namespaces all() means what is in one, and global() what is in none. */
-const ofNamespaces = (text: string): Selector =>
+/** In a namespace selector, all() matches all namespaced objects, and global() all others. */
+const parseNamespaceSelector = (text: string): Selector =>
   parseSelector(text, { prefix: NAMESPACE_PREFIX, all: hasNamespace, global: { op: "not", term: hasNamespace } });
 
-const ofAccounts = (text: string): Selector => parseSelector(text, { prefix: SERVICE_ACCOUNT_PREFIX });
+const parseAccountSelector = (text: string): Selector => parseSelector(text, { prefix: SERVICE_ACCOUNT_PREFIX });
 
 /** "10.0.0.0/8", or one address. */
 export function network(text: string): Network {
@@ -119,15 +119,15 @@ function protocolOf(name: number | string): number {
   return Number(key);
 }
 
-/** Any selector of a namespaced policy's rule is about its own namespace, unless it names others. */
+/** A namespaced policy's selectors are limited to its namespace, unless the rule has a namespaceSelector. */
 function entitySelector(e: CalicoEntity, namespace: string | undefined): Selector | undefined {
   const { selector, notSelector, namespaceSelector, serviceAccounts } = e;
   // In a global policy, notSelector alone also matches addresses that belong to no endpoint.
   if (!selector && !(notSelector && namespace) && !namespaceSelector && !serviceAccounts) return undefined;
   const own: Selector | undefined = namespace ? { op: "in", key: NAMESPACE, values: [namespace] } : undefined;
   return and(
-    namespaceSelector ? ofNamespaces(namespaceSelector) : own,
-    serviceAccounts?.selector ? ofAccounts(serviceAccounts.selector) : undefined,
+    namespaceSelector ? parseNamespaceSelector(namespaceSelector) : own,
+    serviceAccounts?.selector ? parseAccountSelector(serviceAccounts.selector) : undefined,
     serviceAccounts?.names?.length ? { op: "in", key: SERVICE_ACCOUNT, values: [...serviceAccounts.names].sort() } : undefined,
     selector ? parseSelector(selector) : undefined,
     // Both must hold for the same object, where a pod and a network set share an address.
@@ -140,7 +140,7 @@ function entity(e: CalicoEntity | undefined, namespace: string | undefined, isDe
   if (e.services?.name) {
     const service = `${e.services.namespace ?? namespace ?? "default"}/${e.services.name}`;
     const selector: Selector = { op: "in", key: SERVICE, values: [service] };
-    // What clients send to a Service goes to its ports; what comes from one has any.
+    // A destination Service also restricts the ports, but a source Service does not.
     return isDestination ? { selector, ports: [servicePort(service)] } : { selector };
   }
   const selector = entitySelector(e, namespace);
@@ -189,8 +189,8 @@ export function calicoPolicy(policy: CalicoPolicy): Policy {
     ...(spec.applyOnForward ? { forward: true } : {}),
     selector: and(
       namespace ? { op: "in", key: NAMESPACE, values: [namespace] } : undefined,
-      spec.namespaceSelector ? ofNamespaces(spec.namespaceSelector) : undefined,
-      spec.serviceAccountSelector ? ofAccounts(spec.serviceAccountSelector) : undefined,
+      spec.namespaceSelector ? parseNamespaceSelector(spec.namespaceSelector) : undefined,
+      spec.serviceAccountSelector ? parseAccountSelector(spec.serviceAccountSelector) : undefined,
       parseSelector(spec.selector ?? ""),
     ),
     ...(types.includes("Ingress") ? { ingress: rules("ingress") } : {}),
@@ -198,8 +198,8 @@ export function calicoPolicy(policy: CalicoPolicy): Policy {
   };
 }
 
-/** The profile by which what no policy is about may pass. */
-export const OPEN_PROFILE = "projectcalico-default-allow";
+/** The profile that allows traffic to which no policy applies. */
+export const DEFAULT_ALLOW_PROFILE = "projectcalico-default-allow";
 
 const isInterfaceName = (name: string): boolean => /^[^\s/"\p{Cc}]+$/u.test(name) && Buffer.byteLength(name) <= 15;
 
@@ -217,7 +217,7 @@ export function checkHostEndpoint({ spec }: CalicoHostEndpoint): void {
 /** The addresses of a host's interfaces, by interface name. */
 export type Interfaces = Readonly<Record<string, readonly string[]>>;
 
-/** @param own those of the endpoint's node, if that is this one */
+/** @param own this node's interfaces, if the endpoint is local */
 export function hostEndpointMember({ metadata, spec }: CalicoHostEndpoint, own: Interfaces = {}): Member {
   const addresses = (spec.expectedIPs ?? []).flatMap((text) => {
     const address = parseAddress(text);
@@ -230,7 +230,7 @@ export function hostEndpointMember({ metadata, spec }: CalicoHostEndpoint, own: 
     ports: (spec.ports ?? []).map(({ name, protocol, port }) => ({ name, protocol: protocolOf(protocol), port })),
     host: {
       interfaces: spec.interfaceName ? [spec.interfaceName] : Object.keys(own).filter(isExpected),
-      open: spec.profiles?.includes(OPEN_PROFILE) ?? false,
+      open: spec.profiles?.includes(DEFAULT_ALLOW_PROFILE) ?? false,
     },
   };
 }

@@ -41,7 +41,7 @@ test("an administrator's rules come before a namespace's own policies, and basel
   // The lowest priority comes first.
   expect(allows(undefined, policy("Admin", 10, deny), policy("Admin", 9, accept))).toBe(true);
   expect([allows(undefined, policy("Baseline", 1, deny)), allows(true, policy("Baseline", 1, deny))]).toEqual([false, true]);
-  // Who is no peer of a rule is none of its business.
+  // A rule does not affect pods that are not its peers.
   expect(allows(undefined, policy("Admin", 10, { ingress: [{ action: "Deny", from: [{ namespaces: inX }] }] }))).toBe(true);
 });
 
@@ -60,7 +60,7 @@ test("ports are given by number, range or name, and to the outside by networks",
   expect(allows(undefined, away)).toBe(false);
 });
 
-test("a peer of a kind that isn't known is named, instead of meaning everybody", () => {
+test("an unknown kind of peer is an error, and does not match everything", () => {
   const peers = [{ domainNames: ["example.com"] }] as never;
   expect(() => clusterNetworkPolicy(policy("Admin", 1, { egress: [{ action: "Accept", to: peers }] }))).toThrow(
     'peers by "domainNames" are not supported',

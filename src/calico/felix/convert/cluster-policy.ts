@@ -1,5 +1,4 @@
-// ClusterNetworkPolicies as the calculation graph knows them. Those of the tier Admin
-// come before all other policies, those of Baseline after them.
+// Converts ClusterNetworkPolicies. The Admin tier comes before all other policies, and Baseline after them.
 import type { KubeObject } from "../../../api/object.ts";
 import { parseNetwork } from "../../../api/rules/ip.ts";
 import type {
@@ -26,7 +25,7 @@ import { allPods } from "./kubernetes.ts";
 
 const actions: Readonly<Record<ClusterPolicyRule["action"], Action>> = { Accept: "allow", Deny: "deny", Pass: "pass" };
 
-/** Throws a RangeError for a peer of a kind that isn't known here: without it the rule would mean others. */
+/** Throws a RangeError for an unknown kind of peer, because ignoring it would change the rule's meaning. */
 function peerMatch(peer: ClusterPolicyPeer): EntityMatch {
   if (peer.networks) return { nets: peer.networks.map(parseNetwork) };
   const [kind] = Object.keys(peer);
@@ -44,13 +43,12 @@ function peerMatch(peer: ClusterPolicyPeer): EntityMatch {
 const portMatch = ({ number, range }: DestinationPort): PortMatch =>
   range ? { first: range.start, last: range.end } : { first: number!, last: number! };
 
-/** Protocols with what a rule says of their ports. */
 function portsOf({ destinationNamedPort: name, ...by }: ClusterPolicyProtocol): { protocol: number; ports?: PortMatch[] }[] {
-  // A container gives a name to a port of one protocol; which, the rule leaves open.
+  // A named port can have any protocol.
   if (name) return ["tcp", "udp", "sctp"].map((protocol) => ({ protocol: protocols[protocol]!, ports: [name] }));
-  return Object.entries(by).map(([protocol, said]) => ({
+  return Object.entries(by).map(([protocol, match]) => ({
     protocol: protocols[protocol]!,
-    ...(said.destinationPort ? { ports: [portMatch(said.destinationPort)] } : {}),
+    ...(match.destinationPort ? { ports: [portMatch(match.destinationPort)] } : {}),
   }));
 }
 

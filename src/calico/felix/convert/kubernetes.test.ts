@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import { memberOfPod, networkPolicy } from "./kubernetes.ts";
 
-test("a peer that can't be read lets nobody in, and the rest of its policy holds", () => {
+test("an invalid peer matches nothing, and the rest of its policy applies", () => {
   const rules = (...cidrs: string[]) =>
     networkPolicy({
       metadata: { name: "p", namespace: "x" },
@@ -12,7 +12,7 @@ test("a peer that can't be read lets nobody in, and the rest of its policy holds
   expect(rules("10.0.0.300/8", "10.0.0.0/8")).toHaveLength(1);
 });
 
-test("pods on the node's network, and those that have ended, are nobody that a policy can be about", () => {
+test("host-network and terminated pods are not endpoints", () => {
   const pod = (spec: object, phase: string) =>
     ({
       metadata: { name: "p", namespace: "x" },

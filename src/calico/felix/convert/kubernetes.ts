@@ -1,4 +1,4 @@
-// Kubernetes' objects as the calculation graph knows them.
+// Converts pods and Kubernetes NetworkPolicies to the calculation graph's model.
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
@@ -22,29 +22,29 @@ import {
   SERVICE_ACCOUNT_PREFIX,
 } from "../model/types.ts";
 
-/** Where Calico puts Kubernetes' policies among those of the tier. */
+/** Calico's order for Kubernetes policies in the default tier. */
 const ORDER = 1000;
 
 const inNamespace = (namespace: string): Selector => ({ op: "in", key: NAMESPACE, values: [namespace] });
-/** Selectors of Kubernetes mean pods, and not Calico's sets of networks. */
+/** Kubernetes selectors only match pods, never network sets. */
 export const allPods: Selector = { op: "in", key: ORCHESTRATOR, values: [KUBERNETES] };
 
 const withPrefix = (prefix: string, labels: Readonly<Record<string, string>> = {}) =>
   Object.fromEntries(Object.entries(labels).map(([key, value]) => [prefix + key, value]));
 
-/** What all of a namespace inherit. */
+/** Returns the labels that endpoints inherit from their namespace. */
 export const namespaceLabels = (name: string, labels?: Readonly<Record<string, string>>) => ({
   ...withPrefix(NAMESPACE_PREFIX, { ...labels, "projectcalico.org/name": name }),
   [NAMESPACE]: name,
 });
 
-/** What all of a service account inherit. */
+/** Returns the labels that pods inherit from their service account. */
 export const accountLabels = (name: string, labels?: Readonly<Record<string, string>>) => ({
   ...withPrefix(SERVICE_ACCOUNT_PREFIX, labels),
   [SERVICE_ACCOUNT]: name,
 });
 
-/** The addresses that a pod has to itself; none while it has no network, or after its end. */
+/** Host-network and terminated pods have none. */
 export function podAddresses(pod: coreV1.Pod): string[] {
   if (pod.spec.hostNetwork || isTerminal(pod)) return [];
   const { podIP, podIPs = podIP ? [{ ip: podIP }] : [] } = pod.status ?? {};
@@ -54,7 +54,7 @@ export function podAddresses(pod: coreV1.Pod): string[] {
   });
 }
 
-/** Undefined for pods that no policy can be about: those without an address of their own. */
+/** Returns undefined for a pod without an address of its own. */
 export function memberOfPod(pod: coreV1.Pod, inherited: Labels, addresses: readonly string[] = podAddresses(pod)): Member | undefined {
   if (addresses.length === 0) return undefined;
   const ports = lasting(pod.spec).flatMap((c) =>
@@ -69,7 +69,7 @@ export function memberOfPod(pod: coreV1.Pod, inherited: Labels, addresses: reado
 type Peer = networkingV1.NetworkPolicyPeer;
 type Port = networkingV1.NetworkPolicyPort;
 
-/** What a peer's two selectors mean: without one for namespaces, the policy's own. */
+/** Without a namespaceSelector, a peer is limited to the policy's namespace. */
 function peerSelector({ podSelector, namespaceSelector }: Peer, namespace: string): Selector {
   const pods = podSelector && fromLabelSelector(podSelector);
   return namespaceSelector
@@ -85,11 +85,8 @@ function peerMatch(peer: Peer, namespace: string): EntityMatch {
   return { nets: [network(ipBlock.cidr)], ...(ipBlock.except?.length ? { notNets: ipBlock.except.map(network) } : {}) };
 }
 
-/**
- * Without those that can't be read, as clusters stored them before their apiserver
- * checked: they mean nobody, and the rest of the policy holds.
- */
-const readable = (peers: readonly Peer[], namespace: string): EntityMatch[] =>
+/** Skips invalid peers, which older API servers accepted. They match nothing, and the rest of the policy applies. */
+const validPeers = (peers: readonly Peer[], namespace: string): EntityMatch[] =>
   peers.flatMap((peer) => {
     try {
       return [peerMatch(peer, namespace)];
@@ -102,7 +99,7 @@ const readable = (peers: readonly Peer[], namespace: string): EntityMatch[] =>
 const portMatch = ({ port, endPort }: Port): PortMatch | undefined =>
   typeof port === "number" ? { first: port, last: endPort ?? port } : port || undefined;
 
-/** Ports by protocol; all ports of one that is named without any. */
+/** Groups ports by protocol. Undefined means all ports. */
 function portMatches(ports: readonly Port[]): [protocol: number, ports: readonly PortMatch[] | undefined][] {
   const found = new Map<number, PortMatch[] | undefined>();
   for (const port of ports) {
@@ -116,7 +113,7 @@ function portMatches(ports: readonly Port[]): [protocol: number, ports: readonly
 
 /** A rule of Kubernetes allows each of its peers each of its ports. */
 function rulesOf(peers: readonly Peer[], ports: readonly Port[], namespace: string, direction: "ingress" | "egress", path: string): Rule[] {
-  const ends: (EntityMatch | undefined)[] = peers.length > 0 ? readable(peers, namespace) : [undefined];
+  const ends: (EntityMatch | undefined)[] = peers.length > 0 ? validPeers(peers, namespace) : [undefined];
   const by = ports.length > 0 ? portMatches(ports) : [undefined];
   return ends.flatMap((peer) =>
     by.map((entry): Rule => {
@@ -137,7 +134,7 @@ function rulesOf(peers: readonly Peer[], ports: readonly Port[], namespace: stri
 export const networkPolicyName = ({ metadata }: networkingV1.NetworkPolicy): string =>
   `NetworkPolicy ${metadata.namespace}/${metadata.name}`;
 
-/** Throws a SelectorError where it can't be told which pods the policy is for. */
+/** Throws SelectorError for an invalid podSelector. */
 export function networkPolicy(policy: networkingV1.NetworkPolicy): Policy {
   const { metadata, spec } = policy;
   const namespace = metadata.namespace!;

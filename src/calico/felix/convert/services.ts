@@ -4,7 +4,7 @@ import { serviceOf } from "../../../api/rules/endpoint-slices.ts";
 import { formatAddress, parseAddress } from "../../../api/rules/ip.ts";
 import { type Member, type Policy, protocols, SERVICE, servicePort } from "../model/types.ts";
 
-/** Undefined for what belongs to no Service. */
+/** Returns undefined for a slice without a Service. */
 export function memberOfSlice(slice: discoveryV1.EndpointSlice): Member | undefined {
   const service = serviceOf(slice);
   if (!service) return undefined;

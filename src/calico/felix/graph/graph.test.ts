@@ -28,13 +28,13 @@ const flat = (changes: ReturnType<Graph["takeChanges"]>) => ({
   members: [...changes.members].sort(),
 });
 
-test("a change touches what it concerns and nothing else", () => {
+test("a change only affects what depends on it", () => {
   const graph = new Graph();
   graph.setPolicy("web", policy("web", "app == 'web'", "app == 'client'"));
   graph.setPolicy("db", policy("db", "app == 'db'", "app == 'web'"));
   for (const [i, app] of ["web", "client", "other"].entries()) graph.setMember(app, member("x", { app }, i + 1), true);
   graph.setMember("far", member("x", { app: "far" }, 9));
-  // Nobody here is a db, so its rules need nothing in the kernel.
+  // No local endpoint is a db, so that policy is inactive.
   expect(flat(graph.takeChanges())).toEqual({
     endpoints: ["client", "other", "web"],
     policies: ["web"],
@@ -52,7 +52,7 @@ test("a change touches what it concerns and nothing else", () => {
   graph.setMember("other", member("x", { app: "db" }, 3), true);
   expect(flat(graph.takeChanges())).toEqual({ endpoints: ["other"], policies: ["db"], members: ["other", "web"] });
 
-  // Other rules are the policy's own matter.
+  // Changing a policy's rules does not affect its endpoints.
   graph.setPolicy("web", policy("web", "app == 'web'", "app == 'other'"));
   expect(flat(graph.takeChanges())).toEqual({ endpoints: [], policies: ["web"], members: ["client", "far"] });
   graph.setPolicy("web", undefined);
@@ -121,7 +121,7 @@ test("any history of changes leaves the kernel with what a new start would give 
           take(graph, s);
           last.set("policy" in s ? s.policy.name : `pod${s.pod}`, s);
         }
-        table.follow(graph, graph.takeChanges());
+        table.update(graph, graph.takeChanges());
         const script = table.table.script();
         if (!script) continue;
         kernel.apply(script.text);
@@ -131,7 +131,7 @@ test("any history of changes leaves the kernel with what a new start would give 
       const expected = new FakeNft();
       const other = new PolicyTable("IPv4", options);
       for (const s of last.values()) take(fresh, s);
-      other.follow(fresh, fresh.takeChanges());
+      other.update(fresh, fresh.takeChanges());
       expected.apply(other.table.script()!.text);
       expect(kernel.state).toEqual(expected.state);
     }),

@@ -1,7 +1,5 @@
-// The calculation graph: endpoints, labels, policies and tiers come in, and out
-// comes what a dataplane has to have: which policies each endpoint of this node
-// has, in order, and who is in the sets that their rules name. It has no I/O, and
-// a change costs what it concerns.
+// Felix's calculation graph. From endpoints, policies and tiers, it incrementally computes each local endpoint's
+// ordered policies, and the members of the IP sets that their rules use. It does no I/O.
 import { contains, type Network, parseAddress } from "../../../api/rules/ip.ts";
 import type { Selector } from "../model/selector.ts";
 import {
@@ -16,16 +14,16 @@ import {
   type Stage,
   type Tier,
 } from "../model/types.ts";
-import { type Selection, Selections } from "./selections.ts";
+import { LabelIndex, type Selection } from "./label-index.ts";
 
-/** The policies of a tier that are for an endpoint, in order. */
+/** A tier's policies that select an endpoint, in order. */
 export interface TierPolicies {
   readonly tier: Tier;
   readonly policies: readonly Policy[];
 }
 
-/** What holds for an endpoint of this node; a direction without tiers allows all. */
-export interface Applied extends Readonly<Record<Direction, readonly TierPolicies[]>> {
+/** A local endpoint's policies. A direction without tiers allows everything. */
+export interface EndpointPolicies extends Readonly<Record<Direction, readonly TierPolicies[]>> {
   readonly member: Member;
 }
 
@@ -33,11 +31,11 @@ export interface Applied extends Readonly<Record<Direction, readonly TierPolicie
 export interface Changes {
   /** Endpoints of this node. */
   readonly endpoints: ReadonlySet<string>;
-  /** Policies of at least one endpoint of this node, now or before. */
+  /** Policies that are or were active on this node. */
   readonly policies: ReadonlySet<string>;
   /** Members of the policies' sets, now or before. */
   readonly members: ReadonlySet<string>;
-  /** Selections whose networks are others. */
+  /** Selections whose networks have changed. */
   readonly networks: ReadonlySet<Selection>;
 }
 
@@ -54,8 +52,7 @@ interface ActivePolicy {
   readonly ports: readonly string[];
 }
 
-/** The tier that Kubernetes' policies are in. */
-const builtin: ReadonlyMap<string, Tier> = new Map(
+const builtinTiers: ReadonlyMap<string, Tier> = new Map(
   [
     { name: ADMIN_TIER, order: 1000, defaultAction: "pass" as const },
     { name: DEFAULT_TIER, order: 1_000_000, defaultAction: "deny" as const },
@@ -88,8 +85,8 @@ function compare<T extends { order?: number; name: string; sortKey?: string }>(a
 
 const passes = (policy: Policy): boolean => rulesOf(policy).some((r) => r.action === "pass");
 
-/** Whether endpoints have to do nothing when one policy of theirs becomes the other: its rules are its own matter, but where they lead to the next tier. */
-const sameFrame = (a: Policy, b: Policy): boolean =>
+/** Whether replacing a policy leaves its endpoints' chains unchanged. Rules only matter if they pass, because those are inlined. */
+const sameEndpointChains = (a: Policy, b: Policy): boolean =>
   a.tier === b.tier &&
   a.stage === b.stage &&
   a.forward === b.forward &&
@@ -100,11 +97,11 @@ const sameFrame = (a: Policy, b: Policy): boolean =>
   !passes(b);
 
 export class Graph {
-  readonly #tiers = new Map<string, Tier>(builtin);
+  readonly #tiers = new Map<string, Tier>(builtinTiers);
   readonly #policies = new Map<string, { policy: Policy; selection: Selection }>();
-  /** Names of the policies that a selection is of. */
+  /** The names of the policies that use each selection. */
   readonly #bySelection = new Map<Selection, Set<string>>();
-  /** Those with an endpoint on this node. */
+  /** The policies that select a local endpoint. */
   readonly #active = new Map<string, ActivePolicy>();
   readonly #members = new Map<string, Member>();
   readonly #local = new Map<string, Member>();
@@ -112,47 +109,47 @@ export class Graph {
   readonly #byAddress = new Map<string, string[]>();
   /** Keys of members that have networks. */
   readonly #withNets = new Set<string>();
-  /** What endpoint() has said since the last change. */
-  readonly #applied = new Map<string, Applied>();
+  /** Caches endpoint() until the next change. */
+  readonly #endpointCache = new Map<string, EndpointPolicies>();
   readonly #portUses = new Map<string, number>();
   #changes = noChanges();
 
-  /** Which endpoints of this node each policy is for. */
-  readonly #applying = new Selections((endpoint, selection) => {
+  /** Matches policies' selectors against local endpoints. */
+  readonly #policyIndex = new LabelIndex((endpoint, selection) => {
     this.#changes.endpoints.add(endpoint);
     for (const name of this.#bySelection.get(selection) ?? []) this.#stale.add(name);
   });
-  /** Who is in the sets of active policies. */
-  readonly #sets = new Selections((member, selection) => {
+  /** Matches active rules' selectors against all members. */
+  readonly #ipSetIndex = new LabelIndex((member, selection) => {
     this.#changes.members.add(member);
     if (this.#members.get(member)?.nets) this.#changes.networks.add(selection);
   });
   /** Policies that may have become active or ceased to be. */
   readonly #stale = new Set<string>();
 
-  /** Something that rules can mean; undefined when it is gone. `local` are endpoints of this node. */
+  /** Adds, updates or (with undefined) removes a member. `local` marks this node's endpoints. */
   setMember(key: string, member: Member | undefined, local = false): void {
-    this.#applied.clear();
+    this.#endpointCache.clear();
     const before = this.#members.get(key);
     if (before === undefined && member === undefined) return;
     this.#changes.members.add(key);
     if (before?.nets) this.#networksChanged(key);
-    this.#place(key, before, member);
+    this.#indexAddresses(key, before, member);
     if (member) this.#members.set(key, member);
     else this.#members.delete(key);
-    this.#sets.set(key, member?.labels);
+    this.#ipSetIndex.set(key, member?.labels);
     if (member?.nets) this.#networksChanged(key);
     if (local && member) {
       this.#local.set(key, member);
       this.#changes.endpoints.add(key);
-      this.#applying.set(key, member.labels);
+      this.#policyIndex.set(key, member.labels);
     } else if (this.#local.delete(key)) {
       this.#changes.endpoints.add(key);
-      this.#applying.set(key, undefined);
+      this.#policyIndex.set(key, undefined);
     }
   }
 
-  #place(key: string, before: Member | undefined, member: Member | undefined): void {
+  #indexAddresses(key: string, before: Member | undefined, member: Member | undefined): void {
     for (const address of before?.addresses ?? []) {
       const others = (this.#byAddress.get(address) ?? []).filter((k) => k !== key);
       if (others.length > 0) this.#byAddress.set(address, others);
@@ -163,7 +160,7 @@ export class Graph {
     else this.#withNets.delete(key);
   }
 
-  /** All that has the address, sets of networks among them. */
+  /** Returns the members that have or contain an address. */
   membersAt(address: string): Member[] {
     const parsed = parseAddress(address);
     const inNets = [...this.#withNets].filter((key) => parsed && this.#members.get(key)!.nets!.some((n) => contains(n, parsed)));
@@ -176,24 +173,24 @@ export class Graph {
   }
 
   /** The pod of this node that has the address. */
-  endpointAt(address: string): Applied | undefined {
+  endpointAt(address: string): EndpointPolicies | undefined {
     const key = this.#byAddress.get(address)?.find((k) => this.#local.has(k) && !this.#local.get(k)!.host);
     return key === undefined ? undefined : this.endpoint(key);
   }
 
   #networksChanged(key: string): void {
-    for (const selection of this.#sets.of(key)) this.#changes.networks.add(selection);
+    for (const selection of this.#ipSetIndex.of(key)) this.#changes.networks.add(selection);
   }
 
   setPolicy(name: string, policy: Policy | undefined): void {
-    this.#applied.clear();
+    this.#endpointCache.clear();
     const before = this.#policies.get(name);
     if (before === undefined && policy === undefined) return;
-    // The new one first, so that a selector of both is not forgotten and learnt again.
+    // Add the new selector first, so that an unchanged one is not recomputed.
     if (policy) {
-      const selection = this.#applying.follow(policy.selector);
+      const selection = this.#policyIndex.addSelector(policy.selector);
       this.#policies.set(name, { policy, selection });
-      const touched = before?.selection !== selection || !sameFrame(before.policy, policy);
+      const touched = before?.selection !== selection || !sameEndpointChains(before.policy, policy);
       if (before) this.#forget(name, before.selection, touched ? undefined : selection);
       const names = this.#bySelection.get(selection);
       if (names) names.add(name);
@@ -206,7 +203,7 @@ export class Graph {
     this.#stale.add(name);
   }
 
-  /** `kept`: the selection goes on to be the policy's, with nothing that its endpoints would notice. */
+  /** If the selection equals `kept`, its endpoints are not marked as changed. */
   #forget(name: string, selection: Selection, kept?: Selection): void {
     if (selection !== kept) {
       for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
@@ -214,13 +211,13 @@ export class Graph {
       names.delete(name);
       if (names.size === 0) this.#bySelection.delete(selection);
     }
-    this.#applying.unfollow(selection);
+    this.#policyIndex.removeSelector(selection);
   }
 
   setTier(name: string, tier: Tier | undefined): void {
-    this.#applied.clear();
-    const holds = tier ?? builtin.get(name);
-    if (holds) this.#tiers.set(name, holds);
+    this.#endpointCache.clear();
+    const effective = tier ?? builtinTiers.get(name);
+    if (effective) this.#tiers.set(name, effective);
     else this.#tiers.delete(name);
     for (const { policy, selection } of this.#policies.values())
       if (policy.tier === name) for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
@@ -228,7 +225,7 @@ export class Graph {
 
   /** What has changed since the last call. */
   takeChanges(): Changes {
-    for (const name of this.#stale) this.#settle(name);
+    for (const name of this.#stale) this.#updateActive(name);
     this.#stale.clear();
     const changes = this.#changes;
     this.#changes = noChanges();
@@ -236,7 +233,7 @@ export class Graph {
   }
 
   /** Makes a policy active or not, with the sets that it needs. */
-  #settle(name: string): void {
+  #updateActive(name: string): void {
     const now = this.#policies.get(name);
     const wanted = now && now.selection.members.size > 0 ? now.policy : undefined;
     const before = this.#active.get(name);
@@ -245,9 +242,9 @@ export class Graph {
     if (wanted) {
       const ports = portNamesOf(wanted);
       for (const port of ports) this.#usePort(port, 1);
-      this.#active.set(name, { policy: wanted, selections: selectorsOf(wanted).map((s) => this.#sets.follow(s)), ports });
+      this.#active.set(name, { policy: wanted, selections: selectorsOf(wanted).map((s) => this.#ipSetIndex.addSelector(s)), ports });
     } else this.#active.delete(name);
-    for (const selection of before?.selections ?? []) this.#sets.unfollow(selection);
+    for (const selection of before?.selections ?? []) this.#ipSetIndex.removeSelector(selection);
     for (const port of before?.ports ?? []) this.#usePort(port, -1);
   }
 
@@ -259,7 +256,7 @@ export class Graph {
     for (const [key, member] of this.#members) if (member.ports?.some((p) => p.name === port)) this.#changes.members.add(key);
   }
 
-  /** A policy that an endpoint of this node has. */
+  /** Returns an active policy. */
   policy(name: string): Policy | undefined {
     return this.#active.get(name)?.policy;
   }
@@ -270,10 +267,10 @@ export class Graph {
 
   /** The selectors that have a set and this member in it. */
   setsOf(key: string): readonly Selector[] {
-    return Array.from(this.#sets.of(key), (s) => s.selector);
+    return Array.from(this.#ipSetIndex.of(key), (s) => s.selector);
   }
 
-  /** The networks of all that a selection selects, by key. A member's are others only where the array is. */
+  /** Returns the networks of a selection's members. An unchanged member has the identical array. */
   networksOf(selection: Selection): ReadonlyMap<string, readonly Network[]> {
     const found = new Map<string, readonly Network[]>();
     for (const key of selection.members) {
@@ -288,17 +285,17 @@ export class Graph {
     return this.#portUses.has(name);
   }
 
-  endpoint(key: string, stage: Stage = "local"): Applied | undefined {
-    const known = this.#applied.get(`${stage} ${key}`);
+  endpoint(key: string, stage: Stage = "local"): EndpointPolicies | undefined {
+    const known = this.#endpointCache.get(`${stage} ${key}`);
     if (known) return known;
     const member = this.#local.get(key);
     if (!member) return undefined;
-    const policies = Array.from(this.#applying.of(key), (s) => [...(this.#bySelection.get(s) ?? [])])
+    const policies = Array.from(this.#policyIndex.of(key), (s) => [...(this.#bySelection.get(s) ?? [])])
       .flat()
       .map((name) => this.#policies.get(name)!.policy)
       .filter((p) => (stage === "local" ? !p.stage : stage === "forward" ? !p.stage && p.forward : p.stage === stage));
     const applied = { member, ingress: this.#tiersOf(policies, "ingress"), egress: this.#tiersOf(policies, "egress") };
-    this.#applied.set(`${stage} ${key}`, applied);
+    this.#endpointCache.set(`${stage} ${key}`, applied);
     return applied;
   }
 
@@ -312,7 +309,7 @@ export class Graph {
     }
     return [...byTier]
       .flatMap(([name, found]) => {
-        // Calico leaves out policies of a tier that is not there.
+        // As in Calico, policies of a missing tier are ignored.
         const tier = this.#tiers.get(name);
         return tier ? [{ tier, policies: found.sort(compare) }] : [];
       })
@@ -325,7 +322,7 @@ export class Graph {
       endpoints: this.#local.size,
       policies: this.#policies.size,
       activePolicies: this.#active.size,
-      selectors: this.#sets.size,
+      selectors: this.#ipSetIndex.size,
       tiers: this.#tiers.size,
     };
   }

@@ -1,5 +1,4 @@
-// What policies say of one connection, read from the graph itself: for those who
-// ask whether it may be, and to end the ones that may no longer.
+// Evaluates policies for one connection directly on the graph. Reachability queries, flow logs and conntrack cleanup use it.
 import { type Address, contains, type Family, parseAddress } from "../../../api/rules/ip.ts";
 import { matches } from "../model/selector.ts";
 import type { Direction, EntityMatch, IcmpMatch, Member, Policy, PortMatch, Rule, Tier } from "../model/types.ts";
@@ -7,17 +6,17 @@ import type { Graph, TierPolicies } from "./graph.ts";
 
 export interface Flow {
   readonly family: Family;
-  /** IP's number. */
+  /** The IP protocol number. */
   readonly protocol: number;
   readonly source: string;
   readonly sourcePort?: number;
-  /** After Services have had their say: the endpoint that it goes to. */
+  /** The address after DNAT. */
   readonly destination: string;
   readonly destinationPort?: number;
   readonly icmp?: IcmpMatch;
 }
 
-/** What an end of the connection says, and why. */
+/** The decision at one end of a connection. */
 export interface Verdict {
   readonly allowed: boolean;
   /** The rule that decided. */
@@ -84,10 +83,7 @@ function decide(tiers: readonly TierPolicies[], direction: Direction, flow: Flow
   return last;
 }
 
-/**
- * What this node's endpoints at the two ends say of a flow. An end that is not of
- * this node says nothing, and a pod can't be kept from itself.
- */
+/** Returns the verdicts of the local endpoints at both ends. A pod can always reach itself. */
 export function verdicts(graph: Graph, flow: Flow): Partial<Record<Direction, Verdict>> {
   const end = (address: string, port: number | undefined): End => ({
     address,

@@ -33,7 +33,7 @@ function tokens(source: string): Token[] {
     if (sign !== undefined) found.push({ kind: "sign", text: sign });
     else if (single !== undefined || double !== undefined) found.push({ kind: "text", text: (single ?? double)! });
     else if (call !== undefined) found.push({ kind: "call", text: call, argument: argument ?? "" });
-    // Labels may be called like operators, which only stand after one.
+    // A word is only an operator after a label, so labels may have the same names.
     else if (operator !== undefined && found.at(-1)?.kind === "label")
       found.push({ kind: "operator", text: operator.replace(/\s+/g, " ") });
     else found.push({ kind: "label", text: (label ?? operator)! });
@@ -53,15 +53,15 @@ class Parser {
   #next(): Token {
     return this.#tokens[this.#at++] ?? { kind: "end", text: "the end" };
   }
-  /** Passes the sign if it comes next. */
-  #takes(sign: string): boolean {
+  /** Consumes the next token if it is this punctuation. */
+  #accept(sign: string): boolean {
     const token = this.#tokens[this.#at];
     if (token?.kind !== "sign" || token.text !== sign) return false;
     this.#at++;
     return true;
   }
   #expect(sign: string): void {
-    if (!this.#takes(sign)) throw new SelectorSyntaxError(`expected ${sign}, found ${this.#next().text}`);
+    if (!this.#accept(sign)) throw new SelectorSyntaxError(`expected ${sign}, found ${this.#next().text}`);
   }
   #string(): string {
     const token = this.#next();
@@ -77,18 +77,18 @@ class Parser {
   }
   #or(): Selector {
     const terms = [this.#and()];
-    while (this.#takes("||")) terms.push(this.#and());
+    while (this.#accept("||")) terms.push(this.#and());
     return terms.length === 1 ? terms[0]! : { op: "or", terms };
   }
   #and(): Selector {
     const terms = [this.#operation()];
-    while (this.#takes("&&")) terms.push(this.#operation());
+    while (this.#accept("&&")) terms.push(this.#operation());
     return and(...terms);
   }
 
   #operation(): Selector {
-    if (this.#takes("!")) return { op: "not", term: this.#operation() };
-    if (this.#takes("(")) {
+    if (this.#accept("!")) return { op: "not", term: this.#operation() };
+    if (this.#accept("(")) {
       const inner = this.#or();
       this.#expect(")");
       return inner;
@@ -97,8 +97,8 @@ class Parser {
     if (token.kind === "call") return this.#call(token);
     if (token.kind !== "label") throw new SelectorSyntaxError(`expected a label, found ${token.text}`);
     const key = (this.#options.prefix ?? "") + token.text;
-    if (this.#takes("==")) return { op: "in", key, values: [this.#string()] };
-    if (this.#takes("!=")) return { op: "notin", key, values: [this.#string()] };
+    if (this.#accept("==")) return { op: "in", key, values: [this.#string()] };
+    if (this.#accept("!=")) return { op: "notin", key, values: [this.#string()] };
     const operator = this.#next();
     switch (operator.kind === "operator" ? operator.text : "") {
       case "in":
@@ -128,9 +128,9 @@ class Parser {
   #set(): string[] {
     this.#expect("{");
     const values = new Set<string>();
-    while (!this.#takes("}")) {
+    while (!this.#accept("}")) {
       values.add(this.#string());
-      if (!this.#takes(",")) {
+      if (!this.#accept(",")) {
         this.#expect("}");
         break;
       }

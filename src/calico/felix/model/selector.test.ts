@@ -33,13 +33,13 @@ test("expressions select as Calico reads them", () => {
   for (const [text, selects] of rows) {
     const selector = parseSelector(text);
     expect([text, matches(selector, labels)]).toEqual([text, selects]);
-    // What is written out means the same, and is written alike again.
+    // Formatting is stable across a round trip.
     expect(format(parseSelector(format(selector)))).toBe(format(selector));
   }
   expect(matches(parseSelector("team == 'red'", { prefix: "pcns." }), labels)).toBe(true);
 });
 
-test("what is no expression is refused, with what was found", () => {
+test("invalid expressions are rejected with the unexpected token", () => {
   const rows = [
     "env",
     "env ==",
@@ -58,7 +58,7 @@ test("what is no expression is refused, with what was found", () => {
   expect(() => parseSelector("env == 'a' b")).toThrow("unexpected b at the end of the selector");
 });
 
-test("a selector is looked for by the label that says most", () => {
+test("a selector is indexed by its most selective label", () => {
   const anchors = (text: string) => anchorsOf(parseSelector(text));
   expect(anchors("projectcalico.org/namespace == 'x' && app == 'web'")).toEqual([pairOf("app", "web")]);
   expect(anchors("app in {'a', 'b'} || env == 'c'")).toEqual([pairOf("app", "a"), pairOf("app", "b"), pairOf("env", "c")]);

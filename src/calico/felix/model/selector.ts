@@ -11,7 +11,7 @@ export type Selector =
   | { readonly op: "not"; readonly term: Selector }
   | { readonly op: "and" | "or"; readonly terms: readonly Selector[] };
 
-/** What an object is labelled with: its own and inherited labels, of which the first that has a key counts. */
+/** An object's inherited and own labels, as layers. The first layer with a key wins. */
 export type Labels = readonly Readonly<Record<string, string>>[];
 
 export const all: Selector = { op: "all" };
@@ -49,7 +49,7 @@ export function matches(selector: Selector, labels: Labels): boolean {
   }
 }
 
-/** All of the terms; those that select everything say nothing. */
+/** Builds a flattened conjunction, without all() terms. */
 export function and(...terms: (Selector | undefined)[]): Selector {
   const flat = terms.flatMap((t) => (t === undefined || t.op === "all" ? [] : t.op === "and" ? t.terms : [t]));
   return flat.length === 0 ? all : flat.length === 1 ? flat[0]! : { op: "and", terms: flat };
@@ -57,7 +57,7 @@ export function and(...terms: (Selector | undefined)[]): Selector {
 
 const quoted = (text: string) => (text.includes("'") ? `"${text}"` : `'${text}'`);
 
-/** One text for each meaning that is written alike; what parse reads. */
+/** Returns the canonical text, which parseSelector() accepts. */
 export function format(selector: Selector): string {
   switch (selector.op) {
     case "all":
@@ -82,8 +82,8 @@ export function format(selector: Selector): string {
 export const pairOf = (key: string, value: string): string => `${key}\0${value}`;
 
 /**
- * Labels of which an object must have at least one to be selected; undefined
- * where none can be named. Of several terms it takes the one that says most.
+ * Returns label pairs of which a matching object must have one, or undefined if there are none. For a conjunction, it
+ * picks the most selective term.
  */
 export function anchorsOf(selector: Selector): readonly string[] | undefined {
   switch (selector.op) {
@@ -103,10 +103,10 @@ export function anchorsOf(selector: Selector): readonly string[] | undefined {
   }
 }
 
-/** Labels of namespaces are shared by all that is in them, and tell less apart. */
+/** Inherited labels are shared by many objects, and so are less selective. */
 const isInherited = (s: Selector) => "key" in s && /^(pcns\.|pcsa\.|projectcalico\.org\/)/.test(s.key);
 
-/** The selector that a LabelSelector means, with a prefix before each label. Absent selects nothing there; ask before. Throws a SelectorError. */
+/** Converts a LabelSelector, with a prefix before each label. The caller must handle an absent one. Throws SelectorError. */
 export function fromLabelSelector(selector: metaV1.LabelSelector, prefix = ""): Selector {
   const terms = labelSelectorAsSelector(selector).requirements.map(({ key, operator, values }): Selector => {
     const name = prefix + key;

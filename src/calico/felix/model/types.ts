@@ -1,5 +1,4 @@
-// What the calculation graph knows: policies of Kubernetes and of Calico in one
-// form, and the endpoints that they are about.
+// The calculation graph's model, which is common to Kubernetes and Calico policies.
 import type { Family, Network } from "../../../api/rules/ip.ts";
 import type { Labels, Selector } from "./selector.ts";
 
@@ -8,10 +7,10 @@ export type Direction = "ingress" | "egress";
 /** "log" goes on with the next rule, "pass" with the next tier. */
 export type Action = "allow" | "deny" | "log" | "pass";
 
-/** A port by number, several, or the name that an endpoint has for one. */
+/** A port range, or a named port. */
 export type PortMatch = { readonly first: number; readonly last: number } | string;
 
-/** One end of a connection. All that is given has to hold. */
+/** Matches the source or the destination. All given fields must match. */
 export interface EntityMatch {
   /** One of these networks. */
   readonly nets?: readonly Network[];
@@ -31,39 +30,38 @@ export interface IcmpMatch {
 export interface Rule {
   readonly action: Action;
   readonly family?: Family;
-  /** IP's number of the protocol. */
+  /** The IP protocol number. */
   readonly protocol?: number;
   readonly notProtocol?: number;
   readonly icmp?: IcmpMatch;
   readonly notIcmp?: IcmpMatch;
   readonly source?: EntityMatch;
   readonly destination?: EntityMatch;
-  /** Where it stands in its policy: "spec.ingress[0]". */
+  /** The rule's path in its policy, such as "spec.ingress[0]". */
   readonly path: string;
 }
 
 /**
- * When policies are asked about packets of a host's interface: what ends or begins
- * on the host, what it forwards, and before connections are translated or tracked.
- * Pods have the first alone.
+ * The points at which a host endpoint's policies apply: local traffic, forwarded traffic, before DNAT, and before
+ * conntrack. Pods only have "local".
  */
 export type Stage = "local" | "forward" | "preDnat" | "untracked";
 
 export interface Policy {
-  /** As users know it: "NetworkPolicy default/allow". Tells policies apart. */
+  /** A unique display name, such as "NetworkPolicy default/allow". */
   readonly name: string;
   readonly tier: string;
   /** Those without one come last; equal ones go by `sortKey`, or else by name. */
   readonly order?: number;
   /** As upstream breaks ties: "NAME/NAMESPACE/KIND". */
   readonly sortKey?: string;
-  /** Of host endpoints alone; without it, it has its say where connections are known. */
+  /** Only for host endpoints. It is absent for normal policies. */
   readonly stage?: "preDnat" | "untracked";
-  /** Also for what a host forwards. */
+  /** Calico's applyOnForward. */
   readonly forward?: true;
   /** Which endpoints it is for. */
   readonly selector: Selector;
-  /** Absent where the policy says nothing of a direction; without rules it denies all. */
+  /** Absent if the policy does not apply to that direction. */
   readonly ingress?: readonly Rule[];
   readonly egress?: readonly Rule[];
 }
@@ -71,7 +69,7 @@ export interface Policy {
 export interface Tier {
   readonly name: string;
   readonly order?: number;
-  /** For endpoints that a policy of the tier is for, where no rule had a say. */
+  /** Applies if the tier's policies select an endpoint, but no rule matches. */
   readonly defaultAction: "deny" | "pass";
 }
 
@@ -82,16 +80,16 @@ export interface NamedPort {
 }
 
 export interface HostInterface {
-  /** "*" for all but pods' that no other endpoint names. */
+  /** "*" means all interfaces, except those of pods and of other host endpoints. */
   readonly interfaces: readonly string[];
-  /** Whether what no policy is about may pass. */
+  /** Whether traffic to which no policy applies is allowed. */
   readonly open: boolean;
 }
 
-/** What selectors can mean: a pod, an interface of a host, or a set of networks. */
+/** Anything that a selector can match: a pod, a host endpoint, or a network set. */
 export interface Member {
   readonly labels: Labels;
-  /** As the kernel writes them. */
+  /** In canonical form. */
   readonly addresses: readonly string[];
   readonly nets?: readonly Network[];
   readonly ports?: readonly NamedPort[];
@@ -110,19 +108,19 @@ export const protocols: Readonly<Record<string, number>> = {
 /** Protocols whose packets have ports. */
 export const withPorts: readonly number[] = [6, 17, 132, 136];
 
-/** Labels that Calico gives to what it knows, in its words. */
+/** The labels that Calico adds to endpoints. */
 export const NAMESPACE = "projectcalico.org/namespace";
 export const SERVICE_ACCOUNT = "projectcalico.org/serviceaccount";
-/** Who made it; of all pods it is Kubernetes. */
+/** Its value is KUBERNETES for all pods. */
 export const ORCHESTRATOR = "projectcalico.org/orchestrator";
 export const KUBERNETES = "k8s";
 export const NAMESPACE_PREFIX = "pcns.";
 export const SERVICE_ACCOUNT_PREFIX = "pcsa.";
-/** Of a Service's endpoints: its namespace and name. */
+/** The label with an EndpointSlice's Service, as "namespace/name". */
 export const SERVICE = "kubun.dev/service";
-/** What the ports of a Service's endpoints are called, which no container's can be. */
+/** The port name for a Service's endpoints. It cannot collide with a container's. */
 export const servicePort = (service: string): string => `service/${service}`;
 export const DEFAULT_TIER = "default";
-/** Of ClusterNetworkPolicies. */
+/** The tiers of ClusterNetworkPolicies. */
 export const ADMIN_TIER = "kube-admin";
 export const BASELINE_TIER = "kube-baseline";

@@ -5,7 +5,7 @@ import { policyBase } from "./base.ts";
 const rulesOf = (options: Parameters<typeof policyBase>[1], chain: string, hosts = false) =>
   policyBase("IPv4", options, hosts).chains.find(({ name }) => name === chain)!.rules;
 
-test("a pod whose policies nobody knows yet is cut off, by its address on a bridge and by its link without one", () => {
+test("an unknown pod is blocked, by its address on a bridge and otherwise by its interface", () => {
   const bridge = { podNetworks: ["10.244.1.0/24"], bridge: "cni0" };
   expect(rulesOf(bridge, "forward-egress").at(-1)).toBe("ip saddr 10.244.1.0/24 drop");
   const links = { podNetworks: [], bridge: "cali*" };

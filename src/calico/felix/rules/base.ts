@@ -1,5 +1,4 @@
-// What the tables have whatever policies there are: where packets come in, and
-// how they find the endpoints that they are from and for.
+// The static chains, which dispatch packets to their endpoints' chains.
 import type { Family } from "../../../api/rules/ip.ts";
 import type { NftBase } from "../../../network/table.ts";
 import { guardChains, type PodGuards } from "./guards.ts";
@@ -11,29 +10,29 @@ export const families = {
   IPv6: { ip: "ip6", address: "ipv6_addr" },
 } as const;
 
-/** Without neighbour discovery and its like nobody finds anybody; Calico lets the same through. */
+/** Neighbour discovery and MLD are always allowed, as in Calico. */
 const DISCOVERY = "icmpv6 type { 130, 131, 132, 133, 135, 136 }";
 
 export interface BaseOptions {
-  /** Where this node's pods get their addresses. One that no pod is known by is of a pod that has just started, whose policies are not known either. */
+  /** This node's pod CIDRs. An unknown address in them belongs to a new pod whose policies are not known yet. */
   podNetworks: readonly string[];
-  /** The bridge that they hang on, if any; or how the names of their own links begin ("cali*"), which then tell pods from others. */
+  /** The pods' bridge, or the pattern of their interfaces ("cali*"). */
   bridge?: string | undefined;
   /** True if the cluster gives pods no IPv6 addresses. */
   ipv4Only?: boolean | undefined;
-  /** What every interface of the host lets through, where any has an endpoint. */
+  /** The traffic that host endpoints always allow. */
   failsafe?: Failsafe;
   guards?: PodGuards;
 }
 
-/** What pods on one bridge could tell each other past their policies: by addresses of the link, which no policy knows, and by calling all at once. */
+/** Drops link-local, multicast and broadcast traffic between pods, which would bypass their policies. */
 function linkRules(family: Family, bridge: string): string[] {
   const from = `iifname "${bridge}"`;
   if (family === "IPv4") return [`${from} oifname "${bridge}" ip daddr { 224.0.0.0/4, 255.255.255.255 } drop`];
   return [`${from} ip6 saddr fe80::/10 drop`, `${from} ip6 daddr ff00::/8 drop`];
 }
 
-/** Pods may only claim addresses that are on their bridge. Who looks for a free one has none yet. */
+/** Drops spoofed source addresses. Duplicate address detection is exempt, because it has no source address. */
 const reversePath = (family: Family, bridge: string): string[] => [
   ...(family === "IPv6" ? [`${DISCOVERY} accept`] : []),
   `iifname "${bridge}" fib saddr . iif oif missing drop`,
@@ -71,7 +70,8 @@ export function policyBase(
     ...(family === "IPv4" ? link : []),
     // A policy can't keep a pod from itself, which it may reach through a Service.
     `${ip} saddr . ${ip} daddr @itself accept`,
-    // The rest of a connection that was cut. Taken for a new one it might pass the other way round.
+    // Reset the packets of a connection whose conntrack entry was deleted. As a new one, it might be allowed in the
+    // reverse direction.
     `${ip} ${end} @policed tcp flags & (fin | syn | rst | ack) != syn reject with tcp reset`,
     `${ip} ${end} @policed ct state invalid drop`,
     `${ip} ${end} vmap @${map}`,

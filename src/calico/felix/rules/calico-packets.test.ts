@@ -1,12 +1,11 @@
-// The rules that the kernel gets for Calico's policies against a plain reading of
-// their documentation.
+// Compares the nftables rules for Calico's policies with a reference model of their documentation.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { isAllowed } from "../graph/verdict.ts";
 import { protocols } from "../model/types.ts";
 import { buildCalico } from "../testing/build-calico.ts";
-import { type CalicoWorld, decide, type PlainEnd, type PlainPacket, type PlainTier, resourceOf } from "../testing/plain-calico.ts";
 import { arbitraryCalicoPolicy } from "../testing/random-calico.ts";
+import { type CalicoWorld, decide, type PlainEnd, type PlainPacket, type PlainTier, resourceOf } from "../testing/reference-calico.ts";
 
 const namespaces = { x: { team: "red" }, y: { team: "blue" }, z: {} };
 const accounts = { robot: { level: "low" }, person: { level: "high" }, default: {} };
@@ -39,7 +38,7 @@ const policies = fc.uniqueArray(
 );
 
 const addresses = [...pods.map(({ nets }) => nets[0]!), ...outside];
-/** Each pair tries a third of what there is. */
+/** Each pair of addresses tests a third of the packets. */
 const packets: PlainPacket[] = addresses.flatMap((source, i) =>
   addresses.flatMap((destination, j): PlainPacket[] => {
     if (source === destination || (outside.includes(source) && outside.includes(destination))) return [];
@@ -71,17 +70,17 @@ test("packets pass exactly where Calico's policies allow it, through tiers, orde
         const may = says("egress", from) && says("ingress", to);
         const real = { ...packet, protocol: protocols[packet.protocol.toLowerCase()]! };
         const passes = filter.passes(real, "forward-egress", "forward-ingress");
-        const said = isAllowed(graph, { family: "IPv4", ...real });
+        const verdict = isAllowed(graph, { family: "IPv4", ...real });
         if (may) allowed++;
         else refused++;
-        if (passes !== may || said !== may)
-          expect({ packet, policies: planned.map(resourceOf), passes, said }).toEqual({
-            ...{ packet, policies: planned.map(resourceOf), passes: may, said: may },
+        if (passes !== may || verdict !== may)
+          expect({ packet, policies: planned.map(resourceOf), passes, verdict }).toEqual({
+            ...{ packet, policies: planned.map(resourceOf), passes: may, verdict: may },
           });
       }
     }),
     { numRuns: 25 },
   );
-  // Else it would say little.
+  // The test is only meaningful if both verdicts are common.
   expect(Math.min(allowed, refused)).toBeGreaterThan((allowed + refused) / 5);
 });

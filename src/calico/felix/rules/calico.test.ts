@@ -1,4 +1,4 @@
-// Calico's policies, as packets meet them.
+// Tests Calico's policies with simulated packets.
 import { expect, test } from "bun:test";
 import { FakeNft } from "../../../network/testing.ts";
 import { type CalicoPolicy, calicoPolicy, networkSetMember, tierOf } from "../convert/calico.ts";
@@ -45,7 +45,7 @@ function world(policies: readonly Policy[], tiers: readonly { name: string; orde
   graph.setMember("slice", memberOfSlice(slice as unknown as Parameters<typeof memberOfSlice>[0]));
   for (const { name, ...spec } of tiers) graph.setTier(name, tierOf({ metadata: { name }, spec }));
   for (const p of policies) graph.setPolicy(p.name, p);
-  table.follow(graph, graph.takeChanges());
+  table.update(graph, graph.takeChanges());
   const nft = new FakeNft();
   nft.apply(table.table.script()!.text);
   const filter = new PacketFilter(nft);
@@ -83,7 +83,7 @@ test("rules match by each of their fields", () => {
     [global(allow({}, { notProtocol: "UDP" })), [CLIENT, STRANGER, OUTSIDE]],
     [global(allow({}, { notProtocol: 6 })), []],
     [global(allow({}, { ipVersion: 6 })), []],
-    // Without rules nobody is let in; without the direction it is not the policy's matter.
+    // A policy without rules denies everything, but only in its own directions.
     [global({ types: ["Ingress"] }), []],
     [global({ types: ["Egress"] }), [CLIENT, STRANGER, OUTSIDE]],
   ];
@@ -93,7 +93,7 @@ test("rules match by each of their fields", () => {
   }
 });
 
-test("ICMP is told by type and code", () => {
+test("ICMP is matched by type and code", () => {
   const ping = { protocol: 1, icmp: { type: 8, code: 0 } };
   const late = { protocol: 1, icmp: { type: 11, code: 1 } };
   const answers = (rule: object) => {
@@ -119,7 +119,7 @@ test("what goes to a Service's endpoints is allowed by its name, on its ports", 
   ]);
 });
 
-test("the first policy by order decides, a log goes on, and a tier ends as it says", () => {
+test("the first policy by order decides, Log continues, and a tier ends with its default action", () => {
   const deny = { ingress: [{ action: "Deny" as const, source: { selector: "app == 'client'" } }] };
   const everybody = { ingress: [{ action: "Log" as const }, { action: "Allow" as const }] };
   const who = (policies: Policy[], tiers?: Parameters<typeof world>[1]) => {
@@ -134,7 +134,7 @@ test("the first policy by order decides, a log goes on, and a tier ends as it sa
   // After the last tier all is allowed, as Kubernetes has it without policies.
   expect(who([global(passClient)], [security])).toEqual([CLIENT]);
   expect(who([global(passClient)], [{ ...security, defaultAction: "Pass" }])).toEqual([CLIENT, OUTSIDE]);
-  // What is passed on meets Kubernetes' own policies, in the tier after.
+  // Passed traffic reaches the Kubernetes policies in the next tier.
   const closed = networkPolicy({ metadata: { name: "none", namespace: "x" }, spec: { policyTypes: ["Ingress"] } });
   expect(who([global(passClient), closed], [security])).toEqual([]);
   expect(who([global({ tier: "security", ...everybody }), closed], [security])).toEqual([CLIENT, OUTSIDE]);

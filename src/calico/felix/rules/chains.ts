@@ -1,16 +1,15 @@
-// The chains of policies and of what endpoints have in common. A packet that may
-// pass is accepted, which ends the hook's own chain and no other: so both ends of
-// a connection have their say, and no marks are needed to remember the first's.
+// Renders policy chains and endpoint chains. "accept" only ends the current base chain, so egress and ingress are both
+// checked without packet marks.
 import type { Family } from "../../../api/rules/ip.ts";
 import type { TierPolicies } from "../graph/graph.ts";
 import type { Direction, Policy, Rule } from "../model/types.ts";
 import { matchLines } from "./match.ts";
 import { hashOf, policyChain } from "./names.ts";
 
-/** Calico's own words, which tools look for in the kernel's log. */
+/** Calico's log prefix, which tools search for. */
 const LOG = 'log prefix "calico-packet: "';
 
-/** `next`: what a packet does that is passed on to the next tier. */
+/** `next` is the verdict that continues with the next tier. */
 function linesOf({ stage }: Policy, rules: readonly Rule[], family: Family, next: string): string[] {
   const verdicts = { allow: stage === "untracked" ? "notrack accept" : "accept", deny: "drop", log: LOG, pass: next };
   return rules.flatMap((rule) => matchLines(rule, family).map((match) => `${match} ${verdicts[rule.action]}`.trim()));
@@ -18,7 +17,7 @@ function linesOf({ stage }: Policy, rules: readonly Rule[], family: Family, next
 
 export const hasPass = (rules: readonly Rule[]): boolean => rules.some((r) => r.action === "pass");
 
-/** The chains that endpoints jump to. Rules that pass lead to each endpoint's own next tier, and so stand in its own chains. */
+/** Renders a policy's chains. A direction with Pass rules is inlined into the endpoint chains instead, because its next tier varies. */
 export function policyChains(policy: Policy, family: Family): Map<string, readonly string[]> {
   const chains = new Map<string, readonly string[]>();
   for (const direction of ["ingress", "egress"] as const) {
@@ -28,14 +27,17 @@ export function policyChains(policy: Policy, family: Family): Map<string, readon
   return chains;
 }
 
-export interface Frame {
-  /** What a packet of the endpoint is to do: "accept", or "goto" the first chain. */
+export interface EndpointChains {
+  /** The dispatch verdict: "accept", or a "goto" to the first chain. */
   readonly verdict: string;
   readonly chains: ReadonlyMap<string, readonly string[]>;
 }
 
-/** `end`: what becomes of packets that no tier decides about. The chains of all endpoints that have the same policies in a direction, one for each tier. They are named by what is in them. */
-export function frameOf(tiers: readonly TierPolicies[], direction: Direction, family: Family, end = "accept"): Frame {
+/**
+ * Renders one chain per tier. Their names are content hashes, so endpoints with the same policies share them. `end` is
+ * the verdict if no tier decides.
+ */
+export function endpointChains(tiers: readonly TierPolicies[], direction: Direction, family: Family, end = "accept"): EndpointChains {
   const chains = new Map<string, readonly string[]>();
   // After the last tier comes the profile, which for Kubernetes allows all.
   let next = end;

@@ -1,11 +1,10 @@
-// What the interfaces of a host let through against a plain reading of Calico's
-// documentation: policies before tracking and translation, on forwarded packets, and
-// failsafe ports.
+// Compares the rules for host endpoints with a reference model, including doNotTrack, preDNAT, applyOnForward and failsafe ports.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { protocols } from "../model/types.ts";
 import { failsafePortsFor } from "../settings.ts";
 import { buildCalico } from "../testing/build-calico.ts";
+import { arbitraryCalicoPolicy } from "../testing/random-calico.ts";
 import {
   type CalicoWorld,
   letsThrough,
@@ -14,8 +13,7 @@ import {
   type PlainPolicy,
   type PlainTier,
   resourceOf,
-} from "../testing/plain-calico.ts";
-import { arbitraryCalicoPolicy } from "../testing/random-calico.ts";
+} from "../testing/reference-calico.ts";
 import { tunnelsOf } from "../tunnels.ts";
 
 const HOST = "192.0.2.1";
@@ -56,13 +54,13 @@ const policy = fc
   });
 const policies = fc.uniqueArray(policy, { minLength: 1, maxLength: 6, selector: ({ name }) => name });
 
-const ways = {
+const directions = {
   in: ["host-raw-in", "host-pre-dnat", "host-in"],
   out: ["host-raw-out", "host-out"],
   forward: ["host-raw-in", "host-pre-dnat", "host-forward-in"],
 };
 const packets = others.flatMap((other) =>
-  (Object.keys(ways) as (keyof typeof ways)[]).flatMap((way) =>
+  (Object.keys(directions) as (keyof typeof directions)[]).flatMap((way) =>
     ["TCP/22", "TCP/80", "UDP/53", "SCTP/90"].map((text) => {
       const [protocol, port] = text.split("/") as [string, string];
       const [source, destination] = way === "in" ? [other, HOST] : way === "out" ? [HOST, other] : [other, POD];
@@ -80,7 +78,7 @@ test("an interface lets through exactly what its policies allow at each stage, a
       const { filter } = buildCalico(world, failsafe);
       for (const { way, packet } of packets) {
         const may = letsThrough({ world, end, failsafeIn: ["TCP/22"], failsafeOut: ["UDP/53"] }, packet, way);
-        const passes = filter.passes({ ...packet, protocol: protocols[packet.protocol.toLowerCase()]! }, ...ways[way]);
+        const passes = filter.passes({ ...packet, protocol: protocols[packet.protocol.toLowerCase()]! }, ...directions[way]);
         const seen = { way, packet, open, policies: planned.map(resourceOf) };
         if (passes !== may) expect({ ...seen, passes }).toEqual({ ...seen, passes: may });
       }
@@ -98,8 +96,8 @@ test("a closed host still passes the tunnels that pools use, between nodes only"
     const { filter } = buildCalico({ namespaces: {}, accounts: {}, ends: [end], tiers, policies: [] }, { ...failsafe, tunnels });
     const kinds = { vxlan: [17, 4789], "vxlan on 8472": [17, 8472], ipip: [4], wireguard: [17, 51820] };
     return Object.entries(kinds).flatMap(([name, [protocol = 0, destinationPort]]) => {
-      const inbound = filter.passes({ source: other, destination: HOST, protocol, destinationPort }, ...ways.in);
-      expect(filter.passes({ source: HOST, destination: other, protocol, destinationPort }, ...ways.out)).toBe(inbound);
+      const inbound = filter.passes({ source: other, destination: HOST, protocol, destinationPort }, ...directions.in);
+      expect(filter.passes({ source: HOST, destination: other, protocol, destinationPort }, ...directions.out)).toBe(inbound);
       return inbound ? [name] : [];
     });
   };

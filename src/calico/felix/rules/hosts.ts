@@ -1,17 +1,16 @@
-// Host endpoints: what the interfaces of the node itself let through. Their
-// policies have a say at four stages, each with chains of its own.
+// Renders host endpoints. Each of the four policy stages has its own chains.
 import { type Address, type Family, formatAddress, type Network } from "../../../api/rules/ip.ts";
 import type { NftBase, NftPiece } from "../../../network/table.ts";
 import type { Graph } from "../graph/graph.ts";
 import type { Direction, Stage } from "../model/types.ts";
-import { type Frame, frameOf } from "./chains.ts";
+import { type EndpointChains, endpointChains } from "./chains.ts";
 import { networkText, oneOf } from "./networks.ts";
 
 /** "tcp:22" */
 export interface FailsafePort {
   readonly protocol: "tcp" | "udp";
   readonly port: number;
-  /** Where the other side has to be. */
+  /** Limits the remote address. */
   readonly net?: Network;
 }
 
@@ -36,7 +35,7 @@ interface Hook {
   readonly hook: string;
 }
 
-/** After the chains of pods, which have their say about what they send and get. */
+/** These run after the pods' chains. */
 const hooks: readonly Hook[] = [
   { name: "host-raw-in", stage: "untracked", direction: "ingress", hook: "filter hook prerouting priority raw + 1" },
   { name: "host-raw-out", stage: "untracked", direction: "egress", hook: "filter hook output priority raw + 1" },
@@ -48,8 +47,8 @@ const hooks: readonly Hook[] = [
 ];
 
 const linkOf = (direction: Direction) => (direction === "ingress" ? "iif" : "oif");
-/** For interfaces that no endpoint names. */
-const anyOf = (name: string) => `any-${name}`;
+/** Names the chain of the wildcard ("*") endpoint. */
+const wildcardChain = (name: string) => `any-${name}`;
 
 const IPIP = 4;
 
@@ -80,11 +79,11 @@ function failsafeRules(family: Family, { stage, direction }: Hook, { inbound, ou
   if (stage === "forward") return [];
   const [own, others] = direction === "ingress" ? [inbound, outbound] : [outbound, inbound];
   if (stage === "local" && tunnels) return [...lines(own, "dport"), ...tunnelRules(family, other, tunnels)];
-  // Before connections are tracked, an answer is told by its port alone.
+  // Without conntrack, replies can only be recognized by their source port.
   return [...lines(own, "dport"), ...(stage === "untracked" ? lines(others, "sport") : [])];
 }
 
-/** The chains that packets of interfaces come through, and the maps by which they find their endpoint's. */
+/** Returns the base chains for host endpoints, and their dispatch maps. */
 export function hostBase(
   family: Family,
   discovery: string,
@@ -96,7 +95,7 @@ export function hostBase(
     chains: hooks.flatMap((h) => {
       const link = linkOf(h.direction);
       return [
-        { name: anyOf(h.name), rules: [] },
+        { name: wildcardChain(h.name), rules: [] },
         {
           name: h.name,
           hook: h.hook,
@@ -104,11 +103,11 @@ export function hostBase(
             `${link} lo accept`,
             ...(family === "IPv6" ? [`${discovery} accept`] : []),
             ...(h.stage === "untracked" ? [] : ["ct state established,related accept", "ct state untracked accept"]),
-            // What pods send has their policies.
+            // Pod traffic is covered by the pods' policies.
             ...(bridge ? [`${link}name "${bridge}" accept`] : []),
             ...failsafeRules(family, h, failsafe),
             `${link}name vmap @${h.name}-by-link`,
-            `jump ${anyOf(h.name)}`,
+            `jump ${wildcardChain(h.name)}`,
           ],
         },
       ];
@@ -116,31 +115,31 @@ export function hostBase(
   };
 }
 
-/** Until an endpoint is for all interfaces, others pass. */
-export const noneForAny: NftPiece = { chains: new Map(hooks.map(({ name }) => [anyOf(name), []])) };
+/** Empty wildcard chains, which allow everything while there is no wildcard endpoint. */
+export const emptyWildcardChains: NftPiece = { chains: new Map(hooks.map(({ name }) => [wildcardChain(name), []])) };
 
-/** What a host endpoint has at each stage, and the chains that it needs for that. */
-export function hostPiece(graph: Graph, key: string, family: Family): { piece: NftPiece; frames: Frame[] } | undefined {
+/** Renders a host endpoint's dispatch entries and chains for all stages. */
+export function hostPiece(graph: Graph, key: string, family: Family): { piece: NftPiece; stageChains: EndpointChains[] } | undefined {
   const host = graph.member(key)?.host;
   if (!host) return undefined;
-  const frames: Frame[] = [];
+  const stageChains: EndpointChains[] = [];
   const chains = new Map<string, readonly string[]>();
   const elements = new Map<string, string>();
   for (const { name, stage, direction } of hooks) {
     const tiers = graph.endpoint(key, stage)![direction];
-    // Only what ends here or begins here is refused where no policy allows it.
+    // Only local traffic is denied by default.
     const isLast = stage === "local";
-    const frame = frameOf(
+    const rendered = endpointChains(
       isLast || stage === "forward" ? tiers : tiers.map((t) => ({ ...t, tier: { ...t.tier, defaultAction: "pass" } })),
       direction,
       family,
       isLast && !host.open ? "drop" : "accept",
     );
-    frames.push(frame);
+    stageChains.push(rendered);
     for (const link of host.interfaces) {
-      if (link === "*") chains.set(anyOf(name), [frame.verdict]);
-      else elements.set(`${name}-by-link "${link}"`, frame.verdict);
+      if (link === "*") chains.set(wildcardChain(name), [rendered.verdict]);
+      else elements.set(`${name}-by-link "${link}"`, rendered.verdict);
     }
   }
-  return { piece: { chains, elements }, frames };
+  return { piece: { chains, elements }, stageChains };
 }

@@ -1,26 +1,25 @@
-// A rule of a policy in nftables' words: each line matches in one of the ways
-// that the rule can be met.
+// Renders a policy rule's match criteria as nftables rules.
 import type { Family } from "../../../api/rules/ip.ts";
 import type { Selector } from "../model/selector.ts";
 import { type EntityMatch, type IcmpMatch, KUBERNETES, ORCHESTRATOR, protocols, type Rule, SERVICE, withPorts } from "../model/types.ts";
 import { addressSet, networkSet, portSet } from "./names.ts";
 import { merged, networkText, oneOf, outermost, rangeText } from "./networks.ts";
 
-/** Ways to be met, each of matches that have to hold together; none where it can't be. */
-type Ways = readonly (readonly string[])[];
+/** A disjunction of conjunctions of nftables matches. An empty list never matches. */
+type Alternatives = readonly (readonly string[])[];
 
-const always: Ways = [[]];
-const never: Ways = [];
+const always: Alternatives = [[]];
+const never: Alternatives = [];
 
 /** All combinations. */
-const both = (a: Ways, b: Ways): Ways => a.flatMap((x) => b.map((y) => [...x, ...y]));
+const both = (a: Alternatives, b: Alternatives): Alternatives => a.flatMap((x) => b.map((y) => [...x, ...y]));
 
-const words = {
+const keywords = {
   IPv4: { ip: "ip", icmp: "icmp", other: "icmpv6" },
   IPv6: { ip: "ip6", icmp: "icmpv6", other: "icmp" },
 } as const;
 
-/** Whether sets of networks can be among what it selects. */
+/** Whether a selector can match network sets. */
 export const selectsNetworks = (selector: Selector): boolean =>
   !(selector.op === "in" && selector.key === ORCHESTRATOR && selector.values.every((v) => v === KUBERNETES)) &&
   !(selector.op === "in" && selector.key === SERVICE) &&
@@ -28,7 +27,7 @@ export const selectsNetworks = (selector: Selector): boolean =>
 
 const isAll = (net: { prefix: number }) => net.prefix === 0;
 
-function netWays({ nets, notNets = [] }: EntityMatch, family: Family, address: string): Ways {
+function netMatches({ nets, notNets = [] }: EntityMatch, family: Family, address: string): Alternatives {
   const wanted = nets && outermost(nets, family);
   const unwanted = outermost(notNets, family);
   if (wanted?.length === 0 || unwanted.some(isAll)) return never;
@@ -40,46 +39,46 @@ function netWays({ nets, notNets = [] }: EntityMatch, family: Family, address: s
   ];
 }
 
-function notSelectorWays({ notSelector }: EntityMatch, address: string): Ways {
+function notSelectorMatches({ notSelector }: EntityMatch, address: string): Alternatives {
   if (!notSelector) return always;
   const not = [addressSet(notSelector), ...(selectsNetworks(notSelector) ? [networkSet(notSelector)] : [])];
   return [not.map((set) => `${address} != @${set}`)];
 }
 
 /** Named ports are those of the endpoints that the selector matches. A network set has none, even if it contains a pod's address. */
-function selectorAndPortWays(entity: EntityMatch, address: string, port: string): Ways {
+function selectorAndPortMatches(entity: EntityMatch, address: string, port: string): Alternatives {
   const { selector, ports, notPorts = [] } = entity;
-  const all = portWays(entity, address, port);
+  const all = portMatches(entity, address, port);
   if (!selector) return all;
   const endpoints = both([[`${address} @${addressSet(selector)}`]], all);
   if (!selectsNetworks(selector)) return endpoints;
   const numbers = (list: typeof notPorts) => list.filter((p) => typeof p !== "string");
   const noEndpoint = notPorts.some((p) => typeof p === "string") ? [`${address} != @${addressSet(selector)}`] : [];
-  const numbered = portWays({ ...(ports ? { ports: numbers(ports) } : {}), notPorts: numbers(notPorts) }, address, port);
+  const numbered = portMatches({ ...(ports ? { ports: numbers(ports) } : {}), notPorts: numbers(notPorts) }, address, port);
   return [...endpoints, ...both([[`${address} @${networkSet(selector)}`, ...noEndpoint]], numbered)];
 }
 
-function portWays({ ports, notPorts = [] }: EntityMatch, address: string, port: string): Ways {
+function portMatches({ ports, notPorts = [] }: EntityMatch, address: string, port: string): Alternatives {
   const parts = (all: NonNullable<EntityMatch["ports"]>) => ({
     numbers: merged(all.filter((p) => typeof p !== "string")).map(rangeText),
     names: all.filter((p) => typeof p === "string"),
   });
   const named = `${address} . meta l4proto . ${port}`;
-  let ways = always;
+  let alternatives = always;
   if (ports) {
     const { numbers, names } = parts(ports);
-    ways = [...(numbers.length > 0 ? [[`${port} ${oneOf(numbers)}`]] : []), ...names.map((n) => [`${named} @${portSet(n)}`])];
+    alternatives = [...(numbers.length > 0 ? [[`${port} ${oneOf(numbers)}`]] : []), ...names.map((n) => [`${named} @${portSet(n)}`])];
   }
   const not = parts(notPorts);
-  return both(ways, [
+  return both(alternatives, [
     [...(not.numbers.length > 0 ? [`${port} != ${oneOf(not.numbers)}`] : []), ...not.names.map((n) => `${named} != @${portSet(n)}`)],
   ]);
 }
 
 const hasPorts = (entity: EntityMatch | undefined) => entity?.ports !== undefined || (entity?.notPorts?.length ?? 0) > 0;
 
-function protocolWays(rule: Rule, family: Family): Ways {
-  const { icmp, other } = words[family];
+function protocolMatches(rule: Rule, family: Family): Alternatives {
+  const { icmp, other } = keywords[family];
   // Neither family has the other's ICMP.
   if (rule.protocol === protocols[other]) return never;
   const matches: string[] = [];
@@ -104,19 +103,19 @@ function protocolWays(rule: Rule, family: Family): Ways {
   );
 }
 
-/** What packets of the family must be like, a line for each way; none where no packet can meet the rule. */
+/** Returns one line per alternative, or none if the rule cannot match in this family. */
 export function matchLines(rule: Rule, family: Family): string[] {
   if (rule.family && rule.family !== family) return [];
-  let ways = protocolWays(rule, family);
+  let alternatives = protocolMatches(rule, family);
   for (const [end, entity] of [
     ["s", rule.source],
     ["d", rule.destination],
   ] as const) {
     if (!entity) continue;
-    const address = `${words[family].ip} ${end}addr`;
-    ways = both(ways, netWays(entity, family, address));
-    ways = both(ways, notSelectorWays(entity, address));
-    ways = both(ways, selectorAndPortWays(entity, address, `th ${end}port`));
+    const address = `${keywords[family].ip} ${end}addr`;
+    alternatives = both(alternatives, netMatches(entity, family, address));
+    alternatives = both(alternatives, notSelectorMatches(entity, address));
+    alternatives = both(alternatives, selectorAndPortMatches(entity, address, `th ${end}port`));
   }
-  return ways.map((way) => way.join(" "));
+  return alternatives.map((matches) => matches.join(" "));
 }

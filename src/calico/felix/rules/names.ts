@@ -1,5 +1,4 @@
-// Names of what the tables have. nftables takes letters, digits and "/\_.-", up
-// to 255 of them.
+// The names of sets and chains. nftables allows up to 255 letters, digits and "/\_.-".
 import { createHash } from "node:crypto";
 import { format, type Selector } from "../model/selector.ts";
 import type { Direction } from "../model/types.ts";
@@ -9,9 +8,9 @@ export const hashOf = (text: string): string => createHash("sha256").update(text
 /** The set of addresses that a selector selects, and that of networks. */
 export const addressSet = (selector: Selector): string => `s-${hashOf(format(selector))}`;
 export const networkSet = (selector: Selector): string => `n-${hashOf(format(selector))}`;
-/** Address, protocol and port of all that have a port of this name. */
+/** The set of (address, protocol, port) tuples for a named port. */
 export const portSet = (name: string): string => `p-${name}`;
 
-/** The rules of a policy: the hash tells it, the rest is for people. */
+/** The hash makes the name unique, and the suffix makes it readable. */
 export const policyChain = (direction: Direction, policy: string): string =>
   `${direction}-${hashOf(policy)}-${policy.replace(/[^\w./-]+/g, "-").slice(0, 120)}`;

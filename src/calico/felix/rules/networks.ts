@@ -1,7 +1,7 @@
-// Networks and ranges as sets of nftables take them: none may lie in another.
+// Normalizes networks and ranges for nftables sets, whose elements must not overlap.
 import { type Family, formatNetwork, type Network, widthOf } from "../../../api/rules/ip.ts";
 
-/** Those of a family without the ones that lie in others, in order. */
+/** Returns a family's networks in order, without those that others contain. */
 export function outermost(networks: readonly Network[], family: Family): Network[] {
   const sorted = networks
     .filter((n) => n.family === family)
@@ -16,7 +16,7 @@ export function outermost(networks: readonly Network[], family: Family): Network
   return found;
 }
 
-/** As the kernel writes it: a single address without its length. */
+/** Omits the prefix length of a single address, as nft does. */
 export const networkText = (network: Network): string =>
   network.prefix === widthOf(network.family) ? formatNetwork(network).split("/")[0]! : formatNetwork(network);
 

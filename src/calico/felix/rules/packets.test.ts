@@ -1,4 +1,4 @@
-// The rules that the kernel gets against a plain reading of the specification.
+// Compares the nftables rules with a reference model of the NetworkPolicy specification.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
@@ -8,8 +8,8 @@ import { Graph } from "../graph/graph.ts";
 import { isAllowed } from "../graph/verdict.ts";
 import { protocols } from "../model/types.ts";
 import { PacketFilter } from "../testing/packets.ts";
-import { type Attempt, mayConnect, type PlainPod, type World } from "../testing/plain.ts";
 import { arbitraryPolicy } from "../testing/random.ts";
+import { type Attempt, mayConnect, type PlainPod, type World } from "../testing/reference.ts";
 import { PolicyTable } from "./policy-table.ts";
 
 const namespaces = { x: { team: "red" }, y: { team: "blue" }, z: {} };
@@ -20,7 +20,7 @@ const pods: PlainPod[] = Object.keys(namespaces).flatMap((namespace, i) =>
     labels: (name === "c" ? {} : { app: name }) as Record<string, string>,
     node: (i + j) % 2 === 0 ? "n1" : "n2",
     ip: `10.244.${(i + j) % 2}.${10 + i * 3 + j}`,
-    // The same name is another port elsewhere.
+    // The same name maps to different ports on different pods.
     ports: { web: `TCP/${80 + j}`, dns: "UDP/53" },
   })),
 );
@@ -94,7 +94,7 @@ test("packets pass both nodes' rules exactly where the specification allows the 
           const member = memberOfPod(podObject(pod), [namespaceLabels(pod.namespace, world.namespaces[pod.namespace])]);
           graph.setMember(`${pod.namespace}/${pod.name}`, member, pod.node === node);
         }
-        table.follow(graph, graph.takeChanges());
+        table.update(graph, graph.takeChanges());
         const nft = new FakeNft();
         nft.apply(table.table.script()!.text);
         return { node, graph, filter: new PacketFilter(nft) };
@@ -111,8 +111,8 @@ test("packets pass both nodes' rules exactly where the specification allows the 
         const way = nodes.filter(({ node }) => [from, to].some((end) => typeof end !== "string" && end.node === node));
         const may = mayConnect(attempt, world);
         const passes = way.every(({ filter }) => filter.passes(packet, "forward-egress", "forward-ingress"));
-        const said = way.every(({ graph }) => isAllowed(graph, { family: "IPv4", ...packet }));
-        if (passes !== may || said !== may) expect({ attempt, passes, said }).toEqual({ attempt, passes: may, said: may });
+        const verdict = way.every(({ graph }) => isAllowed(graph, { family: "IPv4", ...packet }));
+        if (passes !== may || verdict !== may) expect({ attempt, passes, verdict }).toEqual({ attempt, passes: may, verdict: may });
       }
     }),
     { numRuns: 30 },

@@ -1,17 +1,17 @@
-// What one family's table in the kernel has to have, following the calculation graph.
+// Keeps one family's desired nftables table in sync with the calculation graph.
 import { deepEqual } from "../../../api/equal.ts";
 import { type Family, type Network, parseAddress } from "../../../api/rules/ip.ts";
 import { type NftPiece, NftTable } from "../../../network/table.ts";
-import { type Applied, type Changes, type Graph, portNamesOf, selectorsOf } from "../graph/graph.ts";
-import type { Selection } from "../graph/selections.ts";
+import { type Changes, type EndpointPolicies, type Graph, portNamesOf, selectorsOf } from "../graph/graph.ts";
+import type { Selection } from "../graph/label-index.ts";
 import type { Direction } from "../model/types.ts";
 import { type BaseOptions, families, policyBase } from "./base.ts";
-import { type Frame, frameOf, policyChains } from "./chains.ts";
+import { type EndpointChains, endpointChains, policyChains } from "./chains.ts";
 import type { PodGuards } from "./guards.ts";
-import { type Failsafe, hostPiece, noneForAny } from "./hosts.ts";
+import { emptyWildcardChains, type Failsafe, hostPiece } from "./hosts.ts";
 import { selectsNetworks } from "./match.ts";
 import { addressSet, networkSet, portSet } from "./names.ts";
-import { Outermost } from "./outermost.ts";
+import { OverlapSuppressor } from "./overlap-suppressor.ts";
 
 export interface PolicyTableOptions extends BaseOptions {
   name: string;
@@ -22,12 +22,12 @@ export class PolicyTable {
   readonly table: NftTable;
   /** Whether anything has an address of the family; a kernel without IPv6 need not have a table for it. */
   needed: boolean;
-  /** Chains that endpoints share, by the verdict that leads there, with who uses them. */
-  readonly #frames = new Map<string, Set<string>>();
-  readonly #framesOf = new Map<string, readonly string[]>();
+  /** The endpoints that use each group of shared chains, by its dispatch verdict. */
+  readonly #chainUsers = new Map<string, Set<string>>();
+  readonly #chainsOf = new Map<string, readonly string[]>();
 
-  /** What selectors have of networks, by their ids. */
-  readonly #networks = new Map<string, { outermost: Outermost; members: ReadonlyMap<string, readonly Network[]> }>();
+  /** The networks of each selection, by its ID. */
+  readonly #networks = new Map<string, { suppressor: OverlapSuppressor; members: ReadonlyMap<string, readonly Network[]> }>();
 
   #base: BaseOptions;
   /** Host endpoints of this node. */
@@ -41,7 +41,7 @@ export class PolicyTable {
     this.table = new NftTable({ family: families[family].ip, name }, policyBase(family, this.#base, false));
   }
 
-  /** Of the host's interfaces, which have chains while an endpoint needs them. */
+  /** Failsafe rules only exist while there is a host endpoint. */
   setFailsafe(failsafe: Failsafe): void {
     if (deepEqual(failsafe, this.#base.failsafe)) return;
     this.#base = { ...this.#base, failsafe };
@@ -54,20 +54,20 @@ export class PolicyTable {
     this.table.rebase(policyBase(this.family, this.#base, this.#hosts.size > 0));
   }
 
-  /** Takes over what has changed in the graph. */
-  follow(graph: Graph, changes: Changes): void {
+  /** Applies the graph's changes. */
+  update(graph: Graph, changes: Changes): void {
     for (const name of changes.policies) this.table.set(`policy ${name}`, this.#policy(graph, name));
     for (const key of changes.members) this.table.set(`member ${key}`, this.#member(graph, key));
     for (const key of changes.endpoints) {
       const applied = graph.endpoint(key);
-      this.#followHost(key, applied?.member.host !== undefined);
+      this.#updateHost(key, applied?.member.host !== undefined);
       this.table.set(`endpoint ${key}`, this.#hosts.has(key) ? this.#host(graph, key) : this.#endpoint(key, applied));
     }
-    for (const selection of changes.networks) this.#followNetworks(graph, selection);
+    for (const selection of changes.networks) this.#updateNetworks(graph, selection);
   }
 
-  /** Together, as those of one member may lie in another's. */
-  #followNetworks(graph: Graph, selection: Selection): void {
+  /** All members are handled together, because their networks may overlap. */
+  #updateNetworks(graph: Graph, selection: Selection): void {
     const { id, selector } = selection;
     const members = graph.networksOf(selection);
     const before = this.#networks.get(id);
@@ -75,16 +75,16 @@ export class PolicyTable {
       this.#networks.delete(id);
       return this.table.set(`networks ${id}`, undefined);
     }
-    const outermost = before?.outermost ?? new Outermost(this.family);
+    const suppressor = before?.suppressor ?? new OverlapSuppressor(this.family);
     for (const key of new Set([...(before?.members.keys() ?? []), ...members.keys()])) {
       const [old, now] = [before?.members.get(key), members.get(key)];
-      if (old !== now) outermost.replace(old ?? [], now ?? []);
+      if (old !== now) suppressor.replace(old ?? [], now ?? []);
     }
-    this.#networks.set(id, { outermost, members });
+    this.#networks.set(id, { suppressor, members });
     const set = networkSet(selector);
     this.table.change(
       `networks ${id}`,
-      new Map(Array.from(outermost.takeChanges(), ([network, isIn]) => [`${set} ${network}`, isIn ? "" : undefined])),
+      new Map(Array.from(suppressor.takeChanges(), ([network, isIn]) => [`${set} ${network}`, isIn ? "" : undefined])),
     );
   }
 
@@ -119,8 +119,8 @@ export class PolicyTable {
     return { elements };
   }
 
-  /** The chains of interfaces are there while an endpoint needs them: every packet of the host passes them. */
-  #followHost(key: string, isHost: boolean): void {
+  /** The host chains only exist while an endpoint needs them, because every packet passes them. */
+  #updateHost(key: string, isHost: boolean): void {
     const before = this.#hosts.size > 0;
     if (isHost) this.#hosts.add(key);
     else this.#hosts.delete(key);
@@ -128,24 +128,24 @@ export class PolicyTable {
     if (before === now) return;
     this.needed ||= now;
     this.table.rebase(policyBase(this.family, this.#base, now));
-    // By name after those of endpoints, which win.
-    this.table.set("none for any interface", now ? noneForAny : undefined);
+    // This key sorts after the endpoints' keys, so their chains take precedence.
+    this.table.set("none for any interface", now ? emptyWildcardChains : undefined);
   }
 
   #host(graph: Graph, key: string): NftPiece {
-    const { piece, frames } = hostPiece(graph, key, this.family)!;
-    this.#use(key, frames);
+    const { piece, stageChains: rendered } = hostPiece(graph, key, this.family)!;
+    this.#use(key, rendered);
     return piece;
   }
 
-  #endpoint(key: string, applied: Applied | undefined): NftPiece | undefined {
-    const frames = applied && { from: this.#frame(applied, "egress"), to: this.#frame(applied, "ingress") };
-    this.#use(key, frames ? Object.values(frames) : []);
-    if (!frames) return undefined;
-    const policed = Object.values(frames).some((f) => f.chains.size > 0);
+  #endpoint(key: string, applied: EndpointPolicies | undefined): NftPiece | undefined {
+    const rendered = applied && { from: this.#renderChains(applied, "egress"), to: this.#renderChains(applied, "ingress") };
+    this.#use(key, rendered ? Object.values(rendered) : []);
+    if (!rendered) return undefined;
+    const policed = Object.values(rendered).some((f) => f.chains.size > 0);
     const elements = new Map<string, string>();
     for (const address of this.#addresses(applied.member.addresses)) {
-      for (const [map, { verdict }] of Object.entries(frames)) elements.set(`${map}-endpoint ${address}`, verdict);
+      for (const [map, { verdict }] of Object.entries(rendered)) elements.set(`${map}-endpoint ${address}`, verdict);
       if (!policed) continue;
       elements.set(`policed ${address}`, "");
       elements.set(`itself ${address} . ${address}`, "");
@@ -153,32 +153,32 @@ export class PolicyTable {
     return { elements };
   }
 
-  #frame(applied: Applied, direction: Direction): Frame {
-    return frameOf(applied[direction], direction, this.family);
+  #renderChains(applied: EndpointPolicies, direction: Direction): EndpointChains {
+    return endpointChains(applied[direction], direction, this.family);
   }
 
-  /** Keeps the chains of frames that any endpoint has. */
-  #use(endpoint: string, frames: readonly Frame[]): void {
-    const before = this.#framesOf.get(endpoint) ?? [];
-    const now = frames.filter((f) => f.chains.size > 0);
+  /** Updates the references to shared chains, and deletes unused ones. */
+  #use(endpoint: string, rendered: readonly EndpointChains[]): void {
+    const before = this.#chainsOf.get(endpoint) ?? [];
+    const now = rendered.filter((f) => f.chains.size > 0);
     for (const { verdict, chains } of now) {
-      const users = this.#frames.get(verdict);
+      const users = this.#chainUsers.get(verdict);
       if (users) users.add(endpoint);
       else {
-        this.#frames.set(verdict, new Set([endpoint]));
+        this.#chainUsers.set(verdict, new Set([endpoint]));
         this.table.set(`frame ${verdict}`, { chains });
       }
     }
     const kept = new Set(now.map((f) => f.verdict));
     for (const verdict of before) {
       if (kept.has(verdict)) continue;
-      const users = this.#frames.get(verdict)!;
+      const users = this.#chainUsers.get(verdict)!;
       users.delete(endpoint);
       if (users.size > 0) continue;
-      this.#frames.delete(verdict);
+      this.#chainUsers.delete(verdict);
       this.table.set(`frame ${verdict}`, undefined);
     }
-    if (now.length > 0) this.#framesOf.set(endpoint, [...kept]);
-    else this.#framesOf.delete(endpoint);
+    if (now.length > 0) this.#chainsOf.set(endpoint, [...kept]);
+    else this.#chainsOf.delete(endpoint);
   }
 }

@@ -1,5 +1,4 @@
-// A planned world as Felix has it: in its graph, and as the rules of one node on which
-// all pods and interfaces are.
+// Builds the graph and rules for a test world, with all endpoints on one node.
 import { FakeNft } from "../../../network/testing.ts";
 import { calicoPolicy, hostEndpointMember, networkSetMember, tierOf } from "../convert/calico.ts";
 import { accountLabels, namespaceLabels } from "../convert/kubernetes.ts";
@@ -8,7 +7,7 @@ import { protocols } from "../model/types.ts";
 import type { Failsafe } from "../rules/hosts.ts";
 import { PolicyTable } from "../rules/policy-table.ts";
 import { PacketFilter } from "./packets.ts";
-import { type CalicoWorld, type PlainEnd, resourceOf } from "./plain-calico.ts";
+import { type CalicoWorld, type PlainEnd, resourceOf } from "./reference-calico.ts";
 
 export interface Built {
   graph: Graph;
@@ -24,7 +23,7 @@ function memberOf({ namespace = "", account = "", labels, nets, ports = {} }: Pl
   return { labels: [...inherited, { ...labels, "projectcalico.org/orchestrator": "k8s" }], addresses: nets, ports: named };
 }
 
-/** Ends with an interface are the host's, those with an account are pods, and all others are sets of networks. */
+/** An entry is a host endpoint if it has an interface, a pod if it has an account, and otherwise a network set. */
 export function buildCalico(world: CalicoWorld, failsafe?: Failsafe): Built {
   const graph = new Graph();
   const table = new PolicyTable("IPv4", { name: "t", podNetworks: ["10.244.0.0/24"], ...(failsafe ? { failsafe } : {}) });
@@ -43,7 +42,7 @@ export function buildCalico(world: CalicoWorld, failsafe?: Failsafe): Built {
       graph.setMember(`set ${i}`, networkSetMember({ metadata, spec: { nets } }, inherited));
     }
   }
-  table.follow(graph, graph.takeChanges());
+  table.update(graph, graph.takeChanges());
   const nft = new FakeNft();
   nft.apply(table.table.script()!.text);
   return { graph, filter: new PacketFilter(nft) };

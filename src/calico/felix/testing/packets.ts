@@ -1,5 +1,4 @@
-// What the kernel would do with a packet, by the rules that were written for it:
-// as much of nftables as our tables use. What it doesn't know, it refuses.
+// Simulates the subset of nftables that the policy tables use. It throws on anything else.
 import { contains, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
 import type { FakeNft } from "../../../network/testing.ts";
 
@@ -58,13 +57,13 @@ function isOne(value: string, wanted: string): boolean {
 
 interface Match {
   fields: readonly ((p: Packet) => string | undefined)[];
-  /** Of a verdict map. */
+  /** Set for a verdict map lookup. */
   map?: string;
   not?: boolean;
   value?: string;
 }
 
-/** A rule's matches and what stands after them. */
+/** Splits a rule into its matches and its verdict. */
 function parse(rule: string): { matches: Match[]; verdict: string } {
   let rest = rule;
   const eat = (pattern: RegExp): string | undefined => {
@@ -116,7 +115,7 @@ export class PacketFilter {
     this.#parsed.set(rule, parsed);
     for (const { fields, map, not, value } of parsed.matches) {
       const keys = fields.map((f) => f(packet));
-      // A packet without the field meets neither a value nor its opposite.
+      // A packet without the field fails both a match and its negation.
       if (keys.includes(undefined)) return undefined;
       const key = keys.join(" . ");
       if (map) {
@@ -147,7 +146,7 @@ export class PacketFilter {
     if (text.startsWith("log ")) return undefined;
     const [verb, chain] = text.split(" ");
     if (verb === "jump") return this.#chain(packet, chain!);
-    // What its end leads to is the end of the chain that it was in.
+    // The end of a goto's target also ends the calling chain.
     if (verb === "goto") return this.#chain(packet, chain!) ?? "return";
     throw new Error(`what is ${text}`);
   }

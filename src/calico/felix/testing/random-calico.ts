@@ -1,7 +1,6 @@
-// Random policies of Calico's over a small world, in which each is likely to mean
-// something.
+// Generates random Calico policies from a small vocabulary, so that they often match.
 import fc from "fast-check";
-import type { Expression, PlainEntity, PlainPolicy, PlainRule } from "./plain-calico.ts";
+import type { Expression, PlainEntity, PlainPolicy, PlainRule } from "./reference-calico.ts";
 
 const maybe = <T>(item: fc.Arbitrary<T>, freq = 2) => fc.option(item, { nil: undefined, freq });
 
@@ -74,7 +73,7 @@ function entity(v: CalicoVocabulary, withPorts: boolean): fc.Arbitrary<PlainEnti
       kept: fc.integer({ min: 0, max: 7 }),
     })
     .map(({ kept, ...fields }) => {
-      // With all of them hardly anybody would be meant.
+      // Keep at most two fields, or the rule would rarely match.
       const entries = Object.entries(drop(fields));
       return Object.fromEntries(entries.filter((_, i) => i === kept % entries.length || i === (kept >> 1) % entries.length)) as PlainEntity;
     });

@@ -1,4 +1,4 @@
-// Random policies over a small world, in which each is likely to mean something.
+// Generates random NetworkPolicies from a small vocabulary, so that they often match.
 import fc from "fast-check";
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";

@@ -1,4 +1,4 @@
-// How upstream names the objects of a block, so that each finds the other's.
+// The names of IPAM objects, which must match upstream's.
 import { createHash } from "node:crypto";
 import { formatNetwork, type Network } from "../../../api/rules/ip.ts";
 
@@ -19,10 +19,9 @@ export function affinityName(node: string, block: Network): string {
   return `${node.slice(0, MAX_NAME - cidr.length - HASH - 2)}-${cidr}-${hash}`;
 }
 
-/** Of a handle's object. */
+/** Returns the name of the IPAMHandle object. */
 export const handleName = (handle: string): string => handle.toLowerCase();
 
-/** What a container's addresses are known by. */
 export const containerHandle = (network: string, containerId: string): string => `${network}.${containerId}`;
 
 const BASE32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
@@ -37,7 +36,7 @@ function base32(bytes: Uint8Array): string {
   return bits > 0 ? text + BASE32[(held << (5 - bits)) & 31] : text;
 }
 
-/** By which an affinity is found; names of nodes may be longer than labels. */
+/** The labels for listing affinities. The node name is hashed, because it may be too long for a label. */
 export const affinityLabels = (node: string, type: string, block: Pick<Network, "family">): Record<string, string> => ({
   "projectcalico.org/hostname-hash": base32(createHash("sha3-256").update(node).digest()),
   "projectcalico.org/affinity-type": type,

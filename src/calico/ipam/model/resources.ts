@@ -1,5 +1,4 @@
-// Calico's resources of addresses (projectcalico.org/v3), as upstream keeps them in
-// a cluster: a calico-node beside ours reads and writes the same objects.
+// The IPAM resources (projectcalico.org/v3). An upstream calico-node in the same cluster reads and writes the same objects.
 import type { KubeObject } from "../../../api/object.ts";
 import { type Collection, collection } from "../../../client/resources.ts";
 
@@ -26,22 +25,22 @@ export interface Attribute {
   handle_id?: string;
   /** What upstream calls the active owner: node, namespace, pod, timestamp. */
   secondary?: Readonly<Record<string, string>>;
-  /** Set while the address rests before somebody else may have it. */
+  /** Set during the cooldown after a release. */
   releasedAt?: string;
 }
 
 export interface BlockSpec {
   cidr: string;
-  /** "host:NODE", or "virtual:load-balancer"; absent where no node takes addresses of it for its own. */
+  /** "host:NODE" or "virtual:load-balancer". It is absent for an unowned block. */
   affinity?: string;
   affinityClaimTime?: string;
   strictAffinity: boolean;
   /** For each address the index of its attribute, or null where it is free. */
   allocations: readonly (number | null)[];
-  /** Free addresses, those first that were free for longest. */
+  /** The free ordinals, least recently used first. */
   unallocated: readonly number[];
   attributes: readonly Attribute[];
-  /** Of upstream's components it is nanoseconds, which a number holds only nearly: it is never compared. */
+  /** Upstream starts it at a nanosecond timestamp, which a number only approximates. It is never compared. */
   sequenceNumber?: number;
   sequenceNumberForAllocation?: Readonly<Record<string, number>>;
   deleted?: boolean;
@@ -62,7 +61,7 @@ export interface BlockAffinity extends KubeObject {
   };
 }
 
-/** Which blocks have addresses of a container, and how many. */
+/** A handle's number of addresses in each block. */
 export interface IpamHandle extends KubeObject {
   spec: { handleID: string; block: Readonly<Record<string, number>>; deleted?: boolean };
 }

@@ -71,10 +71,10 @@ const child = Bun.spawn([executable, "calico", "node", `--kubeconfig=${server.ku
   },
   ...{ stdin: "ignore", stdout: "ignore", stderr: "inherit" },
 });
-/** Until it prints something. */
-const until = async (look: () => Promise<string>) => {
+/** Polls until the result is not empty. */
+const until = async (poll: () => Promise<string>) => {
   for (;;) {
-    const found = await look();
+    const found = await poll();
     if (found !== "") return found;
     if (child.exitCode !== null) throw new Error(`calico node ended with exit code ${child.exitCode}`);
     await Bun.sleep(20);
@@ -88,7 +88,7 @@ const ready = await until(async () =>
 );
 await until(async () => (await run(["nft", "list", "chain", "ip", "calico", "pods-to-host"])).stdout);
 const { metadata } = await resource(api, nodes).get("n1");
-// Without a pool that wraps there is nothing of it, and its address is free again.
+// Without a VXLAN pool, the device is removed and its address is released.
 await resource(api, ipPools).patch("default-ipv4-ippool", "merge", { spec: { vxlanMode: "Never" } });
 const left = await until(async () => {
   const { metadata: now } = await resource(api, nodes).get("n1");

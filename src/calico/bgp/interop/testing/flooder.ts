@@ -1,6 +1,5 @@
-// A peer that means harm, has gone mad, or only tells what it has been given, as
-// fast as it is read. Runs by itself in a namespace: `flooder.ts TARGET FROM MODE
-// [ROUTES]`, and prints "done" when it has sent all.
+// A peer that sends routes as fast as possible. Run it in a namespace as `flooder.ts TARGET FROM MODE [ROUTES]`. It
+// prints "done" at the end.
 import { once } from "node:events";
 import { createConnection, type Socket } from "node:net";
 import { Frames, keepalive, type Message, MessageType } from "../../wire/frame.ts";
@@ -9,8 +8,7 @@ import { announce, endOfRib, withdraw } from "../../wire/writer.ts";
 
 const HOLD = 90;
 const MILLION = 1_000_000;
-/** Prefixes of a message. */
-const SOME = 1000;
+const PREFIXES_PER_BATCH = 1000;
 
 /** Networks of 28 bits from 32.0.0.0 on. */
 const prefixes = (from: number, count: number) => ({
@@ -22,10 +20,10 @@ const prefixes = (from: number, count: number) => ({
   },
 });
 
-/** No way leads to the next hop, so that the kernel is spared the routes. */
+/** The next hop is unreachable, so the routes stay out of the kernel. */
 const attributes = { origin: 0, asPath: [], nextHop: Uint8Array.of(203, 0, 113, 9), localPref: 100 };
 
-/** Tries until it has a session: after an earlier one that broke, the other side refuses it for a while. */
+/** Retries until it has a session, because the other side backs off after a failure. */
 async function session(target: string, from: string): Promise<Socket> {
   for (;;) {
     const socket = createConnection({ host: target, port: 179, localAddress: from });
@@ -34,7 +32,7 @@ async function session(target: string, from: string): Promise<Socket> {
     begin(socket, from, resolve);
     try {
       await promise;
-      // From now on nothing may end it.
+      // From here on, an error crashes the process.
       socket.off("error", reject);
       return socket;
     } catch {
@@ -65,25 +63,26 @@ function begin(socket: Socket, from: string, established: () => void): void {
 }
 
 /** Sends as fast as the other side takes it. */
-async function pour(socket: Socket, messages: Iterable<Uint8Array>): Promise<void> {
+async function sendAll(socket: Socket, messages: Iterable<Uint8Array>): Promise<void> {
   for (const message of messages) if (!socket.write(message)) await once(socket, "drain");
 }
 
 const options = { fourOctetAs: true, sendsPaths: new Set<0 | 1>() };
 
 function* million(): Iterable<Uint8Array> {
-  for (let from = 0; from < MILLION; from += SOME) yield* announce(0, attributes, prefixes(from, SOME), options)!;
+  for (let from = 0; from < MILLION; from += PREFIXES_PER_BATCH)
+    yield* announce(0, attributes, prefixes(from, PREFIXES_PER_BATCH), options)!;
 }
 
-/** The same routes again and again, each time with another attribute, or gone. */
+/** Announces and withdraws the same routes repeatedly, with changing attributes. */
 function* churn(): Iterable<Uint8Array> {
   for (let med = 0; med < 3000; med++) {
-    yield* announce(0, { ...attributes, med }, prefixes(0, SOME), options)!;
-    if (med % 3 === 0) yield* withdraw(0, prefixes(0, SOME));
+    yield* announce(0, { ...attributes, med }, prefixes(0, PREFIXES_PER_BATCH), options)!;
+    if (med % 3 === 0) yield* withdraw(0, prefixes(0, PREFIXES_PER_BATCH));
   }
 }
 
-/** A whole table, written down before the session: networks of 24 bits from 20.0.0.0 on, by way of the sender. */
+/** Encodes a whole table in advance: /24 networks from 20.0.0.0 on, with the sender as the next hop. */
 function recorded(from: string, count: number): Uint8Array[] {
   const nextHop = Uint8Array.from(from.split("."), Number);
   const write = (n: number, into: Uint8Array, at: number) => {
@@ -96,10 +95,10 @@ function recorded(from: string, count: number): Uint8Array[] {
 const modes: Record<string, (target: string, from: string, count: number) => Promise<unknown>> = {
   recorded: async (target, from, count) => {
     const messages = [Buffer.concat(recorded(from, count))];
-    await pour(await session(target, from), messages);
+    await sendAll(await session(target, from), messages);
   },
-  million: async (...ends) => pour(await session(ends[0], ends[1]), million()),
-  churn: async (...ends) => pour(await session(ends[0], ends[1]), churn()),
+  million: async (...ends) => sendAll(await session(ends[0], ends[1]), million()),
+  churn: async (...ends) => sendAll(await session(ends[0], ends[1]), churn()),
   /** Comes and goes, with half a message each time. */
   flap: async (target, from) => {
     for (let i = 0; i < 2000; i++) {
@@ -119,5 +118,5 @@ if (import.meta.main) {
   const [target, from, mode, count] = process.argv.slice(2) as [string, string, string, string | undefined];
   await modes[mode]!(target, from, Number(count));
   console.log("done");
-  // The session stays for as long as it is let.
+  // The session stays open until the process is killed.
 }

@@ -1,21 +1,21 @@
-// Says wrong things to a speaker, each from an address of its own, and prints what
-// it is told. Runs by itself in a namespace: `talker.ts TARGET CASES`.
+// Sends malformed messages to a speaker, each from its own address, and prints the reactions. Run it in a namespace as
+// `talker.ts TARGET CASES`.
 import { createConnection } from "node:net";
 import { Frames, keepalive, type Message, MessageType } from "../../wire/frame.ts";
 import { encodeOpen } from "../../wire/open.ts";
 
 export interface Case {
-  /** Its own address. */
+  /** The source address. */
   from: string;
-  /** Hex of what is said instead of OPEN, or once the session is up. */
+  /** Hex bytes to send instead of OPEN, or once the session is established. */
   open?: string;
   update?: string;
 }
 
-/** Seconds of hold time: a speaker says every second that it is there. */
+/** In seconds, so the speaker sends a KEEPALIVE every second. */
 const HOLD = 3;
-/** Keepalives after which it has read what was said, and has nothing to object. */
-const ENOUGH = 3;
+/** A message counts as accepted after this many KEEPALIVEs. */
+const KEEPALIVES_TO_ACCEPT = 3;
 
 const open = (from: string) =>
   encodeOpen({
@@ -27,12 +27,12 @@ const open = (from: string) =>
   });
 
 /** "3/10" for a notification, "closed" for an end without one, "up" where the session goes on. */
-function say(target: string, one: Case): Promise<string> {
+function runCase(target: string, one: Case): Promise<string> {
   const { from, open: wrong, update } = one;
   return new Promise((resolve) => {
     const socket = createConnection({ host: target, port: 179, localAddress: from });
     const frames = new Frames();
-    let heard = 0;
+    let keepalives = 0;
     const done = (outcome: string) => {
       resolve(outcome);
       socket.destroy();
@@ -41,7 +41,7 @@ function say(target: string, one: Case): Promise<string> {
     socket.on("connect", () => send(wrong === undefined ? open(from) : Buffer.from(wrong, "hex")));
     socket.on("error", (error: NodeJS.ErrnoException) => {
       // It is still starting.
-      if (error.code === "ECONNREFUSED") setTimeout(() => resolve(say(target, one)), 100);
+      if (error.code === "ECONNREFUSED") setTimeout(() => resolve(runCase(target, one)), 100);
       else done(error.message);
     });
     socket.on("close", (failed) => failed || done("closed"));
@@ -50,8 +50,8 @@ function say(target: string, one: Case): Promise<string> {
         if (type === MessageType.notification) done(`${body[0]}/${body[1]}`);
         else if (type === MessageType.open && wrong === undefined) send(keepalive);
         else if (type === MessageType.keepalive && update !== undefined) {
-          send(heard === 0 ? Buffer.from(update, "hex") : keepalive);
-          if (heard++ === ENOUGH) done("up");
+          send(keepalives === 0 ? Buffer.from(update, "hex") : keepalive);
+          if (keepalives++ === KEEPALIVES_TO_ACCEPT) done("up");
         }
         return true;
       }),
@@ -61,6 +61,6 @@ function say(target: string, one: Case): Promise<string> {
 
 if (import.meta.main) {
   const [target, cases] = process.argv.slice(2) as [string, string];
-  const outcomes = await Promise.all((JSON.parse(cases) as Case[]).map((one) => say(target, one)));
+  const outcomes = await Promise.all((JSON.parse(cases) as Case[]).map((one) => runCase(target, one)));
   console.log(JSON.stringify(outcomes));
 }

@@ -2,22 +2,22 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { type Family, type Network, networkOf, parseNetwork, widthOf } from "../../../api/rules/ip.ts";
 import { networkText, outermost } from "./networks.ts";
-import { Outermost } from "./outermost.ts";
+import { OverlapSuppressor } from "./overlap-suppressor.ts";
 
-/** Few bits differ, so that networks often lie in each other. */
+/** Few bits vary, so that networks are often nested. */
 const network = (family: Family): fc.Arbitrary<Network> =>
   fc
     .tuple(fc.integer({ min: 0, max: 15 }), fc.constantFrom(0, 1, 2, 3, 4, widthOf(family) - 1, widthOf(family)), fc.boolean())
     .map(([bits, prefix, last]) => networkOf({ family, value: (BigInt(bits) << BigInt(widthOf(family) - 4)) | (last ? 1n : 0n) }, prefix));
 
-test("those that lie in no other are told of as networks come and go", () => {
+test("the uncovered networks are reported as networks are added and removed", () => {
   for (const family of ["IPv4", "IPv6"] as const)
     fc.assert(
       fc.property(fc.array(fc.tuple(network(family), fc.boolean(), fc.boolean()), { maxLength: 40 }), (steps) => {
-        const kept = new Outermost(family);
+        const kept = new OverlapSuppressor(family);
         const there: Network[] = [];
         const known = new Set<string>();
-        const look = () => {
+        const verify = () => {
           for (const [text, isIn] of kept.takeChanges()) {
             if (isIn) known.add(text);
             else known.delete(text);
@@ -30,19 +30,19 @@ test("those that lie in no other are told of as networks come and go", () => {
             there.push(next);
             kept.add(next);
           }
-          if (looks) look();
+          if (looks) verify();
         }
-        look();
+        verify();
         for (const left of there.splice(0)) kept.delete(left);
-        look();
+        verify();
       }),
       { seed: Number(process.env.KUBUN_SEED ?? 1) },
     );
 });
 
-test("somebody's other networks change what differs", () => {
+test("replacing a member's networks only reports the differences", () => {
   const of = (...texts: string[]) => texts.map(parseNetwork);
-  const kept = new Outermost("IPv4");
+  const kept = new OverlapSuppressor("IPv4");
   const [first, second] = [of("10.0.0.0/8", "10.1.0.0/16", "10.0.0.0/8", "fd00::/8"), of("10.1.0.0/16", "192.0.2.0/24")];
   kept.replace([], first);
   expect([...kept.takeChanges()]).toEqual([["10.0.0.0/8", true]]);

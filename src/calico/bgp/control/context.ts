@@ -17,19 +17,19 @@ export const Code = {
   header: 2002,
 } as const;
 
-export interface Asked {
+export interface ControlContext {
   speaker: Speaker;
   /** Milliseconds since the epoch at which the speaker's clock began. */
   epoch: number;
   now(): number;
-  /** The speaker has to settle. */
+  /** Schedules the speaker's pending work. */
   changed(): void;
-  /** Those that BFD watches. */
-  watched(): Iterable<BfdStatus>;
+  /** Returns the BFD sessions. */
+  bfdSessions(): Iterable<BfdStatus>;
 }
 
-/** Ends an answer with a code from 8000 on. */
-export class Refused extends Error {
+/** Ends a reply with an error code (8000 or higher). */
+export class CommandError extends Error {
   readonly code: number;
   constructor(code: number, message: string) {
     super(message);
@@ -40,12 +40,12 @@ export class Refused extends Error {
 export const tables = ["master4", "master6"] as const;
 export const channels = ["ipv4", "ipv6"] as const;
 
-/** The peers of a name: one, or all. Throws a Refused. */
-export function find({ speaker }: Asked, name = ""): Neighbor[] {
+/** Returns the named neighbour, or all. Throws CommandError. */
+export function findNeighbors({ speaker }: ControlContext, name = ""): Neighbor[] {
   const all = [...speaker.neighbors];
   const pattern = name.replace(/^"|"$/g, "");
   if (pattern === "" || pattern === "all") return all;
   const found = all.filter(({ config }) => config.name === pattern);
-  if (found.length === 0) throw new Refused(8003, `${pattern} is not a protocol`);
+  if (found.length === 0) throw new CommandError(8003, `${pattern} is not a protocol`);
   return found;
 }

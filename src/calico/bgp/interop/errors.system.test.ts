@@ -36,14 +36,14 @@ const updates: Readonly<Record<string, [right: string, bytes: string]>> = {
   OPEN: ["5/3", message(1, "04 fc00 005a 0a090105 00")],
 };
 
-describe.skipIf(lacks("root", "ip", "nsenter", "bird", "bgpd"))("what is wrong", () => {
+describe.skipIf(lacks("root", "ip", "nsenter", "bird", "bgpd"))("malformed messages", () => {
   let lab: Lab;
   beforeAll(async () => {
     lab = await Lab.make(4);
   });
   afterAll(() => lab?.[Symbol.asyncDispose]());
 
-  test("is told to a peer as other speakers tell it", async () => {
+  test("get the same NOTIFICATION as from other speakers", async () => {
     const [talker, ours, bird, frr] = lab.hosts as [Host, Host, Host, Host];
     const all = [
       ...Object.entries(openings).map(([name, [right, open]]) => ({ name, right, open })),
@@ -57,17 +57,17 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "bgpd"))("what is wrong",
     const group = ["neighbor t peer-group", "neighbor t remote-as 64512", "bgp listen range 10.9.0.0/24 peer-group t"].join("\n ");
     frr.frr(`router bgp 64512\n bgp router-id ${frr.address}\n ${group}\n address-family ipv6\n  neighbor t activate\n`);
     const ask = async (host: Host) => {
-      const said = await talker.run(
+      const output = await talker.run(
         process.execPath,
         join(import.meta.dir, "testing/talker.ts"),
         host.address,
         JSON.stringify(cases satisfies Case[]),
       );
-      return JSON.parse(said) as string[];
+      return JSON.parse(output) as string[];
     };
     const [own, ...others] = (await Promise.all([ours, bird, frr].map(ask))) as [string[], string[], string[]];
     expect(cases.map(({ name }, i) => [name, own[i]])).toEqual(cases.map(({ name, right }) => [name, right]));
-    // Neither of the two has all of RFC 7606, or all of RFC 4271.
+    // Neither speaker implements all of RFC 7606 and RFC 4271, so matching one is enough.
     const alone = cases.filter((_, i) => !others.some((answers) => answers[i] === own[i]));
     expect(alone.map(({ name }) => name)).toEqual([]);
   });

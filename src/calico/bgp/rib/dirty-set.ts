@@ -1,9 +1,8 @@
-// A set of prefixes' numbers that somebody has to look at: a bit for each.
-// Whoever is slow to look costs no more than that, however much changes.
+// A bit set of changed prefix IDs. Its size is bounded, however slow the consumer is.
 
-export class Marks {
+export class DirtySet {
   #bits = new Uint32Array(32);
-  /** Words below and from which on there are none. */
+  /** All set bits are in this range of words. */
   #from = 0;
   #to = 0;
 
@@ -24,7 +23,7 @@ export class Marks {
     this.#bits[word]! |= 1 << (id & 31);
   }
 
-  /** Takes members out, the lowest first, until there are none or `visit` returns false. It may add others. */
+  /** Removes and visits IDs in ascending order until `visit` returns false. `visit` may add IDs. */
   take(visit: (id: number) => boolean): void {
     while (this.#from < this.#to) {
       const bits = this.#bits[this.#from]!;

@@ -1,5 +1,4 @@
-// Peers that do their worst, beside one whose session doesn't survive half a minute
-// of silence.
+// Runs misbehaving peers next to a healthy one with a short hold time.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -39,7 +38,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
       () => bad.log(mode),
       (t) => t.includes("done"),
     );
-  /** Waits until there are so many routes of peers. */
+  /** Waits for this number of imported routes. */
   const routes = (count: number) =>
     until(
       `${count} routes`,
@@ -47,14 +46,14 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
       (text) => text.includes(`bgp_routes_imported{ip_version="4"} ${count}\n`),
     );
   const megabytes = () => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024;
-  /** The good one has been there all the time, and is still served. */
+  /** Checks that the healthy peer's session never ended. */
   const isWell = async () => {
     expect((await ours.log("kubun")).match(/session ended.*10_9_0_2/g)).toBeNull();
     expect(await ours.ask("show route 10.2.0.0/26")).toContain("10.9.0.2");
     expect(await bird.ask("show route", "bird.ctl")).toContain("10.1.0.0/26");
   };
 
-  test("that sends 1 000 000 routes costs memory, and nobody's session", async () => {
+  test("that sends 1 000 000 routes does not disturb other sessions", async () => {
     const child = flood("million");
     await isDone("million");
     await routes(1_000_001);
@@ -65,7 +64,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
     await isWell();
   }, 120_000);
 
-  test("that changes its mind without a pause is followed, and leaves nothing behind", async () => {
+  test("that churns its routes continuously leaves nothing behind", async () => {
     const child = flood("churn");
     await isDone("churn");
     await routes(1001);

@@ -1,29 +1,28 @@
-// Which neighbours BFD watches: those that resources name, while they are on the
-// same link.
+// Runs BFD for the BGP neighbours that have it enabled and are directly connected.
 import { bytesOf, parseAddress } from "../../api/rules/ip.ts";
 import { Bfd, type BfdStatus } from "../bfd/bfd.ts";
 import { timersFor } from "../bfd/interfaces.ts";
 import type { BfdNeighbor } from "../bfd/sessions.ts";
 import { addressText } from "./control/format.ts";
-import type { Way } from "./rib/hops.ts";
+import type { Gateway } from "./rib/hops.ts";
 import type { Transport } from "./speaker/config.ts";
 
-type WayTo = (address: Uint8Array) => readonly Way[] | undefined;
+type ResolveGateways = (address: Uint8Array) => readonly Gateway[] | undefined;
 
-export interface DetectionEvents {
+export interface BfdMonitorEvents {
   found(address: Uint8Array): void;
-  /** @param independent its BFD goes on without its routing daemon */
+  /** @param independent the peer's Control Plane Independent bit */
   lost(address: Uint8Array, independent: boolean): void;
 }
 
-export class Detection {
+export class BfdMonitor {
   readonly #bfd: Bfd;
-  readonly #wayTo: WayTo;
-  /** Names of the links to those that are watched, by address. */
+  readonly #resolve: ResolveGateways;
+  /** The monitored neighbours' interface names, by address. */
   #links = new Map<string, string>();
 
-  constructor(wayTo: WayTo, events: DetectionEvents) {
-    this.#wayTo = wayTo;
+  constructor(resolve: ResolveGateways, events: BfdMonitorEvents) {
+    this.#resolve = resolve;
     const bytes = (address: string) => bytesOf(parseAddress(address)!);
     this.#bfd = new Bfd({
       found: (address) => events.found(bytes(address)),
@@ -35,7 +34,7 @@ export class Detection {
     return this.#bfd.sessions;
   }
 
-  /** Looks again at who is to be watched. */
+  /** Updates the set of monitored neighbours. */
   watch(transports: Iterable<Transport>): void {
     const links = new Map<string, string>();
     const neighbors: BfdNeighbor[] = [];
@@ -57,14 +56,14 @@ export class Detection {
 
   /** Undefined for a neighbour behind a router. */
   #linkTo(address: Uint8Array, text: string): string | undefined {
-    const ways = this.#wayTo(address);
-    // Without any way its link is down, which is what BFD is there to notice.
-    if (!ways) return this.#links.get(text);
-    const [way] = ways;
-    return way && Buffer.compare(way.gateway, address) === 0 ? way.name : undefined;
+    const gateways = this.#resolve(address);
+    // Without any route, the link is down. Keep the session, so that BFD reports that.
+    if (!gateways) return this.#links.get(text);
+    const [first] = gateways;
+    return first && Buffer.compare(first.gateway, address) === 0 ? first.name : undefined;
   }
 
-  /** Tells the neighbours that this side leaves on purpose. */
+  /** Sends AdminDown to all neighbours. */
   stop(): Promise<void> {
     return this.#bfd.stop();
   }

@@ -2,38 +2,38 @@ import { expect, test } from "bun:test";
 import { formatNetwork, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import type { Encapsulation, IpamBlock } from "../ipam/model/resources.ts";
 import { natBase } from "./nat.ts";
-import { sharesOf } from "./overlay.ts";
-import { type OverlayHost, wanted } from "./wanted.ts";
+import { nodeNetworksOf } from "./overlay.ts";
+import { type OverlayHost, overlayRoutes } from "./routes.ts";
 
 const host = (n: number, address: string, hasVtep = true): OverlayHost => ({
   ...{ name: `n${n}`, address: parseAddress(address)! },
   ...(hasVtep ? { vtep: { address: parseAddress(`10.1.${n}.0`)!, mac: `66:00:00:00:00:0${n}` } } : {}),
 });
 const hosts = [host(1, "192.0.2.1"), host(2, "192.0.2.2"), host(3, "198.51.100.3")];
-const shares = [1, 2, 3].map((n) => ({ network: parseNetwork(`10.1.${n}.0/26`), host: `n${n}` }));
+const nodeNetworks = [1, 2, 3].map((n) => ({ network: parseNetwork(`10.1.${n}.0/26`), host: `n${n}` }));
 
 /** "10.1.2.0/26 via 192.0.2.2 dev eth0" */
-const routes = (modes: { vxlan?: Encapsulation; ipip?: Encapsulation }, more: Partial<Parameters<typeof wanted>[0]> = {}) =>
-  wanted({
-    ...{ family: "IPv4", self: { name: "n1", within: parseNetwork("192.0.2.1/24") }, hosts, shares },
+const routes = (modes: { vxlan?: Encapsulation; ipip?: Encapsulation }, more: Partial<Parameters<typeof overlayRoutes>[0]> = {}) =>
+  overlayRoutes({
+    ...{ family: "IPv4", self: { name: "n1", within: parseNetwork("192.0.2.1/24") }, hosts, nodeNetworks },
     pools: [{ network: parseNetwork("10.1.0.0/16"), vxlan: "Never", ipip: "Never", ...modes }],
     links: { uplink: "eth0", vxlan: "vxlan.calico", ipip: "tunl0" },
     ...more,
   });
-const text = ({ routes }: ReturnType<typeof wanted>) =>
+const text = ({ routes }: ReturnType<typeof overlayRoutes>) =>
   routes.map(({ subnet, via, dev, onlink }) => `${formatNetwork(subnet)} via ${via} dev ${dev}${onlink ? " onlink" : ""}`);
 
-test("packets are wrapped as the pool says: always, between networks, or never", () => {
+test("encapsulation follows the pool's mode: Always, CrossSubnet or Never", () => {
   const near = "10.1.2.0/26 via 192.0.2.2 dev eth0";
   const far = "10.1.3.0/26 via 10.1.3.0 dev vxlan.calico onlink";
   expect(text(routes({ vxlan: "Always" }))).toEqual(["10.1.2.0/26 via 10.1.2.0 dev vxlan.calico onlink", far]);
   expect(text(routes({ vxlan: "CrossSubnet" }))).toEqual([near, far]);
   expect(text(routes({ ipip: "CrossSubnet" }))).toEqual([near, "10.1.3.0/26 via 198.51.100.3 dev tunl0 onlink"]);
-  // The speaker of BGP has these.
+  // BGP programs these routes.
   expect(text(routes({}))).toEqual([]);
 });
 
-test("the vxlan knows whom it sends to, and a host without an end of it is named", () => {
+test("VTEPs are listed, and a node without one is reported", () => {
   const found = routes({ vxlan: "CrossSubnet" });
   expect(found.vteps).toEqual([{ gateway: "10.1.3.0", mac: "66:00:00:00:00:03", host: "198.51.100.3" }]);
   const without = routes({ vxlan: "Always" }, { hosts: [...hosts.slice(0, 2), host(3, "198.51.100.3", false)] });
@@ -48,11 +48,11 @@ test("an address that a node has borrowed leads to that node", () => {
       { handle_id: "b", secondary: { node: "n3" } },
     ],
   };
-  const found = sharesOf([{ metadata: {}, spec } as IpamBlock]);
+  const found = nodeNetworksOf([{ metadata: {}, spec } as IpamBlock]);
   expect(found.map(({ network, host }) => `${formatNetwork(network)} ${host}`)).toEqual(["10.1.2.0/30 n2", "10.1.2.1/32 n3"]);
 });
 
-test("pods of pools with natOutgoing talk to the outside from their host's address, and to other pods from their own", () => {
+test("natOutgoing masquerades external traffic, but not traffic between pods", () => {
   const pool = (cidr: string, natOutgoing: boolean) => ({ network: parseNetwork(cidr), natOutgoing });
   const pools = [pool("10.1.0.0/16", true), pool("10.2.0.0/16", false), pool("fd00::/64", false)];
   const base = natBase({ family: "IPv4", pools });

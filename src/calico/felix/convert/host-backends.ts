@@ -1,6 +1,5 @@
-// Services whose endpoints are no pods, but that policies speak of as if they
-// were: the cluster's name server, where it is a process of a node. Whoever allows
-// "pods of kube-dns, port 53" means it, whatever port that process got.
+// Lets policies treat a Service's non-pod endpoints as pods. The cluster DNS can be a process on a node, and a rule
+// that allows "kube-dns pods, port 53" must match it, whichever port it listens on.
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../../api/gen/discovery/v1.ts";
 import { formatAddress, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
@@ -8,51 +7,51 @@ import { entityMatches } from "../graph/verdict.ts";
 import type { Labels } from "../model/selector.ts";
 import { KUBERNETES, type Member, ORCHESTRATOR, type Policy, protocols, type Rule } from "../model/types.ts";
 
-export interface Outlet {
+export interface HostBackend {
   readonly address: string;
   readonly protocol: number;
-  /** As clients of the Service know it, and as pods would have it. */
+  /** The Service's port. */
   readonly port: number;
-  /** Where the process listens. */
-  readonly served: number;
-  /** What it would be, were it a pod. */
+  /** The port on which the process listens. */
+  readonly targetPort: number;
+  /** The pod that it stands in for. */
   readonly member: Member;
 }
 
-/** The outlets of a Service; none where pods are behind it. */
-export function outletsOf(service: coreV1.Service, slices: readonly discoveryV1.EndpointSlice[], inherited: Labels): Outlet[] {
+/** Returns a Service's endpoints that are not pods. */
+export function hostBackendsOf(service: coreV1.Service, slices: readonly discoveryV1.EndpointSlice[], inherited: Labels): HostBackend[] {
   const labels = [...inherited, { ...service.metadata.labels, [ORCHESTRATOR]: KUBERNETES }];
   return slices.flatMap((slice) =>
     (slice.endpoints ?? [])
       .filter((e) => e.targetRef?.kind !== "Pod")
       .flatMap(({ addresses = [] }) =>
         addresses.flatMap((text) =>
-          (slice.ports ?? []).flatMap(({ name, port: served, protocol: word = "TCP" }): Outlet[] => {
+          (slice.ports ?? []).flatMap(({ name, port: targetPort, protocol: word = "TCP" }): HostBackend[] => {
             const port = service.spec.ports?.find((p) => (p.name ?? "") === (name ?? ""))?.port;
-            if (port === undefined || served === undefined) return [];
+            if (port === undefined || targetPort === undefined) return [];
             const protocol = protocols[word.toLowerCase()]!;
             const address = formatAddress({
               family: slice.addressType === "IPv6" ? "IPv6" : "IPv4",
               value: parseNetwork(`${text}/${slice.addressType === "IPv6" ? 128 : 32}`).base,
             });
             const ports = name ? [{ name, protocol, port }] : [];
-            return [{ address, protocol, port, served, member: { labels, addresses: [address], ports } }];
+            return [{ address, protocol, port, targetPort, member: { labels, addresses: [address], ports } }];
           }),
         ),
       ),
   );
 }
 
-function meant(rule: Rule, { address, protocol, port, served, member }: Outlet): Rule[] {
+function ruleForBackend(rule: Rule, { address, protocol, port, targetPort, member }: HostBackend): Rule[] {
   if (rule.protocol !== undefined && rule.protocol !== protocol) return [];
   if (rule.notProtocol === protocol || rule.icmp) return [];
   if (!entityMatches(rule.destination, { address, parsed: parseAddress(address)!, port, members: [member] }, protocol)) return [];
   const nets = [parseNetwork(`${address}/${address.includes(":") ? 128 : 32}`)];
-  return [{ ...rule, protocol, destination: { nets, ports: [{ first: served, last: served }] } }];
+  return [{ ...rule, protocol, destination: { nets, ports: [{ first: targetPort, last: targetPort }] } }];
 }
 
-/** The policy with what its rules mean of the outlets. */
-export const withOutlets = (policy: Policy, outlets: readonly Outlet[]): Policy =>
-  policy.egress && outlets.length > 0
-    ? { ...policy, egress: policy.egress.flatMap((rule) => [...outlets.flatMap((o) => meant(rule, o)), rule]) }
+/** Adds an explicit egress rule for each backend that an existing rule would match as a pod. */
+export const withHostBackends = (policy: Policy, backends: readonly HostBackend[]): Policy =>
+  policy.egress && backends.length > 0
+    ? { ...policy, egress: policy.egress.flatMap((rule) => [...backends.flatMap((o) => ruleForBackend(rule, o)), rule]) }
     : policy;

@@ -1,6 +1,6 @@
-// How a node watches neighbours by BFD, as the cluster's BFDConfigurations say.
+// Converts BFDConfigurations to per-interface timers.
 import { parseDuration } from "../../../api/codec/time.ts";
-import { type BfdInterface, usualTimers } from "../../bfd/interfaces.ts";
+import { type BfdInterface, defaultTimers } from "../../bfd/interfaces.ts";
 import { matches } from "../../felix/model/selector.ts";
 import { parseSelector } from "../../felix/model/selector-text.ts";
 import type { BgpNode } from "./node.ts";
@@ -9,15 +9,15 @@ import type { BfdConfiguration } from "./resources.ts";
 
 type Fields = NonNullable<NonNullable<BfdConfiguration["spec"]>["interfaces"]>[number];
 
-/** Packets name intervals in microseconds, with 32 bits. */
-const LONGEST = (2 ** 32 - 1) / 1000;
+/** In milliseconds. Packets carry intervals as 32-bit microseconds. */
+const MAX_INTERVAL = (2 ** 32 - 1) / 1000;
 
 function interfaceOf(fields: Fields): BfdInterface {
   const interval = (name: "minimumRecvInterval" | "minimumSendInterval" | "idleSendInterval") => {
     const text = fields[name];
-    if (text === undefined) return usualTimers[name];
+    if (text === undefined) return defaultTimers[name];
     const ms = parseDuration(text) / 1e6;
-    if (!Number.isInteger(ms) || ms < 1 || ms > LONGEST) throw new RangeError(`${name} is ${text}: it must be from 1ms to 1h`);
+    if (!Number.isInteger(ms) || ms < 1 || ms > MAX_INTERVAL) throw new RangeError(`${name} is ${text}: it must be from 1ms to 1h`);
     return ms;
   };
   return {
@@ -26,17 +26,17 @@ function interfaceOf(fields: Fields): BfdInterface {
       minimumRecvInterval: interval("minimumRecvInterval"),
       minimumSendInterval: interval("minimumSendInterval"),
       idleSendInterval: interval("idleSendInterval"),
-      multiplier: fields.multiplier ?? usualTimers.multiplier,
+      multiplier: fields.multiplier ?? defaultTimers.multiplier,
     },
   };
 }
 
-/** What the configurations for a node say of its links, in the order of their names. */
+/** Returns the interfaces of all configurations that select the node, ordered by configuration name. */
 export const bfdInterfaces = (configurations: readonly BfdConfiguration[], self: BgpNode, problems: Problems): BfdInterface[] =>
   configurations
     .toSorted((a, b) => ((a.metadata?.name ?? "") < (b.metadata?.name ?? "") ? -1 : 1))
     .flatMap(({ metadata, spec }) =>
-      problems.orLeaveOut(`BFDConfiguration ${metadata?.name}`, () =>
+      problems.orSkip(`BFDConfiguration ${metadata?.name}`, () =>
         matches(parseSelector(spec?.nodeSelector ?? ""), [self.labels]) ? (spec?.interfaces ?? []).map(interfaceOf) : [],
       ),
     )

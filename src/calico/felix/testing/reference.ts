@@ -1,5 +1,4 @@
-// Kubernetes' NetworkPolicy as its documentation reads, on the objects themselves.
-// It shares nothing with what it is compared to but the objects' types.
+// A reference model of Kubernetes NetworkPolicy, written from its documentation. It shares only types with the implementation.
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
 
@@ -14,7 +13,7 @@ export interface PlainPod {
 }
 
 export interface Attempt {
-  /** A pod, or an address that is none's. */
+  /** A pod, or an external address. */
   from: PlainPod | string;
   to: PlainPod | string;
   protocol: "TCP" | "UDP" | "SCTP";
@@ -58,23 +57,23 @@ function isPeer(peer: networkingV1.NetworkPolicyPeer, end: PlainPod | string, ow
   return inNamespace && selects(peer.podSelector ?? {}, end.labels);
 }
 
-function isPort(port: networkingV1.NetworkPolicyPort, { to, protocol, port: asked }: Attempt): boolean {
+function isPort(port: networkingV1.NetworkPolicyPort, { to, protocol, port: actual }: Attempt): boolean {
   if ((port.protocol ?? "TCP") !== protocol) return false;
   if (port.port === undefined) return true;
-  if (typeof port.port === "string") return typeof to !== "string" && to.ports[port.port] === `${protocol}/${asked}`;
-  return port.port <= asked && asked <= (port.endPort ?? port.port);
+  if (typeof port.port === "string") return typeof to !== "string" && to.ports[port.port] === `${protocol}/${actual}`;
+  return port.port <= actual && actual <= (port.endPort ?? port.port);
 }
 
 function allows(direction: "ingress" | "egress", attempt: Attempt, world: World): boolean {
   const [self, other] = direction === "ingress" ? [attempt.to, attempt.from] : [attempt.from, attempt.to];
   if (typeof self === "string") return true;
   const type = direction === "ingress" ? "Ingress" : "Egress";
-  const about = world.policies.filter(
+  const applicable = world.policies.filter(
     ({ metadata, spec }) =>
       metadata.namespace === self.namespace && selects(spec.podSelector ?? {}, self.labels) && spec.policyTypes!.includes(type),
   );
-  if (about.length === 0) return true;
-  return about.some(({ metadata, spec }) =>
+  if (applicable.length === 0) return true;
+  return applicable.some(({ metadata, spec }) =>
     (spec[direction] ?? []).some((rule) => {
       const peers = ("from" in rule ? rule.from : "to" in rule ? (rule as networkingV1.NetworkPolicyEgressRule).to : undefined) ?? [];
       const ports = rule.ports ?? [];
@@ -86,6 +85,6 @@ function allows(direction: "ingress" | "egress", attempt: Attempt, world: World)
   );
 }
 
-/** Whether the connection may be: both ends have to allow it, and nobody is kept from himself. */
+/** Both ends must allow a connection. A pod can always reach itself. */
 export const mayConnect = (attempt: Attempt, world: World): boolean =>
   attempt.from === attempt.to || (allows("egress", attempt, world) && allows("ingress", attempt, world));

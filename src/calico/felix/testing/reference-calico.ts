@@ -1,9 +1,7 @@
-// Calico's policies as its documentation reads, on what a test has planned. Each plan
-// is also written out as the resource that means the same; the two share no code with
-// what they are compared to.
+// A reference model of Calico's policies, written from their documentation. It shares no code with the implementation.
 import type { CalicoPolicy } from "../convert/calico.ts";
 
-/** An expression with what it says of labels. */
+/** A selector's text, and its meaning as a function. */
 export interface Expression {
   text: string;
   holds(labels: Readonly<Record<string, string>>): boolean;
@@ -34,7 +32,7 @@ export interface PlainRule {
 
 export interface PlainPolicy {
   name: string;
-  /** None: a GlobalNetworkPolicy. */
+  /** Absent for a GlobalNetworkPolicy. */
   namespace?: string;
   tier: string;
   order?: number;
@@ -59,9 +57,9 @@ export interface PlainEnd {
   nets: string[];
   /** By name: "TCP/80". */
   ports?: Record<string, string>;
-  /** Of the host. */
+  /** Set for a host endpoint. */
   interfaceName?: string;
-  /** Whether the interface lets through what no policy is about. */
+  /** Whether it has the default-allow profile. */
   open?: boolean;
 }
 
@@ -89,7 +87,7 @@ function inNet(ip: string, net: string): boolean {
   return Math.floor(number(ip) / size) === Math.floor(number(base!) / size);
 }
 
-function isMeant(entity: PlainEntity, end: PlainEnd, own: string | undefined, world: CalicoWorld): boolean {
+function isSelected(entity: PlainEntity, end: PlainEnd, own: string | undefined, world: CalicoWorld): boolean {
   const { namespaceSelector: spaces, accounts, selector } = entity;
   const inSpace =
     spaces === "all()"
@@ -106,11 +104,11 @@ function isMeant(entity: PlainEntity, end: PlainEnd, own: string | undefined, wo
   return inSpace && hasAccount && (!selector || selector.holds(end.labels));
 }
 
-function isPort(wanted: number | string, port: number | undefined, protocol: string, there: readonly PlainEnd[]): boolean {
+function isPort(wanted: number | string, port: number | undefined, protocol: string, endpoints: readonly PlainEnd[]): boolean {
   if (port === undefined) return false;
   const [first, last = first] = String(wanted).split(":");
   if (/^\d+$/.test(first!)) return Number(first) <= port && port <= Number(last);
-  return there.some((end) => end.ports?.[wanted] === `${protocol}/${port}`);
+  return endpoints.some((end) => end.ports?.[wanted] === `${protocol}/${port}`);
 }
 
 function isEntity(
@@ -122,17 +120,19 @@ function isEntity(
   world: CalicoWorld,
 ): boolean {
   if (!entity) return true;
-  const there = world.ends.filter(({ nets }) => nets.some((net) => inNet(ip, net)));
+  const endpoints = world.ends.filter(({ nets }) => nets.some((net) => inNet(ip, net)));
   const { nets, notNets, selector, notSelector, namespaceSelector, accounts, ports, notPorts } = entity;
-  const asksWho = selector ?? namespaceSelector ?? accounts ?? (own === undefined ? undefined : notSelector);
-  const meant = asksWho ? there.filter((end) => isMeant(entity, end, own, world) && !notSelector?.holds(end.labels)) : there;
+  const hasSelector = selector ?? namespaceSelector ?? accounts ?? (own === undefined ? undefined : notSelector);
+  const selected = hasSelector
+    ? endpoints.filter((end) => isSelected(entity, end, own, world) && !notSelector?.holds(end.labels))
+    : endpoints;
   return (
     (!nets || nets.some((net) => inNet(ip, net))) &&
     !notNets?.some((net) => inNet(ip, net)) &&
-    (!asksWho || meant.length > 0) &&
-    !(!asksWho && notSelector && there.some((end) => notSelector.holds(end.labels))) &&
-    (!ports || ports.some((wanted) => isPort(wanted, port, protocol, meant))) &&
-    !notPorts?.some((wanted) => isPort(wanted, port, protocol, meant))
+    (!hasSelector || selected.length > 0) &&
+    !(!hasSelector && notSelector && endpoints.some((end) => notSelector.holds(end.labels))) &&
+    (!ports || ports.some((wanted) => isPort(wanted, port, protocol, selected))) &&
+    !notPorts?.some((wanted) => isPort(wanted, port, protocol, selected))
   );
 }
 
@@ -158,7 +158,7 @@ const isFor = ({ namespace, selector, accountSelector }: PlainPolicy, end: Plain
 const inOrder = <T extends { name: string; order?: number }>(all: readonly T[]): T[] =>
   all.toSorted((a, b) => (a.order ?? Number.MAX_VALUE) - (b.order ?? Number.MAX_VALUE) || (a.name < b.name ? -1 : 1));
 
-/** What the policies of an endpoint say that `counts`; undefined where none decides. */
+/** Evaluates the endpoint's policies for which `counts` is true. Returns undefined if none decides. */
 export function decide(
   direction: "ingress" | "egress",
   end: PlainEnd,
@@ -167,14 +167,14 @@ export function decide(
   counts: (policy: PlainPolicy) => boolean,
 ): "Allow" | "Deny" | undefined {
   next: for (const tier of inOrder(world.tiers)) {
-    const about = inOrder(world.policies.filter((p) => p.tier === tier.name && p[direction] && counts(p) && isFor(p, end, world)));
-    for (const policy of about)
+    const applicable = inOrder(world.policies.filter((p) => p.tier === tier.name && p[direction] && counts(p) && isFor(p, end, world)));
+    for (const policy of applicable)
       for (const rule of policy[direction]!) {
         if (rule.action === "Log" || !isRule(rule, packet, policy.namespace, world)) continue;
         if (rule.action === "Pass") continue next;
         return rule.action;
       }
-    if (about.length > 0 && tier.defaultAction === "Deny") return "Deny";
+    if (applicable.length > 0 && tier.defaultAction === "Deny") return "Deny";
   }
   return undefined;
 }
@@ -193,18 +193,18 @@ export interface PlainHost {
  */
 export function letsThrough({ world, end, ...failsafe }: PlainHost, packet: PlainPacket, way: "in" | "out" | "forward"): boolean {
   const direction = way === "out" ? "egress" : "ingress";
-  const say = (tiers: readonly PlainTier[], counts: (stage: PlainPolicy["stage"]) => boolean) =>
+  const evaluate = (tiers: readonly PlainTier[], counts: (stage: PlainPolicy["stage"]) => boolean) =>
     decide(direction, end, packet, { ...world, tiers }, ({ stage }) => counts(stage));
-  // Before connections are tracked or translated, what no rule names goes on.
+  // Untracked and pre-DNAT policies have no default deny.
   const passing = world.tiers.map((tier): PlainTier => ({ ...tier, defaultAction: "Pass" }));
   const isSafe = (way === "out" ? failsafe.failsafeOut : failsafe.failsafeIn).includes(`${packet.protocol}/${packet.destinationPort}`);
   if (!isSafe) {
-    const untracked = say(passing, (stage) => stage === "doNotTrack");
+    const untracked = evaluate(passing, (stage) => stage === "doNotTrack");
     if (untracked) return untracked === "Allow";
-    if (way !== "out" && say(passing, (stage) => stage === "preDNAT") === "Deny") return false;
+    if (way !== "out" && evaluate(passing, (stage) => stage === "preDNAT") === "Deny") return false;
   }
-  if (way === "forward") return say(world.tiers, (stage) => stage === "applyOnForward") !== "Deny";
-  const last = isSafe ? "Allow" : say(world.tiers, (stage) => stage === undefined || stage === "applyOnForward");
+  if (way === "forward") return evaluate(world.tiers, (stage) => stage === "applyOnForward") !== "Deny";
+  const last = isSafe ? "Allow" : evaluate(world.tiers, (stage) => stage === undefined || stage === "applyOnForward");
   return last ? last === "Allow" : end.open === true;
 }
 

@@ -1,5 +1,5 @@
-// Which objects each selector selects, kept as both change. An object is only
-// asked by selectors that name one of its labels, and the other way round.
+// Tracks which objects each selector matches, like Felix's label index. Where possible, a selector is only evaluated
+// against objects that have one of its labels.
 import { anchorsOf, format, type Labels, matches, pairOf, type Selector } from "../model/selector.ts";
 
 export interface Selection {
@@ -9,7 +9,7 @@ export interface Selection {
   readonly members: ReadonlySet<string>;
 }
 
-interface Known extends Selection {
+interface IndexedSelection extends Selection {
   readonly members: Set<string>;
   readonly anchors: readonly string[] | undefined;
   uses: number;
@@ -17,12 +17,12 @@ interface Known extends Selection {
 
 interface Item {
   readonly labels: Labels;
-  /** Labels that it is found by. */
+  /** Its keys in the label index. */
   readonly pairs: readonly string[];
-  readonly in: Set<Known>;
+  readonly in: Set<IndexedSelection>;
 }
 
-/** Sets by key that are there as long as they hold something. */
+/** A multimap. */
 class Index<T> {
   readonly #sets = new Map<string, Set<T>>();
   get(key: string): ReadonlySet<T> {
@@ -43,16 +43,16 @@ class Index<T> {
   }
 }
 
-/** Labels that hide others by coming before them count alone. */
+/** Flattens the label layers. Earlier layers win. */
 const pairsOf = (labels: Labels): string[] =>
   Object.entries(Object.assign({}, ...[...labels].reverse()) as Record<string, string>).map(([k, v]) => pairOf(k, v));
 
-export class Selections {
-  /** Told of every object that comes into a selection or leaves it. */
+export class LabelIndex {
+  /** Called when an object enters or leaves a selection. */
   readonly #changed: (item: string, selection: Selection) => void;
-  readonly #known = new Map<string, Known>();
-  readonly #byAnchor = new Index<Known>();
-  readonly #unanchored = new Set<Known>();
+  readonly #known = new Map<string, IndexedSelection>();
+  readonly #byAnchor = new Index<IndexedSelection>();
+  readonly #unanchored = new Set<IndexedSelection>();
   readonly #items = new Map<string, Item>();
   readonly #byPair = new Index<string>();
 
@@ -64,8 +64,8 @@ export class Selections {
     return this.#known.size;
   }
 
-  /** Follows a selector from now on, for one more user. */
-  follow(selector: Selector): Selection {
+  /** Adds a reference to a selector. */
+  addSelector(selector: Selector): Selection {
     const id = format(selector);
     const before = this.#known.get(id);
     if (before) {
@@ -73,20 +73,20 @@ export class Selections {
       return before;
     }
     const anchors = anchorsOf(selector);
-    const made: Known = { id, selector, members: new Set(), anchors, uses: 1 };
-    this.#known.set(id, made);
-    if (anchors) this.#byAnchor.add(anchors, made);
-    else this.#unanchored.add(made);
+    const selection: IndexedSelection = { id, selector, members: new Set(), anchors, uses: 1 };
+    this.#known.set(id, selection);
+    if (anchors) this.#byAnchor.add(anchors, selection);
+    else this.#unanchored.add(selection);
     const candidates = anchors ? new Set(anchors.flatMap((a) => [...this.#byPair.get(a)])) : this.#items.keys();
     for (const key of candidates) {
       const item = this.#items.get(key)!;
-      if (matches(selector, item.labels)) this.#join(key, item, made);
+      if (matches(selector, item.labels)) this.#join(key, item, selection);
     }
-    return made;
+    return selection;
   }
 
-  /** One user less. */
-  unfollow(selection: Selection): void {
+  /** Releases a reference. */
+  removeSelector(selection: Selection): void {
     const known = this.#known.get(selection.id)!;
     if (--known.uses > 0) return;
     this.#known.delete(known.id);
@@ -95,12 +95,12 @@ export class Selections {
     for (const key of [...known.members]) this.#leave(key, this.#items.get(key)!, known);
   }
 
-  /** What selects an object now. */
+  /** Returns the selections that contain an object. */
   of(key: string): Iterable<Selection> {
     return this.#items.get(key)?.in ?? [];
   }
 
-  /** An object with these labels; undefined when it is gone. */
+  /** Sets an object's labels, or removes it. */
   set(key: string, labels: Labels | undefined): void {
     const before = this.#items.get(key);
     if (before) this.#byPair.delete(before.pairs, key);
@@ -112,22 +112,22 @@ export class Selections {
     const item: Item = { labels, pairs: pairsOf(labels), in: before?.in ?? new Set() };
     this.#items.set(key, item);
     this.#byPair.add(item.pairs, key);
-    const wanted = new Set<Known>();
-    const ask = (s: Known) => {
+    const wanted = new Set<IndexedSelection>();
+    const evaluate = (s: IndexedSelection) => {
       if (matches(s.selector, labels)) wanted.add(s);
     };
-    for (const pair of item.pairs) for (const s of this.#byAnchor.get(pair)) ask(s);
-    for (const s of this.#unanchored) ask(s);
+    for (const pair of item.pairs) for (const s of this.#byAnchor.get(pair)) evaluate(s);
+    for (const s of this.#unanchored) evaluate(s);
     for (const s of [...item.in]) if (!wanted.has(s)) this.#leave(key, item, s);
     for (const s of wanted) if (!item.in.has(s)) this.#join(key, item, s);
   }
 
-  #join(key: string, item: Item, selection: Known): void {
+  #join(key: string, item: Item, selection: IndexedSelection): void {
     selection.members.add(key);
     item.in.add(selection);
     this.#changed(key, selection);
   }
-  #leave(key: string, item: Item, selection: Known): void {
+  #leave(key: string, item: Item, selection: IndexedSelection): void {
     selection.members.delete(key);
     item.in.delete(selection);
     this.#changed(key, selection);

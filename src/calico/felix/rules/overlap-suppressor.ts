@@ -1,16 +1,15 @@
-// Of many networks those that lie in no other, kept as networks come and go: a set
-// of intervals takes no others. A change costs what it concerns.
+// Incrementally tracks the networks that no other contains, because nftables interval sets reject overlaps.
 import { type Family, type Network, widthOf } from "../../../api/rules/ip.ts";
 import { networkText } from "./networks.ts";
 
-/** A network that somebody has, or where two of them part. */
+/** A node of a binary trie: an added network, or a branching point. */
 interface Node {
   readonly network: Network;
-  /** Its bits, 32 in a number. */
+  /** The address as 32-bit words. */
   readonly words: Int32Array;
-  holds: number;
-  /** By the bit that follows its own. */
-  readonly parts: [Node | undefined, Node | undefined];
+  refCount: number;
+  /** Indexed by the bit after the prefix. */
+  readonly children: [Node | undefined, Node | undefined];
 }
 
 function wordsOf({ family, base }: Network): Int32Array {
@@ -20,16 +19,16 @@ function wordsOf({ family, base }: Network): Int32Array {
 
 const bitOf = (words: Int32Array, at: number): 0 | 1 => ((words[at >> 5]! >>> (31 - (at & 31))) & 1) as 0 | 1;
 
-/** How many leading bits two have in common, at most `most`. */
-function common(a: Int32Array, b: Int32Array, most: number): number {
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return Math.min(most, 32 * i + Math.clz32(a[i]! ^ b[i]!));
-  return most;
+/** Returns the length of the common prefix, up to `limit`. */
+function common(a: Int32Array, b: Int32Array, limit: number): number {
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return Math.min(limit, 32 * i + Math.clz32(a[i]! ^ b[i]!));
+  return limit;
 }
 
-export class Outermost {
+export class OverlapSuppressor {
   readonly #family: Family;
   #root: Node;
-  /** By their texts: whether they are outermost now. */
+  /** Maps CIDRs to whether they now belong in the set. */
   #changes = new Map<string, boolean>();
 
   constructor(family: Family) {
@@ -37,14 +36,14 @@ export class Outermost {
     this.#root = this.#node({ family, base: 0n, prefix: 0 });
   }
 
-  /** Those that have become outermost since the last call, or are so no more. */
+  /** Returns the changes since the last call. */
   takeChanges(): ReadonlyMap<string, boolean> {
     const changes = this.#changes;
     this.#changes = new Map();
     return changes;
   }
 
-  /** Somebody has other networks than before, each once however often it is listed. */
+  /** Replaces one member's networks. Duplicates count once. */
   replace(before: readonly Network[], now: readonly Network[]): void {
     const [old, next] = [this.#byKey(before), this.#byKey(now)];
     for (const [key, network] of next) if (!old.has(key)) this.add(network);
@@ -59,72 +58,72 @@ export class Outermost {
     return found;
   }
 
-  /** One more has this network; another family's is passed over. */
+  /** Adds a reference to a network. Those of the other family are ignored. */
   add(network: Network): void {
     if (network.family !== this.#family) return;
     const words = wordsOf(network);
     let node = this.#root;
     let covered = false;
     while (node.network.prefix < network.prefix) {
-      covered ||= node.holds > 0;
-      node = this.#towards(node, network, words);
+      covered ||= node.refCount > 0;
+      node = this.#descend(node, network, words);
     }
-    if (node.holds++ > 0 || covered) return;
+    if (node.refCount++ > 0 || covered) return;
     this.#changes.set(networkText(node.network), true);
-    for (const part of node.parts) this.#tell(part, false);
+    for (const child of node.children) this.#recordChanges(child, false);
   }
 
-  /** One less has it; it has to have been added. */
+  /** Releases a reference that add() created. */
   delete(network: Network): void {
     if (network.family !== this.#family) return;
     const words = wordsOf(network);
     const path = [this.#root];
     let covered = false;
     for (let node = this.#root; node.network.prefix < network.prefix; path.push(node)) {
-      covered ||= node.holds > 0;
-      node = node.parts[bitOf(words, node.network.prefix)]!;
+      covered ||= node.refCount > 0;
+      node = node.children[bitOf(words, node.network.prefix)]!;
     }
     const last = path.at(-1)!;
-    if (--last.holds > 0) return;
+    if (--last.refCount > 0) return;
     if (!covered) {
       this.#changes.set(networkText(last.network), false);
-      for (const part of last.parts) this.#tell(part, true);
+      for (const child of last.children) this.#recordChanges(child, true);
     }
-    // What nobody has and where nothing parts is no longer needed.
+    // Remove unreferenced nodes that do not branch.
     for (let i = path.length - 1; i > 0; i--) {
-      const { holds, parts, words: own } = path[i]!;
-      if (holds > 0 || (parts[0] && parts[1])) return;
+      const { refCount, children, words: own } = path[i]!;
+      if (refCount > 0 || (children[0] && children[1])) return;
       const parent = path[i - 1]!;
-      parent.parts[bitOf(own, parent.network.prefix)] = parts[0] ?? parts[1];
+      parent.children[bitOf(own, parent.network.prefix)] = children[0] ?? children[1];
     }
   }
 
   #node(network: Network, words = wordsOf(network)): Node {
-    return { network, words, holds: 0, parts: [undefined, undefined] };
+    return { network, words, refCount: 0, children: [undefined, undefined] };
   }
 
-  /** The next node on the way to a network, which is made where there is none. */
-  #towards(from: Node, network: Network, words: Int32Array): Node {
+  /** Returns the next node on the path to a network, and creates it if needed. */
+  #descend(from: Node, network: Network, words: Int32Array): Node {
     const side = bitOf(words, from.network.prefix);
-    const next = from.parts[side];
+    const next = from.children[side];
     if (!next) {
-      const made = this.#node(network, words);
-      from.parts[side] = made;
-      return made;
+      const created = this.#node(network, words);
+      from.children[side] = created;
+      return created;
     }
     const shared = common(words, next.words, Math.min(network.prefix, next.network.prefix));
     if (shared === next.network.prefix) return next;
     const host = BigInt(widthOf(this.#family) - shared);
-    const made = this.#node({ family: this.#family, base: (network.base >> host) << host, prefix: shared });
-    made.parts[bitOf(next.words, shared)] = next;
-    from.parts[side] = made;
-    return made;
+    const created = this.#node({ family: this.#family, base: (network.base >> host) << host, prefix: shared });
+    created.children[bitOf(next.words, shared)] = next;
+    from.children[side] = created;
+    return created;
   }
 
-  /** Of the outermost below a node. */
-  #tell(node: Node | undefined, outermost: boolean): void {
+  /** Records a change for the topmost networks of a subtree. */
+  #recordChanges(node: Node | undefined, outermost: boolean): void {
     if (!node) return;
-    if (node.holds > 0) this.#changes.set(networkText(node.network), outermost);
-    else for (const part of node.parts) this.#tell(part, outermost);
+    if (node.refCount > 0) this.#changes.set(networkText(node.network), outermost);
+    else for (const child of node.children) this.#recordChanges(child, outermost);
   }
 }

@@ -1,9 +1,10 @@
 import { expect, test } from "bun:test";
-import { unheeded } from "./unheeded.ts";
+import { unsupportedFields } from "./unsupported-fields.ts";
 
-const of = (kind: string, spec: object) => unheeded({ apiVersion: "projectcalico.org/v3", kind, metadata: { name: "x" }, spec } as never);
+const of = (kind: string, spec: object) =>
+  unsupportedFields({ apiVersion: "projectcalico.org/v3", kind, metadata: { name: "x" }, spec } as never);
 
-test("fields that kubun doesn't heed are named, at any depth and once", () => {
+test("unsupported fields are listed once, at any depth", () => {
   expect(of("FelixConfiguration", { bpfEnabled: true, vxlanPort: 1, failsafeInboundHostPorts: [{ port: 1, net: "10.0.0.0/8" }] })).toEqual([
     "bpfEnabled",
   ]);

@@ -1,4 +1,4 @@
-// Keeps the tables of NAT as pools ask for them, or none at all.
+// Keeps the natOutgoing tables in sync with the pools.
 import type { Family } from "../../api/rules/ip.ts";
 import { Nft } from "../../network/nft.ts";
 import { StaticTables } from "../../network/static-tables.ts";
@@ -7,11 +7,11 @@ import { type NatOptions, natBase } from "./nat.ts";
 
 const families = { IPv4: "ip", IPv6: "ip6" } as const;
 
-export class Translation {
+export class NatTables {
   readonly #name: string;
   readonly #nft = new Nft();
-  #kept = new StaticTables(this.#nft, nftablesGeneration, []);
-  /** What the tables are made of. */
+  #tables = new StaticTables(this.#nft, nftablesGeneration, []);
+  /** The current rules, serialized for comparison. */
   #rules = "";
 
   /** @param name of the tables, one for each family */
@@ -19,12 +19,12 @@ export class Translation {
     this.#name = name;
   }
 
-  /** Whether any table, of whomever, has changed since the last look at which all was right. */
+  /** Whether any nftables table has changed since the last successful check. */
   changed(): boolean {
-    return this.#kept.changed();
+    return this.#tables.changed();
   }
 
-  /** Brings the kernel to what is wanted; returns what was done, in words. */
+  /** Syncs the tables, and returns descriptions of the changes. */
   async ensure(wanted: (family: Family) => Omit<NatOptions, "family">): Promise<string[]> {
     const tables = (["IPv4", "IPv6"] as const).flatMap((family) => {
       const base = natBase({ family, ...wanted(family) });
@@ -34,9 +34,9 @@ export class Translation {
     if (rules !== this.#rules) {
       const needed = new Set<string>(tables.map(({ id }) => id.family));
       for (const family of Object.values(families)) if (!needed.has(family)) await this.#nft.delete({ family, name: this.#name });
-      this.#kept = new StaticTables(this.#nft, nftablesGeneration, tables);
+      this.#tables = new StaticTables(this.#nft, nftablesGeneration, tables);
       this.#rules = rules;
     }
-    return this.#kept.ensure();
+    return this.#tables.ensure();
   }
 }
