@@ -1,4 +1,4 @@
-// The console in Chromium, driven by its keys. test/e2e/console.test.ts has what takes a whole cluster.
+// Drives the console in Chromium with the keyboard. Tests that need a whole cluster are in test/e2e/console.test.ts.
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,7 +22,7 @@ const startCommand = async (): Promise<ConsoleCommand> =>
 
 beforeAll(async () => {
   s = await startApiServer({
-    // The API server has no controllers, so that tests can write statuses. The page is the executable's.
+    // The API server has no controllers, so that tests can write statuses. The page is the one built into the executable.
     async console({ target }) {
       const response = await fetch(new URL(target, shipped.signInUrl), { headers: { "accept-encoding": "identity" } });
       const headers = Object.fromEntries([...response.headers].filter(([name]) => /^content-(type|security-policy)$/.test(name)));
@@ -58,7 +58,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
   const type = (text: string) => page.type(text);
   const press = (key: string, modifiers?: number) => page.press(key, modifiers);
   const shows = (text: string) => page.shows(text);
-  /** Of a manifest. */
+  /** Selects text in the manifest editor. */
   const select = async (text: string) => {
     await page.evaluate(`{
       const field = document.querySelector(".cm-content");
@@ -81,7 +81,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
   const setStatus = (path: string, status: object) => s.call("PATCH", `${path}/status`, { status }, "application/merge-patch+json");
   const containers = [{ name: "c", image: "app:1" }];
 
-  test("who has no token signs in with one", async () => {
+  test("a user without a stored token signs in by entering one", async () => {
     await user.loaded();
     for (const [token, then] of [
       ["wrong", "The token is not valid"],
@@ -137,7 +137,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await shows("This Mark was deleted.");
   });
 
-  test("YAML is changed once one has seen what that would do", async () => {
+  test("a YAML edit is applied after its dry run was reviewed", async () => {
     const maps = "/api/v1/namespaces/default/configmaps";
     await s.call("POST", maps, { metadata: { name: "settings" }, data: { color: "red" } });
     await go("#/configmaps/default/settings/yaml");
@@ -153,7 +153,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     expect((await s.call("GET", `${maps}/settings`)).body.data).toEqual({ color: "green" });
   });
 
-  test("a change is put on top of what somebody else has changed meanwhile, and shown once more", async () => {
+  test("an edit is merged with a concurrent change, and must be reviewed again", async () => {
     const path = "/api/v1/namespaces/default/configmaps/settings";
     await select("green");
     await type("blue");
@@ -166,7 +166,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     expect((await s.call("GET", path)).body.data).toEqual({ color: "blue", size: "large" });
   });
 
-  test("an object is made of YAML, once the cluster would take it", async () => {
+  test("an object is created from YAML after a successful dry run", async () => {
     await go("#/configmaps");
     await page.until("document.querySelector('.bar a')");
     await page.evaluate("document.querySelector('.bar a').click()");
@@ -176,7 +176,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await page.evaluate("document.querySelector('.cm-content').focus()");
     await press("End", 2);
     await type("made\nbina");
-    // By the cluster's own OpenAPI.
+    // Completions come from the cluster's OpenAPI documents.
     await shows("binaryData");
     await press("Escape");
     for (let i = 0; i < 4; i++) await press("Backspace");
@@ -188,7 +188,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     expect((await s.call("GET", "/api/v1/namespaces/default/configmaps/made")).body.data).toEqual({ a: "b" });
   });
 
-  test("a summary tells what is true or false, and has no heading above nothing", async () => {
+  test("a summary shows boolean fields, and omits empty sections", async () => {
     const spec = { policyTypes: ["Ingress"], podSelector: {} };
     await s.call("POST", "/apis/networking.k8s.io/v1/namespaces/kube-public/networkpolicies", { metadata: { name: "bare" }, spec });
     await go("#/networkpolicies.networking.k8s.io/kube-public/bare");
@@ -201,7 +201,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await s.call("DELETE", "/api/v1/namespaces/default/pods/careful");
   });
 
-  test("an object is deleted once one has said so again", async () => {
+  test("deleting an object needs confirmation", async () => {
     const path = "/api/v1/namespaces/default/configmaps/old";
     await s.call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name: "old" } });
     await go("#/configmaps/default/old");
@@ -227,7 +227,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     expect(await user.accessibilityProblems({})).toEqual([]);
   });
 
-  test("a pod shows its log, and a shell that one can write to", async () => {
+  test("a pod has a log and an interactive terminal", async () => {
     await go("#/pods/default/p/logs");
     await shows("first\nsecond");
     await go("#/pods/default/p/terminal");
@@ -236,7 +236,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await shows("got x");
   });
 
-  test("a pod's place and its ways to others are explained, and so is the network", async () => {
+  test("the console explains a pod's scheduling and reachability, and draws the network", async () => {
     const pods = "/api/v1/namespaces/default/pods";
     await s.call(
       "PATCH",
@@ -263,7 +263,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await shows("n\nNotReady");
   });
 
-  test("who may see only some of it is told what they may not", async () => {
+  test("a user with limited permissions sees what is forbidden", async () => {
     await s.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
       metadata: { name: "bob" },
       roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "system:node-proxier" },

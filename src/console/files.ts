@@ -1,5 +1,5 @@
 import { filesOf, type PageFile } from "../platform/bundled-page.ts";
 import page from "./page/index.html";
 
-/** Those of the console; by themselves, so that an apiserver that nobody opens it at doesn't have them in memory. */
+/** The console's bundled files. They are in a separate module so that an API server loads them only when the console is opened. */
 export const consoleFiles = (): Promise<PageFile[]> => filesOf(page, "console/page/index.html");

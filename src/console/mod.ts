@@ -1,4 +1,7 @@
-// The web console: a page that uses the REST API with the permissions of whoever opened it.
+// The web console: a page that uses the REST API with the permissions of the user who opened it.
+//
+// Start at page/main.tsx, the browser's entry point. serve.ts serves the bundled page, and local/server.ts is the
+// loopback proxy of `kubun console`.
 import type { PageRequest, PageResponse } from "./serve.ts";
 
 /** Responds to a request for /console or one of its files. The code is loaded on the first request. */

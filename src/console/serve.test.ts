@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 
-/** Bytes over the wire that the first view may take. */
-const MOST = 300_000;
+/** The maximum number of bytes transferred for the first view. */
+const MAX_BYTES = 300_000;
 
 let s: TestApiServer;
 beforeAll(async () => {
@@ -13,7 +13,7 @@ afterAll(() => s?.[Symbol.asyncDispose]());
 const get = (path: string, headers: Record<string, string> = {}) =>
   fetch(s.server + path, { headers, tls: { ca: s.ca }, redirect: "manual", decompress: false } as RequestInit);
 
-test("the page and its files come to everybody, small, and with a policy that lets nothing else run", async () => {
+test("the page and its files are served without authentication, compressed, and with a strict Content-Security-Policy", async () => {
   const moved = await get("/console");
   expect([moved.status, moved.headers.get("location")]).toEqual([302, "console/"]);
   const page = await get("/console/");
@@ -24,7 +24,7 @@ test("the page and its files come to everybody, small, and with a policy that le
   const answers = await Promise.all(files.map((file) => get(`/console/${file}`, { "accept-encoding": "gzip" })));
   const sizes = await Promise.all(answers.map(async (answer) => (await answer.bytes()).length));
   expect(sizes.length).toBeGreaterThan(1);
-  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(MOST);
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(MAX_BYTES);
   const forms = await Promise.all(["gzip;q=1.0, br", "gzip", "x"].map((encoding) => get("/console/", { "accept-encoding": encoding })));
   expect(forms.map(({ headers }) => headers.get("content-encoding"))).toEqual(["br", "gzip", null]);
   const again = await get(`/console/${files[0]}`, { "if-none-match": answers[0]!.headers.get("etag")! });

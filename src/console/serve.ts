@@ -18,8 +18,8 @@ export interface PageResponse {
   readonly body?: string | Uint8Array;
 }
 
-/** Styles may stand in the page: the terminal's are made while it runs. */
-const policy = [
+/** Inline styles are allowed because the terminal generates its styles at run time. */
+const contentSecurityPolicy = [
   "default-src 'none'",
   "script-src 'self'",
   "style-src 'self' 'unsafe-inline'",
@@ -31,13 +31,13 @@ const policy = [
 ].join("; ");
 
 const headers = {
-  "content-security-policy": policy,
+  "content-security-policy": contentSecurityPolicy,
   "x-content-type-options": "nosniff",
   "referrer-policy": "no-referrer",
   "cross-origin-opener-policy": "same-origin",
 };
 
-/** How files are made smaller, the smallest first. A higher quality of Brotli would have the first visitor wait for it. */
+/** The content encodings, best compression first. A higher Brotli quality would delay the first visitor. */
 const encodings: Readonly<Record<string, (bytes: Uint8Array) => Promise<Uint8Array>>> = {
   br: (bytes) =>
     promisify(brotliCompress)(bytes, {
@@ -46,21 +46,21 @@ const encodings: Readonly<Record<string, (bytes: Uint8Array) => Promise<Uint8Arr
   gzip: promisify(gzip),
 };
 
-interface Packed extends PageFile {
-  /** By encoding, once somebody has asked for it. */
-  readonly packed: Map<string, Promise<Uint8Array>>;
+interface CachedFile extends PageFile {
+  /** The compressed contents by encoding, filled on the first request for each. */
+  readonly compressed: Map<string, Promise<Uint8Array>>;
 }
 
-let files: Promise<ReadonlyMap<string, Packed>> | undefined;
+let files: Promise<ReadonlyMap<string, CachedFile>> | undefined;
 
-async function load(): Promise<ReadonlyMap<string, Packed>> {
+async function load(): Promise<ReadonlyMap<string, CachedFile>> {
   const { consoleFiles } = await import("./files.ts");
-  return new Map((await consoleFiles()).map((file) => [file.path, { ...file, packed: new Map() }]));
+  return new Map((await consoleFiles()).map((file) => [file.path, { ...file, compressed: new Map() }]));
 }
 
-function pack({ packed, bytes }: Packed, encoding: string): Promise<Uint8Array> {
-  const found = packed.get(encoding) ?? encodings[encoding]!(bytes);
-  packed.set(encoding, found);
+function compress({ compressed, bytes }: CachedFile, encoding: string): Promise<Uint8Array> {
+  const found = compressed.get(encoding) ?? encodings[encoding]!(bytes);
+  compressed.set(encoding, found);
   return found;
 }
 
@@ -75,7 +75,7 @@ export async function servePage(incoming: PageRequest): Promise<PageResponse> {
   if (incoming.method !== "GET" && incoming.method !== "HEAD") return { status: 405, headers: { ...headers, allow: "GET, HEAD" } };
   if (!isBun) return text(501, "the console needs Bun, whose bundler makes its page: this apiserver runs on Deno\n");
   const [path = ""] = incoming.target.split("?");
-  // The page's files lie below it.
+  // The page's relative URLs need the trailing slash.
   if (path === "/console") return { status: 302, headers: { ...headers, location: "console/" } };
   files ??= load().catch((error) => {
     files = undefined;
@@ -83,13 +83,13 @@ export async function servePage(incoming: PageRequest): Promise<PageResponse> {
   });
   const file = (await files).get(path.slice("/console/".length));
   if (!file) return text(404, "404 page not found\n");
-  // Files have a name for each content; the page has one for all.
-  const cached = file.path ? "public, max-age=31536000, immutable" : "no-cache";
-  const common = { ...headers, etag: file.etag, "cache-control": cached, vary: "accept-encoding" };
+  // The names of assets contain a hash of their contents, but the page's URL does not.
+  const cacheControl = file.path ? "public, max-age=31536000, immutable" : "no-cache";
+  const common = { ...headers, etag: file.etag, "cache-control": cacheControl, vary: "accept-encoding" };
   if (incoming.header("if-none-match") === file.etag) return { status: 304, headers: common };
-  const taken = (incoming.header("accept-encoding") ?? "").split(",").map((one) => one.split(";")[0]!.trim());
-  const encoding = Object.keys(encodings).find((name) => taken.includes(name));
+  const accepted = (incoming.header("accept-encoding") ?? "").split(",").map((one) => one.split(";")[0]!.trim());
+  const encoding = Object.keys(encodings).find((name) => accepted.includes(name));
   return encoding
-    ? { status: 200, headers: { ...common, "content-type": file.type, "content-encoding": encoding }, body: await pack(file, encoding) }
+    ? { status: 200, headers: { ...common, "content-type": file.type, "content-encoding": encoding }, body: await compress(file, encoding) }
     : { status: 200, headers: { ...common, "content-type": file.type }, body: file.bytes };
 }

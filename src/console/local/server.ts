@@ -29,10 +29,10 @@ export interface LocalConsole extends AsyncDisposable {
 }
 
 /** Whatever the API returns, such as a pod's page, is data to the browser and never a document of this origin. */
-const inert = { "content-security-policy": "sandbox", "x-content-type-options": "nosniff", "cache-control": "no-store" };
-const returned = ["content-type", "content-encoding", "retry-after", "warning"];
+const sandboxHeaders = { "content-security-policy": "sandbox", "x-content-type-options": "nosniff", "cache-control": "no-store" };
+const forwardedResponseHeaders = ["content-type", "content-encoding", "retry-after", "warning"];
 
-/** The Host header defeats DNS rebinding. Its port is free, for `ssh -L` may change it. */
+/** Checking the Host header defeats DNS rebinding. Any port is accepted, because `ssh -L` may change it. */
 function isOwnOrigin({ headers: { host = "", origin } }: IncomingMessage): boolean {
   return /^(127\.0\.0\.1|localhost)(:\d+)?$/.test(host) && (origin === undefined || origin === `http://${host}`);
 }
@@ -40,7 +40,7 @@ function isOwnOrigin({ headers: { host = "", origin } }: IncomingMessage): boole
 const bearerOf = ({ headers }: IncomingMessage): string => /^Bearer (.+)$/.exec(headers.authorization ?? "")?.[1] ?? "";
 
 function reply(response: ServerResponse, code: number, body: object): void {
-  response.writeHead(code, { ...inert, "content-type": "application/json" }).end(JSON.stringify(body));
+  response.writeHead(code, { ...sandboxHeaders, "content-type": "application/json" }).end(JSON.stringify(body));
 }
 
 function reject(response: ServerResponse, code: number, reason: string, message: string): void {
@@ -63,8 +63,8 @@ function forward(upstream: Upstream, request: IncomingMessage, response: ServerR
   const sent = upstream.request(request.method!, request.url!, request.headers);
   const fail = (error: Error) => reject(response, 502, "BadGateway", `Cannot reach the API server: ${error.message}`);
   sent.on("error", fail).on("response", (answer) => {
-    const kept = returned.flatMap((name) => (answer.headers[name] ? [[name, answer.headers[name]]] : []));
-    response.writeHead(answer.statusCode!, { ...Object.fromEntries(kept), ...inert }).flushHeaders();
+    const kept = forwardedResponseHeaders.flatMap((name) => (answer.headers[name] ? [[name, answer.headers[name]]] : []));
+    response.writeHead(answer.statusCode!, { ...Object.fromEntries(kept), ...sandboxHeaders }).flushHeaders();
     answer.on("error", fail).pipe(response);
   });
   response.on("close", () => response.writableFinished || sent.destroy());

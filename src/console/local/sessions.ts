@@ -14,14 +14,14 @@ const keyOf = (secret: string): string => createHash("sha256").update(secret).di
 export class Sessions {
   readonly #clock: Clock;
   readonly #codes = new Map<string, { expires: number; uid: number | undefined }>();
-  /** When each expires. */
+  /** The expiry time of each session token, by hash. */
   readonly #tokens = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** @param uid the only local user who may redeem the code, for one that other users can see */
+  /** @param uid the only local user who may redeem the code; set it if other users can see the code */
   issueCode(uid?: number): string {
     const code = newSecret();
     this.#codes.set(keyOf(code), { expires: this.#clock.now() + CODE_LIFETIME, uid });

@@ -8,8 +8,8 @@ import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import type { RestConfig } from "../../client/http.ts";
 import { trusting } from "../../platform/crypto/trust.ts";
 
-/** All that is passed on of a browser's headers: it cannot choose credentials or impersonate. */
-const forwarded = [
+/** Only these request headers are forwarded, so the browser cannot choose credentials or impersonate. */
+const forwardedHeaders = [
   "accept",
   "accept-encoding",
   "content-length",
@@ -38,7 +38,10 @@ export class Upstream {
     this.#tls = isTls ? { ...trusting(ca), cert, key, servername: tlsServerName, rejectUnauthorized: !insecureSkipTlsVerify } : undefined;
   }
 
-  /** Begins a request, whose body the caller writes. Each has its own connection: the server may just have closed a kept one. */
+  /**
+   * Starts a request, whose body the caller writes. Each request has its own connection, because the server may just
+   * have closed an idle one.
+   */
   request(method: string, target: string, given: IncomingHttpHeaders): ClientRequest {
     const options = { ...this.#address, ...this.#tls, method, path: this.#path(target), headers: this.#headers(given), agent: false };
     return (this.#tls ? httpsRequest : httpRequest)(options);
@@ -62,7 +65,7 @@ export class Upstream {
     const bearer = tokenFile ? readFileSync(tokenFile, "utf8").trim() : token;
     const basic = username === undefined ? undefined : `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
     const all = {
-      ...Object.fromEntries(forwarded.map((name) => [name, given[name]])),
+      ...Object.fromEntries(forwardedHeaders.map((name) => [name, given[name]])),
       "user-agent": "kubun-console",
       authorization: bearer ? `Bearer ${bearer}` : basic,
       "impersonate-user": impersonate?.user,

@@ -37,10 +37,10 @@ export function serveStream(upstream: Upstream, request: IncomingMessage, socket
 
 /** Connects a WebSocket, such as a terminal's, to the API server. */
 export function tunnel(upstream: Upstream, request: IncomingMessage, socket: Duplex, protocols: readonly string[]): void {
-  const far = upstream.webSocket(request.url!, { ...request.headers, "sec-websocket-protocol": protocols.join(", ") });
-  far.on("error", () => socket.destroy());
-  socket.on("close", () => far.destroy());
+  const backend = upstream.webSocket(request.url!, { ...request.headers, "sec-websocket-protocol": protocols.join(", ") });
+  backend.on("error", () => socket.destroy());
+  socket.on("close", () => backend.destroy());
   // A client sends nothing before the server's response (RFC 6455, section 4.1).
-  far.once("data", () => socket.pipe(far));
-  far.pipe(socket);
+  backend.once("data", () => socket.pipe(backend));
+  backend.pipe(socket);
 }

@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// What stands around every view, and the keys that work everywhere.
+// The layout around every view, and the global keyboard shortcuts.
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { token } from "./client/api.ts";
 import { useKinds } from "./client/discover.ts";
@@ -47,7 +47,7 @@ function useChosenNamespace(route: Route, kind: Kind | undefined): [string, (nam
 }
 
 function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
-  // An object of an unexpected shape must not take the navigation with it.
+  // An object of an unexpected shape must not break the navigation too.
   const [error, reset] = useErrorBoundary();
   useEffect(reset, [route]);
   if (error)
@@ -85,7 +85,7 @@ export function Frame({ user, leave }: { user: string; leave(): void }) {
   useLayoutEffect(() => main.current!.scrollTo(0, 0), [place]);
 
   useLayoutEffect(() => {
-    const pressed = (event: KeyboardEvent) => {
+    const onKeyDown = (event: KeyboardEvent) => {
       if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event) || document.querySelector("dialog[open]")) return;
       if (event.key === ":") setFinding(true);
       else if (event.key === "/") main.current?.querySelector<HTMLInputElement>("input[type=search]")?.focus();
@@ -94,8 +94,8 @@ export function Frame({ user, leave }: { user: string; leave(): void }) {
       else return;
       event.preventDefault();
     };
-    addEventListener("keydown", pressed);
-    return () => removeEventListener("keydown", pressed);
+    addEventListener("keydown", onKeyDown);
+    return () => removeEventListener("keydown", onKeyDown);
   }, [route, kind, namespace]);
 
   const skip = (event: Event) => {

@@ -1,11 +1,11 @@
 /** @jsxImportSource preact */
-// Choosing a kind by a few of its letters.
+// The dialog that searches for a kind by name.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Kind, titleOf } from "./model/kind.ts";
 import { listLink, useNamespace } from "./ui/route.ts";
 
-/** Those that fit, the best first: short names, then how the name begins, then anywhere in it. */
-function fitting(kinds: readonly Kind[], text: string): Kind[] {
+/** Returns the matching kinds, best first: short names, then prefix matches, then substring matches. */
+function matchingKinds(kinds: readonly Kind[], text: string): Kind[] {
   const wanted = text.trim().toLowerCase();
   const rank = ({ id, kind, shortNames }: Kind) => {
     if (shortNames.includes(wanted)) return 0;
@@ -19,24 +19,24 @@ export function KindDialog({ kinds, close }: { kinds: readonly Kind[]; close(): 
   const dialog = useRef<HTMLDialogElement>(null);
   const namespace = useNamespace();
   const [text, setText] = useState("");
-  const [at, setAt] = useState(0);
-  const found = fitting(kinds, text);
+  const [selected, setSelected] = useState(0);
+  const found = matchingKinds(kinds, text);
 
   useEffect(() => dialog.current!.showModal(), []);
-  useEffect(() => document.getElementById(`kind-${at}`)?.scrollIntoView({ block: "nearest" }), [at]);
+  useEffect(() => document.getElementById(`kind-${selected}`)?.scrollIntoView({ block: "nearest" }), [selected]);
 
   const open = (kind: Kind | undefined) => {
     if (!kind) return;
     location.hash = listLink(kind, namespace);
     dialog.current!.close();
   };
-  const pressed = (event: KeyboardEvent & { currentTarget: HTMLInputElement }) => {
-    if (event.key === "ArrowDown") setAt(Math.min(found.length - 1, at + 1));
-    else if (event.key === "ArrowUp") setAt(Math.max(0, at - 1));
+  const onKeyDown = (event: KeyboardEvent & { currentTarget: HTMLInputElement }) => {
+    if (event.key === "ArrowDown") setSelected(Math.min(found.length - 1, selected + 1));
+    else if (event.key === "ArrowUp") setSelected(Math.max(0, selected - 1));
     else if (event.key === "Enter") {
-      // Whoever types fast is ahead of what is shown.
+      // If the user types fast, the input's value is newer than the rendered list.
       const { value } = event.currentTarget;
-      open(value === text ? found[at] : fitting(kinds, value)[0]);
+      open(value === text ? found[selected] : matchingKinds(kinds, value)[0]);
     } else return;
     event.preventDefault();
   };
@@ -48,20 +48,20 @@ export function KindDialog({ kinds, close }: { kinds: readonly Kind[]; close(): 
         aria-label="Kind"
         aria-expanded="true"
         aria-controls="kinds"
-        aria-activedescendant={found[at] && `kind-${at}`}
+        aria-activedescendant={found[selected] && `kind-${selected}`}
         placeholder="Kind or short name: po, deploy, …"
         autocomplete="off"
         spellcheck={false}
         value={text}
         onInput={(event) => {
           setText(event.currentTarget.value);
-          setAt(0);
+          setSelected(0);
         }}
-        onKeyDown={pressed}
+        onKeyDown={onKeyDown}
       />
       <ul id="kinds" role="listbox" tabIndex={0} aria-label="Matching kinds">
         {found.map((kind, i) => (
-          <li key={kind.id} id={`kind-${i}`} role="option" aria-selected={i === at} onClick={() => open(kind)}>
+          <li key={kind.id} id={`kind-${i}`} role="option" aria-selected={i === selected} onClick={() => open(kind)}>
             {titleOf(kind)} <small>{kind.group || "core"}</small>
           </li>
         ))}

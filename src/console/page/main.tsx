@@ -18,7 +18,7 @@ interface Session {
 /** Milliseconds between two checks for new CRDs. */
 const DISCOVERY_PERIOD = 15_000;
 
-async function open(): Promise<Session> {
+async function loadSession(): Promise<Session> {
   const review = { apiVersion: "authentication.k8s.io/v1", kind: "SelfSubjectReview" };
   const { status } = await sendJson<{ status: { userInfo: { username: string } } }>(
     "POST",
@@ -53,7 +53,7 @@ function SignedIn({ session, leave }: { session: Session; leave(): void }) {
 }
 
 /** Why the user must sign in. */
-function obstacleOf({ code, reason, message }: ApiError, hadToken: boolean): Omit<SignInProps, "enter"> {
+function signInReason({ code, reason, message }: ApiError, hadToken: boolean): Omit<SignInProps, "enter"> {
   if (reason === NO_SESSION) return { isLocal: true, problem: hadToken ? "The session has expired." : undefined };
   if (!hadToken && (code === 401 || code === 403)) return {};
   return { problem: code === 401 ? "The token is not valid, or has expired." : message };
@@ -66,14 +66,14 @@ function App() {
   const enter = async (given?: string) => {
     if (given !== undefined) token.set(given);
     const code = takeCode();
-    // A link that was used before is no obstacle while its session lasts.
+    // An already used link is not an error while its session is still valid.
     const linkProblem = code && (await redeem(code).catch((error: ApiError) => error.message));
     try {
-      setState(await open());
+      setState(await loadSession());
     } catch (error) {
-      const obstacle = obstacleOf(error as ApiError, token.get() !== null);
+      const reason = signInReason(error as ApiError, token.get() !== null);
       if ((error as ApiError).code === 401) token.forget();
-      setState({ ...obstacle, problem: linkProblem || obstacle.problem });
+      setState({ ...reason, problem: linkProblem || reason.problem });
     }
   };
 

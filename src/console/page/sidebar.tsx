@@ -8,13 +8,13 @@ import { type Kind, titleOf } from "./model/kind.ts";
 import { Icon } from "./ui/icons.tsx";
 import { linkTo, listLink, useNamespace } from "./ui/route.ts";
 
-/** Views that are no kind, by their path. Custom kinds have a dot in theirs. */
+/** The titles of views that are not kinds, by route. They cannot clash with custom kinds, whose routes contain a dot. */
 export const networkViews: Readonly<Record<string, string>> = { network: "Network map", reachability: "Reachability", flows: "Flows" };
 
-const openAtFirst: readonly Category["title"][] = ["Cluster", "Workloads", "Networking"];
+const initiallyOpen: readonly Category["title"][] = ["Cluster", "Workloads", "Networking"];
 
-/** It is open while a view inside it is shown, or as the user left it. */
-function Folding({
+/** A section that opens when one of its views is shown, and otherwise stays as the user left it. */
+function Collapsible({
   title,
   isOpen,
   isCurrent,
@@ -63,15 +63,15 @@ export function Sidebar({ current }: { current: string }) {
         const views = title === "Networking" ? Object.entries(networkViews) : [];
         const isCurrent = has(own) || groups.some(([, members]) => has(members)) || views.some(([id]) => id === current);
         return (
-          <Folding key={title} title={[<Icon name={title} />, title]} isOpen={openAtFirst.includes(title)} isCurrent={isCurrent}>
+          <Collapsible key={title} title={[<Icon name={title} />, title]} isOpen={initiallyOpen.includes(title)} isCurrent={isCurrent}>
             {own.map(kindLink)}
             {views.map(([id, text]) => link(id, `#/${id}`, text))}
             {groups.map(([name, members]) => (
-              <Folding key={name} title={<span>{name}</span>} isCurrent={has(members)}>
+              <Collapsible key={name} title={<span>{name}</span>} isCurrent={has(members)}>
                 {members.map(kindLink)}
-              </Folding>
+              </Collapsible>
             ))}
-          </Folding>
+          </Collapsible>
         );
       })}
     </nav>

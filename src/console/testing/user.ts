@@ -12,7 +12,7 @@ export interface User {
   act(verb: string, ms?: number): Promise<void>;
   /** Replaces the value of a field. */
   fill(selector: string, value: string): Promise<void>;
-  /** What axe finds, with its options. */
+  /** Runs axe with the given options, and returns its violations. */
   accessibilityProblems(options: object): Promise<string[]>;
 }
 
@@ -63,7 +63,7 @@ export function userOf(page: BrowserPage): User {
           .then(() => axe.run(${JSON.stringify({ ...options, resultTypes: ["violations"] })}))
           .then(({ violations }) => violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => id + ": " + html)))`);
       const found = await run();
-      // What was loaded in the meantime is not laid out before the next frame.
+      // Content that loaded during the first run is not laid out until the next frame, so violations are checked again.
       return found.length > 0 ? run() : found;
     },
   };

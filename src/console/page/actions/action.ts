@@ -8,7 +8,7 @@ import type { TabProps } from "../ui/tab.ts";
 export interface ActionProps<T = KubeObject> extends TabProps<T> {
   /** The text of its button. */
   verb: string;
-  /** Closes the dialog, with a message where something was done. */
+  /** Closes the dialog. The message reports the result if the action ran. */
   close(message?: string): void;
 }
 

@@ -21,11 +21,11 @@ interface Action {
   needs: Permission;
   Dialog: ActionDialog;
   isOffered?(object: KubeObject): boolean;
-  /** Why it is not possible at present. */
-  obstacle?(object: KubeObject): string | undefined;
+  /** Returns why the action is currently disabled, if it is. */
+  disabledReason?(object: KubeObject): string | undefined;
 }
 
-const patching: Permission = { verb: "patch" };
+const patchPermission: Permission = { verb: "patch" };
 
 const oneOf =
   (...ids: string[]) =>
@@ -34,12 +34,12 @@ const oneOf =
 
 const rollout = {
   appliesTo: oneOf("deployments.apps", "statefulsets.apps", "daemonsets.apps"),
-  needs: patching,
-  obstacle: (object: KubeObject) => (isSet(object, "paused") ? "The rollout is paused; resume it first." : undefined),
+  needs: patchPermission,
+  disabledReason: (object: KubeObject) => (isSet(object, "paused") ? "The rollout is paused; resume it first." : undefined),
 };
 
 /** An action that sets or clears a flag of `spec`. */
-function setting(id: string, flag: Flag, value: boolean, texts: { verb: string; effect: string; done: string }): Action {
+function setFlagAction(id: string, flag: Flag, value: boolean, texts: { verb: string; effect: string; done: string }): Action {
   function Dialog(action: ActionProps) {
     const run = () => patch(objectPath(action), { type: "merge", body: { spec: { [flag]: value } } }).then(() => texts.done);
     return (
@@ -48,7 +48,7 @@ function setting(id: string, flag: Flag, value: boolean, texts: { verb: string; 
       </Confirm>
     );
   }
-  return { verb: texts.verb, appliesTo: oneOf(id), needs: patching, Dialog, isOffered: (object) => isSet(object, flag) !== value };
+  return { verb: texts.verb, appliesTo: oneOf(id), needs: patchPermission, Dialog, isOffered: (object) => isSet(object, flag) !== value };
 }
 
 const deletionEffects: Readonly<Record<string, string>> = {
@@ -81,7 +81,7 @@ const actions: readonly Action[] = [
   },
   { verb: "Restart", ...rollout, Dialog: Restart },
   { verb: "Roll back", ...rollout, Dialog: RollBack },
-  setting("deployments.apps", "paused", false, {
+  setFlagAction("deployments.apps", "paused", false, {
     verb: "Resume",
     effect: "Changes to the pod template are rolled out again.",
     done: "Resumed.",
@@ -92,22 +92,22 @@ const actions: readonly Action[] = [
     needs: { verb: "create", on: { group: "batch", resource: "jobs" } },
     Dialog: Trigger,
   },
-  setting("cronjobs.batch", "suspend", true, {
+  setFlagAction("cronjobs.batch", "suspend", true, {
     verb: "Suspend",
     effect: "No new Jobs are scheduled. Running Jobs continue.",
     done: "Suspended.",
   }),
-  setting("cronjobs.batch", "suspend", false, {
+  setFlagAction("cronjobs.batch", "suspend", false, {
     verb: "Resume",
     effect: "Jobs are scheduled again. A missed run may start at once.",
     done: "Resumed.",
   }),
-  setting("nodes", "unschedulable", true, {
+  setFlagAction("nodes", "unschedulable", true, {
     verb: "Cordon",
     effect: "No new pods are scheduled on the node. Its pods keep running.",
     done: "Cordoned.",
   }),
-  setting("nodes", "unschedulable", false, {
+  setFlagAction("nodes", "unschedulable", false, {
     verb: "Uncordon",
     effect: "New pods can be scheduled on the node again.",
     done: "Uncordoned.",
@@ -139,14 +139,14 @@ export function Actions({ kind, object, report }: TabProps & { report(message: s
       {own
         .filter(({ isOffered }) => isOffered?.(object) ?? true)
         .map((action) => {
-          const obstacle = forbidden(action.needs) ?? action.obstacle?.(object);
+          const disabledReason = forbidden(action.needs) ?? action.disabledReason?.(object);
           return (
             <button
               key={action.verb}
               type="button"
               class={action.verb === "Delete" ? "bad" : undefined}
-              disabled={obstacle !== undefined}
-              title={obstacle}
+              disabled={disabledReason !== undefined}
+              title={disabledReason}
               onClick={() => setOpen(action)}
             >
               {action.verb}

@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// Every action asks before it changes anything.
+// The confirmation dialog that every action shows before it changes anything.
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Alert } from "../ui/parts.tsx";

@@ -11,7 +11,7 @@ import { Alert, Table } from "../ui/parts.tsx";
 import { type ActionProps, objectPath, patch } from "./action.ts";
 import { Confirm } from "./dialog.tsx";
 
-/** Milliseconds, as kubectl has them. */
+/** Milliseconds; the same intervals as kubectl's. */
 const EVICTION_RETRY = 5000;
 const DELETION_POLL = 1000;
 
@@ -20,12 +20,12 @@ const retriedCodes: readonly number[] = [429, 0, 502, 503, 504];
 
 const nameOf = ({ metadata }: KubeObject): string => `${metadata.namespace}/${metadata.name}`;
 
-interface Residents {
+interface NodePods {
   pods: core.Pod[];
   daemonSets: Set<string>;
 }
 
-async function residentsOf(node: string, signal: AbortSignal): Promise<Residents> {
+async function listNodePods(node: string, signal: AbortSignal): Promise<NodePods> {
   const [pods, daemonSets] = await Promise.all([
     list<core.Pod>("/api/v1/pods", { fieldSelector: `spec.nodeName=${node}` }, signal),
     list<KubeObject>("/apis/apps/v1/daemonsets", {}, signal),
@@ -40,7 +40,7 @@ async function evict(
   signal: AbortSignal,
 ): Promise<void> {
   const path = `/api/v1/namespaces/${namespace}/pods/${name}`;
-  const isThere = () =>
+  const podExists = () =>
     getJson<KubeObject>(path, { signal }).then(
       ({ metadata }) => metadata.uid === uid,
       (error: ApiError) => (error.code === 404 ? false : retriedCodes.includes(error.code) || Promise.reject(error)),
@@ -52,30 +52,30 @@ async function evict(
       () => undefined,
       (error: ApiError) => error,
     );
-    if (!rejection || !(await isThere())) break;
+    if (!rejection || !(await podExists())) break;
     if (!retriedCodes.includes(rejection.code)) throw new Error(`Failed to evict ${namespace}/${name}: ${rejection.message}`);
     report(`Retrying: ${rejection.message}`);
     await pause(EVICTION_RETRY);
   }
   report("Terminating");
-  while (await isThere()) await pause(DELETION_POLL);
+  while (await podExists()) await pause(DELETION_POLL);
   report("Evicted");
 }
 
 export function Drain(action: ActionProps) {
   const node = action.object.metadata.name!;
-  const { value: preview, problem } = useLoaded((signal) => residentsOf(node, signal), [node]);
-  const [latest, setLatest] = useState<Residents>();
+  const { value: preview, problem } = useLoaded((signal) => listNodePods(node, signal), [node]);
+  const [latest, setLatest] = useState<NodePods>();
   const [options, setOptions] = useState<DrainOptions>({ force: false, deleteEmptyDirData: false });
   const [progress, setProgress] = useState<Readonly<Record<string, string>>>({});
-  const planOf = ({ pods, daemonSets }: Residents) => pods.map((pod) => ({ pod, step: drainStep(pod, daemonSets, options) }));
-  const residents = latest ?? preview;
-  const plan = residents ? planOf(residents) : [];
+  const planOf = ({ pods, daemonSets }: NodePods) => pods.map((pod) => ({ pod, step: drainStep(pod, daemonSets, options) }));
+  const nodePods = latest ?? preview;
+  const plan = nodePods ? planOf(nodePods) : [];
 
   const run = async (signal: AbortSignal) => {
     await patch(objectPath(action), { type: "merge", body: { spec: { unschedulable: true } } });
     // Pods may have arrived since the dialog was opened.
-    const now = await residentsOf(node, signal);
+    const now = await listNodePods(node, signal);
     setLatest(now);
     const { block = [], evict: leaving = [] } = Object.groupBy(planOf(now), ({ step }) => step.action);
     if (block.length > 0) throw new Error("The node is cordoned, but a pod that has just arrived blocks the drain.");
@@ -98,7 +98,7 @@ export function Drain(action: ActionProps) {
     </label>
   );
   return (
-    <Confirm action={action} run={run} isDestructive isBlocked={!residents || plan.some(({ step }) => step.action === "block")}>
+    <Confirm action={action} run={run} isDestructive isBlocked={!nodePods || plan.some(({ step }) => step.action === "block")}>
       <p>
         The node is cordoned and its pods are evicted, respecting PodDisruptionBudgets. Cancel stops the drain and leaves the node cordoned.
       </p>
@@ -107,7 +107,7 @@ export function Drain(action: ActionProps) {
         {option("deleteEmptyDirData", "Also evict pods with emptyDir volumes, whose data is deleted")}
       </div>
       <Alert of={problem} />
-      {residents && (
+      {nodePods && (
         <Table
           label="Pods on the node"
           columns={["Pod", "Details"]}

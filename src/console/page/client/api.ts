@@ -1,7 +1,7 @@
-// Requests of the REST API, on the server that the page comes from.
+// The client for the REST API of the server that served the page.
 import { BEARER_PROTOCOL, SESSION_PATH, STREAM_PROTOCOL } from "../../protocol.ts";
 
-/** What the API said in place of an answer. */
+/** An error response from the API. The code is 0 if the server was unreachable. */
 export class ApiError extends Error {
   override name = "ApiError";
   readonly code: number;
@@ -19,11 +19,11 @@ export interface Options {
   type?: string;
   body?: string;
   signal?: AbortSignal;
-  /** In place of the stored token. */
+  /** Overrides the stored token. */
   bearer?: string | null;
 }
 
-/** Before "/api": a proxy may have put the server under a path prefix. */
+/** The path before "/api", because a proxy may serve the API under a prefix. */
 const root = location.pathname.replace(/\/console\/.*$/, "");
 const TOKEN_KEY = "kubun-token";
 const SESSION_KEY = "kubun-session";
@@ -58,18 +58,18 @@ export async function signOut(): Promise<void> {
 /** Dispatched on the window when the server rejects the credentials. */
 export const UNAUTHORIZED = "unauthorized";
 
-/** Whether a request only asks: it may be sent twice. */
-const isQuestion = (method: string, path: string) => method === "GET" || /[?&]dryRun=All\b|reviews(\?|$)|^\/kubun\./.test(path);
+/** Whether a request changes nothing, and is therefore safe to retry. */
+const isReadOnly = (method: string, path: string) => method === "GET" || /[?&]dryRun=All\b|reviews(\?|$)|^\/kubun\./.test(path);
 
-/** Milliseconds before each further attempt. */
-const pauses = [0, 100, 300, 900];
+/** Milliseconds before each retry. */
+const retryDelays = [0, 100, 300, 900];
 
 /**
- * Browsers break off what is under way when the machine gets a new address, as
- * it does with every pod of a cluster on it. What only asks asks again.
+ * Browsers abort requests in flight when the machine gets a new address, which happens whenever a pod starts on it.
+ * Read-only requests are therefore retried.
  */
 async function send(path: string, init: RequestInit & { method: string }): Promise<Response> {
-  for (const ms of isQuestion(init.method, path) ? pauses : []) {
+  for (const ms of isReadOnly(init.method, path) ? retryDelays : []) {
     try {
       return await fetch(root + path, init);
     } catch (error) {
@@ -80,7 +80,7 @@ async function send(path: string, init: RequestInit & { method: string }): Promi
   return fetch(root + path, init);
 }
 
-/** Throws an ApiError for a refusal, and where the server can't be reached. */
+/** Throws an ApiError for an error response, or if the server is unreachable. */
 export async function request(
   path: string,
   { method = "GET", accept = "application/json", type, body, signal, bearer = token.get() }: Options = {},
@@ -96,19 +96,19 @@ export async function request(
     throw new ApiError(0, "Cannot reach the server.");
   }
   if (response.status === 401) dispatchEvent(new Event(UNAUTHORIZED));
-  return checked(response);
+  return throwIfError(response);
 }
 
-async function checked(response: Response): Promise<Response> {
+async function throwIfError(response: Response): Promise<Response> {
   if (response.ok) return response;
-  const said = await response.text();
+  const text = await response.text();
   let status: { message?: string; reason?: string } = {};
   try {
-    status = JSON.parse(said) ?? {};
+    status = JSON.parse(text) ?? {};
   } catch {
     // A proxy responds in plain text.
   }
-  throw new ApiError(response.status, status.message ?? (said.trim() || `HTTP ${response.status}`), status.reason);
+  throw new ApiError(response.status, status.message ?? (text.trim() || `HTTP ${response.status}`), status.reason);
 }
 
 /** How many logs a view may follow. Through `kubectl proxy`, all tabs share six HTTP/1.1 connections. */
@@ -139,19 +139,19 @@ export async function stream(path: string, { accept = "application/json", signal
       close();
     },
   });
-  return checked(new Response(body, { status: await head.promise }));
+  return throwIfError(new Response(body, { status: await head.promise }));
 }
 
 /** Resolves after `ms` milliseconds. */
 export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** The answer, parsed. Browsers are given more lines than a program needs, unless it says so. */
+/** Returns the parsed response. Without `pretty=false`, the API server indents JSON for browsers. */
 export async function getJson<T>(path: string, options?: Options): Promise<T> {
   const response = await request(`${path}${path.includes("?") ? "&" : "?"}pretty=false`, options);
   return response.json() as Promise<T>;
 }
 
-/** Sends an object as JSON, and returns the response's. */
+/** Sends an object as JSON, and returns the parsed response. */
 export const sendJson = <T>(method: string, path: string, body: unknown, options?: Options): Promise<T> =>
   getJson<T>(path, { method, type: "application/json", body: JSON.stringify(body), ...options });
 
@@ -166,7 +166,7 @@ export async function* jsonLines<T>(response: Response): AsyncGenerator<T> {
   }
 }
 
-/** A WebSocket can't have the token in a header: it goes among the protocols. */
+/** Browsers cannot set headers on a WebSocket, so the token is sent as a subprotocol. */
 export function openSocket(path: string, protocol: string): WebSocket {
   const bearer = token.get();
   const encoded = bearer && btoa(bearer).replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "");

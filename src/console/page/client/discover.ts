@@ -4,7 +4,7 @@ import { useContext } from "preact/hooks";
 import type { Kind } from "../model/kind.ts";
 import { getJson } from "./api.ts";
 
-interface Discovered {
+interface APIResourceDiscovery {
   resource: string;
   responseKind?: { kind: string };
   scope: string;
@@ -13,15 +13,15 @@ interface Discovered {
   subresources?: { subresource: string }[];
 }
 
-interface Groups {
-  items: { metadata: { name?: string }; versions: { version: string; resources?: Discovered[] }[] }[];
+interface APIGroupDiscoveryList {
+  items: { metadata: { name?: string }; versions: { version: string; resources?: APIResourceDiscovery[] }[] }[];
 }
 
 const ACCEPT = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
-/** Every kind whose objects can be listed, in the version that its group prefers; those most looked for first. */
+/** Returns every kind that can be listed, in its group's preferred version. */
 export async function discover(): Promise<Kind[]> {
-  const both = await Promise.all(["/api", "/apis"].map((path) => getJson<Groups>(path, { accept: ACCEPT })));
+  const both = await Promise.all(["/api", "/apis"].map((path) => getJson<APIGroupDiscoveryList>(path, { accept: ACCEPT })));
   const found = new Map<string, Kind>();
   for (const { metadata, versions } of both.flatMap(({ items }) => items))
     for (const { version, resources = [] } of versions)
@@ -42,12 +42,12 @@ export async function discover(): Promise<Kind[]> {
           subresources,
         });
       }
-  // Events are of two groups and the same.
+  // Two API groups serve the same Events.
   found.delete("events.events.k8s.io");
   return [...found.values()];
 }
 
 export const Kinds = createContext<readonly Kind[]>([]);
 
-/** All that the cluster serves. */
+/** Returns the kinds that the cluster serves. */
 export const useKinds = (): readonly Kind[] => useContext(Kinds);

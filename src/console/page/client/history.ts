@@ -1,11 +1,11 @@
-// kubun.cluster.v1.ObjectHistory, by Connect's JSON. It has 64-bit numbers as strings, and leaves out default values.
+// Calls kubun.cluster.v1.ObjectHistory with Connect's JSON encoding, which writes 64-bit numbers as strings and omits default values.
 import type { Change, ListChangesRequest } from "../../../rpc/gen/kubun/cluster/v1/history_pb.ts";
 import { request } from "./api.ts";
-import type { Told } from "./ask.ts";
+import type { ProtoJson } from "./rpc.ts";
 
-export type ChangesQuery = Told<Pick<ListChangesRequest, "resource" | "namespace" | "name" | "withObjects" | "continue">>;
+export type ChangesQuery = ProtoJson<Pick<ListChangesRequest, "resource" | "namespace" | "name" | "withObjects" | "continue">>;
 
-export type ToldChange = Told<Omit<Change, "type" | "time" | "revision">> & {
+export type ChangeJson = ProtoJson<Omit<Change, "type" | "time" | "revision">> & {
   type: "CREATED" | "UPDATED" | "DELETED";
   time: string;
   revision: string;
@@ -13,7 +13,7 @@ export type ToldChange = Told<Omit<Change, "type" | "time" | "revision">> & {
 };
 
 export interface Changes {
-  changes: ToldChange[];
+  changes: ChangeJson[];
   gaps: { from?: string; to: string }[];
   hasMore: boolean;
 }

@@ -7,12 +7,12 @@ import { ApiError, pause, request, stream } from "./api.ts";
 export interface LogSource {
   pod: core.Pod;
   container: string;
-  /** What its lines are marked with. */
+  /** The prefix that is shown before its lines. */
   label: string;
 }
 
 export interface LogOptions {
-  /** Of the container before its last restart. */
+  /** Reads the log of the container's previous instance. */
   previous: boolean;
   follow: boolean;
   tailLines: number;
@@ -20,7 +20,7 @@ export interface LogOptions {
 }
 
 /** Resolves at the end of the log. Throws an ApiError where the server rejects the request. */
-export async function readLog(source: LogSource, { signal, ...options }: LogOptions, take: (lines: Line[]) => void): Promise<void> {
+export async function readLog(source: LogSource, { signal, ...options }: LogOptions, onLines: (lines: Line[]) => void): Promise<void> {
   const { pod, container, label } = source;
   const query = new URLSearchParams(
     Object.entries({ ...options, container, timestamps: true }).map(([name, value]) => [name, String(value)]),
@@ -38,17 +38,17 @@ export async function readLog(source: LogSource, { signal, ...options }: LogOpti
   for (let part = await reader.read(); !part.done; part = await reader.read()) {
     const lines = (rest + part.value).split("\n");
     rest = lines.pop()!;
-    if (lines.length > 0) take(lines.map(lineOf));
+    if (lines.length > 0) onLines(lines.map(lineOf));
   }
-  if (rest) take([lineOf(rest)]);
+  if (rest) onLines([lineOf(rest)]);
 }
 
-/** Lines of each container that are read at first. */
-const TAIL = 1000;
+/** The `tailLines` of the first request for each container. */
+const TAIL_LINES = 1000;
 /** Milliseconds before a lost connection is opened again. */
-const RETRY = 1000;
+const RETRY_DELAY = 1000;
 
-/** A container that starts, again or at last, has a new log. */
+/** Identifies one instance of a container. Each start or restart has a new log. */
 function instanceOf({ pod: { metadata, status = {} }, container, label }: LogSource): string {
   const statuses = [
     ...(status.containerStatuses ?? []),
@@ -68,8 +68,8 @@ export interface LogEvents {
 export class LogFollower {
   readonly #previous: boolean;
   readonly #events: LogEvents;
-  /** By instanceOf. */
-  readonly #reading = new Map<string, { end: AbortController; problem?: string }>();
+  /** The active readers, keyed by `instanceOf`. */
+  readonly #readers = new Map<string, { end: AbortController; problem?: string }>();
   /** The time of each source's last line, by label. */
   readonly #latest = new Map<string, string>();
 
@@ -78,19 +78,19 @@ export class LogFollower {
     this.#events = events;
   }
 
-  /** With none, it stops. */
+  /** Sets the containers to follow. An empty list stops the follower. */
   follow(sources: readonly LogSource[]): void {
     const wanted = new Map(sources.map((source) => [instanceOf(source), source]));
-    for (const [key, { end }] of this.#reading) {
+    for (const [key, { end }] of this.#readers) {
       if (wanted.has(key)) continue;
       end.abort();
-      this.#reading.delete(key);
+      this.#readers.delete(key);
       this.#report();
     }
     for (const [key, source] of wanted) {
-      if (this.#reading.has(key)) continue;
+      if (this.#readers.has(key)) continue;
       const reader: { end: AbortController; problem?: string } = { end: new AbortController() };
-      this.#reading.set(key, reader);
+      this.#readers.set(key, reader);
       this.#read(source, reader.end.signal).catch(({ message }: ApiError) => {
         reader.problem = message.includes(source.label) ? message : `${source.label}: ${message}`;
         this.#report();
@@ -99,7 +99,7 @@ export class LogFollower {
   }
 
   #report(): void {
-    this.#events.problems([...this.#reading.values()].flatMap(({ problem }) => problem ?? []));
+    this.#events.problems([...this.#readers.values()].flatMap(({ problem }) => problem ?? []));
   }
 
   async #read(source: LogSource, signal: AbortSignal): Promise<void> {
@@ -107,7 +107,7 @@ export class LogFollower {
     while (!signal.aborted) {
       const after = this.#latest.get(source.label);
       try {
-        return await readLog(source, { previous, follow: !previous, tailLines: TAIL, signal }, (lines) => {
+        return await readLog(source, { previous, follow: !previous, tailLines: TAIL_LINES, signal }, (lines) => {
           const fresh = after ? lines.filter(({ time }) => time > after) : lines;
           if (signal.aborted || fresh.length === 0) return;
           this.#latest.set(source.label, fresh.at(-1)!.time);
@@ -115,7 +115,7 @@ export class LogFollower {
         });
       } catch (error) {
         if (error instanceof ApiError && error.code !== 0) throw error;
-        await pause(RETRY);
+        await pause(RETRY_DELAY);
       }
     }
   }

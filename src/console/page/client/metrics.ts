@@ -18,7 +18,10 @@ async function load(plural: string, namespace: string | undefined, query: ListQu
   return new Map(items.map((item) => [usageKey(item.metadata), used(item)]));
 }
 
-/** By usageKey. Undefined for other kinds than pods and nodes, and where there are no metrics or the user may not read them. */
+/**
+ * Returns usage keyed by `usageKey`. It is undefined for kinds other than pods and nodes, if there are no metrics, or
+ * if the user may not read them.
+ */
 export function useUsage(kind: string, namespace?: string, query: ListQuery = {}): ReadonlyMap<string, Usage> | undefined {
   const isMeasured = kind === "pods" || kind === "nodes";
   const poll = async (signal: AbortSignal) => (isMeasured ? load(kind, namespace, query, signal) : undefined);

@@ -1,22 +1,22 @@
-// What the console reads of objects.
+// Hooks that get, watch and list objects.
 import { useEffect, useState } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
 import { type Kind, pathOf } from "../model/kind.ts";
 import { ApiError, getJson, jsonLines, pause, stream } from "./api.ts";
 import { useKinds } from "./discover.ts";
 
-export interface Followed {
+export interface WatchedObject {
   object?: KubeObject;
-  /** It was there, and is not any more. */
+  /** The object was deleted while it was watched. */
   gone?: boolean;
   problem?: ApiError;
 }
 
-const RETRY = 2000;
+const RETRY_DELAY = 2000;
 
-/** An object as it is now. */
-export function useObject(kind: Kind, namespace: string | undefined, name: string): Followed {
-  const [state, setState] = useState<Followed>({});
+/** Gets an object and watches it for changes. */
+export function useObject(kind: Kind, namespace: string | undefined, name: string): WatchedObject {
+  const [state, setState] = useState<WatchedObject>({});
   useEffect(() => {
     const end = new AbortController();
     const { signal } = end;
@@ -35,25 +35,25 @@ export function useObject(kind: Kind, namespace: string | undefined, name: strin
         setState({ object: event.object, gone: event.type === "DELETED" });
       }
     };
-    /** Whether the connection went at the last attempt, too. */
-    let isAway = false;
+    /** Whether the previous attempt also lost its connection. */
+    let wasDisconnected = false;
     const loop = async () => {
       while (!signal.aborted) {
         try {
           await run();
           if (!kind.verbs.includes("watch")) return;
-          isAway = false;
+          wasDisconnected = false;
         } catch (error) {
           if (signal.aborted) return;
-          if (!(error instanceof ApiError) && !isAway) {
-            isAway = true;
+          if (!(error instanceof ApiError) && !wasDisconnected) {
+            wasDisconnected = true;
             continue;
           }
           const problem = error instanceof ApiError ? error : new ApiError(0, String(error));
           setState((before) => (problem.code === 404 && before.object ? { ...before, gone: true } : { ...before, problem }));
           if (problem.code >= 400 && problem.code < 500) return;
         }
-        await pause(RETRY);
+        await pause(RETRY_DELAY);
       }
     };
     void loop();
@@ -67,7 +67,7 @@ export interface Loaded<T> {
   problem?: ApiError;
 }
 
-/** What a promise gives, once it does. */
+/** Calls `load` whenever the inputs change, and returns its latest result or error. */
 export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[]): Loaded<T> {
   const [state, setState] = useState<Loaded<T>>({});
   useEffect(() => {
@@ -81,7 +81,7 @@ export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: 
   return state;
 }
 
-/** As useLoaded, and again `period` milliseconds after each result while the tab is visible. */
+/** Like useLoaded, but reloads `period` milliseconds after each result while the tab is visible. */
 export function usePolled<T>(load: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[], period: number): Loaded<T> {
   const [state, setState] = useState<Loaded<T>>({});
   useEffect(() => {
@@ -121,7 +121,7 @@ export async function list<T>(collection: string, query: ListQuery, signal?: Abo
 /** Milliseconds between two lists of the objects that a page shows beside its own. */
 const RELATED_PERIOD = 3000;
 
-/** Objects of a kind, kept up to date; none where the cluster does not serve it, or without a query. */
+/** Polls the objects of a kind. The list is empty without a query, or if the cluster does not serve the kind. */
 export function useList<T>(id: string, namespace: string | undefined, query: ListQuery | undefined): Loaded<T[]> {
   const kind = useKinds().find((one) => one.id === id);
   const load = async (signal: AbortSignal) => (kind && query ? list<T>(pathOf(kind, namespace), query, signal) : []);

@@ -1,4 +1,4 @@
-// What the user may do, so that what they may not is disabled instead of failing.
+// Checks the user's permissions with SelfSubjectAccessReviews, so that forbidden actions are disabled instead of failing.
 
 import type { Kind } from "../model/kind.ts";
 import { sendJson } from "./api.ts";
@@ -7,7 +7,7 @@ import { useLoaded } from "./objects.ts";
 export interface Permission {
   verb: string;
   subresource?: string;
-  /** Another resource than the kind's own, such as the pods of a Deployment. */
+  /** A resource other than the kind's own, such as the pods of a Deployment. */
   on?: { group: string; resource: string };
 }
 
@@ -15,7 +15,10 @@ function attributesOf({ group, plural }: Kind, { on, ...rest }: Permission, name
   return { ...(on ?? { group, resource: plural, name }), ...rest, namespace };
 }
 
-/** Returns a function that says why the user may not do something; undefined where they may, and until that is known. */
+/**
+ * Returns a function that explains why an action is forbidden. That function returns undefined if the action is allowed
+ * or its review is pending.
+ */
 export function usePermissions(
   kind: Kind,
   needed: readonly Permission[],

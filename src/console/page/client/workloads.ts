@@ -7,10 +7,13 @@ import type { Kind } from "../model/kind.ts";
 import { type Revision, revisionsOf } from "../model/rollout.ts";
 import { type ListQuery, type Loaded, useList } from "./objects.ts";
 
-/** Pods that one page lists. */
+/** The maximum number of pods that one page lists. */
 export const MAX_PODS = 500;
 
-/** As `kubectl get -l` takes it. The formatter of api/rules/selectors.ts validates too, with Node's Buffer. */
+/**
+ * Formats a selector for `kubectl get -l`. The formatter in api/rules/selectors.ts cannot run in a browser, because its
+ * validation uses Node's Buffer.
+ */
 export function selectorText({ matchLabels = {}, matchExpressions = [] }: meta.LabelSelector = {}): string {
   const expression = ({ key, operator, values = [] }: meta.LabelSelectorRequirement) =>
     operator === "Exists" ? key : operator === "DoesNotExist" ? `!${key}` : `${key} ${operator.toLowerCase()} (${values.join(",")})`;
@@ -29,7 +32,7 @@ export function podQuery(kind: Kind, object: KubeObject): ListQuery | undefined 
 export const usePods = (namespace: string | undefined, query: ListQuery | undefined): Loaded<core.Pod[]> =>
   useList<core.Pod>("pods", namespace, query && { ...query, limit: String(MAX_PODS) });
 
-/** Of a Deployment, StatefulSet or DaemonSet, newest first. */
+/** Returns the revisions of a Deployment, StatefulSet or DaemonSet, newest first. */
 export function useRevisions(kind: Kind, workload: KubeObject): Loaded<Revision[]> {
   const records = kind.id === "deployments.apps" ? "replicasets.apps" : "controllerrevisions.apps";
   const { value, problem } = useList<apps.ReplicaSet | apps.ControllerRevision>(

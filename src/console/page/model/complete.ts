@@ -1,4 +1,4 @@
-// What fits at a place of a manifest, by the cluster's own OpenAPI documents.
+// Completes field names and values in a manifest, from the cluster's OpenAPI documents.
 
 export interface Schema {
   type?: string;
@@ -17,12 +17,12 @@ export interface Document {
   components?: { schemas?: Record<string, Schema> };
 }
 
-export interface Place {
-  /** Fields from the top of the manifest down to the one around it. */
+export interface CursorPosition {
+  /** The field names from the manifest's root to the object that contains the cursor. */
   path: string[];
-  /** The field whose value is written there; absent where a field's name is. */
+  /** The field whose value is being typed; absent if a field name is being typed. */
   field?: string;
-  /** Columns from where the word begins. */
+  /** The part of the word before the cursor. */
   word: string;
 }
 
@@ -36,8 +36,8 @@ function columnsOf(line: string): { field: number; dash?: number; name: string; 
   return { field, dash: dashes ? spaces.length + dashes.lastIndexOf("-") : undefined, name, isOpen: colon === ":" };
 }
 
-/** @param lines of the manifest; the last one up to the cursor */
-export function placeOf(lines: readonly string[]): Place | undefined {
+/** @param lines the manifest's lines, with the last one cut off at the cursor */
+export function cursorPosition(lines: readonly string[]): CursorPosition | undefined {
   const last = lines.at(-1)!;
   const [, spaces, dashes, , name, colon, rest] = LINE.exec(last) ?? [];
   if (spaces === undefined || last.trimStart().startsWith("#")) return undefined;
@@ -45,62 +45,66 @@ export function placeOf(lines: readonly string[]): Place | undefined {
   if (value === undefined && (colon || rest)) return undefined;
   const at = columnsOf(`${spaces}${dashes}x`)!;
   const path: string[] = [];
-  // Whatever begins left of here is around it; a list may begin in its own field's column.
+  // A field that starts left of this column is an ancestor. A list's dashes may be in the same column as its field.
   let limit = at.dash === undefined ? at.field : at.dash + 1;
   for (let i = lines.length - 2; i >= 0 && limit > 0; i--) {
     if (lines[i] === "---") break;
     const line = columnsOf(lines[i]!);
     if (!line) continue;
-    const isAround = line.field < limit && line.isOpen;
-    if (isAround) {
+    const isAncestor = line.field < limit && line.isOpen;
+    if (isAncestor) {
       path.unshift(line.name);
       limit = line.field;
     }
-    // The item that it is in begins in this line.
-    if (line.dash !== undefined && line.dash < limit && (isAround || line.field === limit)) limit = line.dash + 1;
+    // The list item that contains the cursor starts on this line.
+    if (line.dash !== undefined && line.dash < limit && (isAncestor || line.field === limit)) limit = line.dash + 1;
   }
   return { path, word: value ?? name!, ...(value === undefined ? {} : { field: name }) };
 }
 
-/** Follows references, and what a schema says by way of others. */
-function resolved({ components }: Document, schema: Schema | undefined): Schema {
+/** Resolves `$ref`, also inside `allOf`. */
+function resolveRef({ components }: Document, schema: Schema | undefined): Schema {
   const target = schema?.$ref ?? schema?.allOf?.find(({ $ref }) => $ref)?.$ref;
   if (!target) return schema ?? {};
   const found = components?.schemas?.[target.split("/").at(-1)!];
-  return { ...resolved({ components }, found), ...(schema?.description ? { description: schema.description } : {}) };
+  return { ...resolveRef({ components }, found), ...(schema?.description ? { description: schema.description } : {}) };
 }
 
-/** The schema of what stands in a field, whether that is a list or not. */
-function within(document: Document, schema: Schema, field: string): Schema {
+/** Returns the schema of a field's value, or of its items if it is a list. */
+function fieldSchema(document: Document, schema: Schema, field: string): Schema {
   const { properties, additionalProperties } = schema;
-  const found = resolved(document, properties?.[field] ?? (typeof additionalProperties === "object" ? additionalProperties : undefined));
-  return found.items ? resolved(document, found.items) : found;
+  const found = resolveRef(document, properties?.[field] ?? (typeof additionalProperties === "object" ? additionalProperties : undefined));
+  return found.items ? resolveRef(document, found.items) : found;
 }
 
 export interface Suggestion {
   text: string;
-  /** Of fields: "string", "object[]". */
+  /** The type of a suggested field, such as "string" or "object[]". */
   type?: string;
   description?: string;
 }
 
 const typeOf = (document: Document, schema: Schema): string =>
-  schema.items ? `${resolved(document, schema.items).type ?? "object"}[]` : (schema.type ?? "object");
+  schema.items ? `${resolveRef(document, schema.items).type ?? "object"}[]` : (schema.type ?? "object");
 
-/** The fields, or values, that a kind may have there. */
-export function suggestions(document: Document, of: { group: string; version: string; kind: string }, place: Place): Suggestion[] {
-  const isOf = (schema: Schema) =>
+/** Returns the field names or values that are valid at the cursor. */
+export function suggestions(
+  document: Document,
+  of: { group: string; version: string; kind: string },
+  position: CursorPosition,
+): Suggestion[] {
+  const isRoot = (schema: Schema) =>
     schema["x-kubernetes-group-version-kind"]?.some(
       ({ group, version, kind }) => group === of.group && version === of.version && kind === of.kind,
     );
-  const root = Object.values(document.components?.schemas ?? {}).find(isOf);
+  const root = Object.values(document.components?.schemas ?? {}).find(isRoot);
   if (!root) return [];
-  const around = place.path.reduce((schema, field) => within(document, schema, field), resolved(document, root));
-  if (place.field === undefined)
-    return Object.entries(around.properties ?? {}).map(([text, schema]) => {
-      const field = resolved(document, schema);
+  const parent = position.path.reduce((schema, field) => fieldSchema(document, schema, field), resolveRef(document, root));
+  if (position.field === undefined)
+    return Object.entries(parent.properties ?? {}).map(([text, schema]) => {
+      const field = resolveRef(document, schema);
       return { text, type: typeOf(document, field), description: schema.description ?? field.description };
     });
-  const { type, enum: values } = within(document, around, place.field);
+  const { type, enum: values } = fieldSchema(document, parent, position.field);
   return (type === "boolean" ? [true, false] : (values ?? [])).map((value) => ({ text: String(value) }));
 }

@@ -12,7 +12,7 @@ export interface DrainOptions {
 /** One blocked pod prevents the whole drain. */
 export type DrainStep = { action: "evict" } | { action: "skip" | "block"; reason: string };
 
-/** @param daemonSets "namespace/name" of those that exist */
+/** @param daemonSets the "namespace/name" keys of the existing DaemonSets */
 export function drainStep(pod: core.Pod, daemonSets: ReadonlySet<string>, { force, deleteEmptyDirData }: DrainOptions): DrainStep {
   const { namespace, annotations = {}, ownerReferences = [] } = pod.metadata;
   if ("kubernetes.io/config.mirror" in annotations) return { action: "skip", reason: "static pod" };

@@ -12,7 +12,7 @@ export interface Failure {
   log: "current" | "previous" | undefined;
 }
 
-/** By the shell's conventions: a signal's number plus 128. */
+/** By shell convention, a process that a signal killed exits with 128 plus the signal's number. */
 const exitCodes: Readonly<Record<number, string>> = {
   126: "command not executable",
   127: "command not found",
@@ -22,7 +22,7 @@ const exitCodes: Readonly<Record<number, string>> = {
   143: "SIGTERM",
 };
 
-function exitOf({ exitCode, reason }: core.ContainerStateTerminated, container: core.Container | undefined): string {
+function describeExit({ exitCode, reason }: core.ContainerStateTerminated, container: core.Container | undefined): string {
   const limit = container?.resources?.limits?.memory;
   if (reason === "OOMKilled") return `ran out of memory (OOMKilled, exit code ${exitCode}${limit ? `, limit ${limit}` : ""})`;
   const meaning = reason && reason !== "Error" && reason !== "Completed" ? reason : exitCodes[exitCode];
@@ -36,20 +36,20 @@ function failureOf(
 ): Omit<Failure, "container"> | undefined {
   const { waiting, running, terminated } = status.state ?? {};
   const last = status.lastState?.terminated;
-  const said = (...messages: (string | undefined)[]) => messages.filter((message): message is string => Boolean(message));
+  const nonEmpty = (...messages: (string | undefined)[]) => messages.filter((message): message is string => Boolean(message));
   if (terminated)
     return terminated.exitCode === 0
       ? undefined
-      : { what: exitOf(terminated, container), messages: said(terminated.message), log: "current" };
+      : { what: describeExit(terminated, container), messages: nonEmpty(terminated.message), log: "current" };
   if (waiting?.reason && !["ContainerCreating", "PodInitializing", "CrashLoopBackOff"].includes(waiting.reason))
-    return { what: `cannot start (${waiting.reason})`, messages: said(waiting.message), log: undefined };
+    return { what: `cannot start (${waiting.reason})`, messages: nonEmpty(waiting.message), log: undefined };
   if (last && (waiting || now - Date.parse(last.finishedAt ?? "") < STABLE_AFTER)) {
     const backoff = /^back-off (\S+)/.exec(waiting?.message ?? "")?.[1];
     const times = status.restartCount === 1 ? "once" : `${status.restartCount} times`;
-    const what = `${exitOf(last, container)}${status.restartCount > 0 ? ` and was restarted ${times}` : ""}`;
+    const what = `${describeExit(last, container)}${status.restartCount > 0 ? ` and was restarted ${times}` : ""}`;
     return {
       what,
-      messages: said(last.message, backoff ? `The kubelet waits ${backoff} between restarts.` : waiting?.message),
+      messages: nonEmpty(last.message, backoff ? `The kubelet waits ${backoff} between restarts.` : waiting?.message),
       log: "previous",
     };
   }

@@ -44,8 +44,8 @@ function podTone(status: string, isReady: boolean, sinceRestart: number): Tone {
 }
 
 /**
- * The same from the cells of a table: "1/2", "Running", "3 (20s ago)".
- * @param elapsed milliseconds since the server wrote them
+ * Like podTone, but from the cells of a table row: "1/2", "Running", "3 (20s ago)".
+ * @param elapsed milliseconds since the server wrote the cells
  */
 export function podRowTone(ready: string, status: string, restarts: string, elapsed: number): Tone {
   const [readyCount, total] = ready.split("/");

@@ -13,11 +13,11 @@ export interface Kind {
   subresources: readonly string[];
 }
 
-/** The path of a kind's objects, or of one. */
+/** Returns the path of a collection, or of one object if a name is given. */
 export function pathOf(kind: Pick<Kind, "group" | "version" | "plural" | "namespaced">, namespace?: string, name?: string): string {
   const { group, version, plural, namespaced } = kind;
-  const home = namespaced && namespace ? `/namespaces/${encodeURIComponent(namespace)}` : "";
-  return `${group ? `/apis/${group}` : "/api"}/${version}${home}/${plural}${name ? `/${encodeURIComponent(name)}` : ""}`;
+  const scope = namespaced && namespace ? `/namespaces/${encodeURIComponent(namespace)}` : "";
+  return `${group ? `/apis/${group}` : "/api"}/${version}${scope}/${plural}${name ? `/${encodeURIComponent(name)}` : ""}`;
 }
 
 /** How one object names another, such as its owner. */
@@ -29,7 +29,7 @@ export interface Reference {
   apiGroup?: string;
 }
 
-/** The kind that a reference names, in any letter case; of any group where it names none. */
+/** Finds the kind that a reference names, ignoring case. A reference without a group matches any group. */
 export function kindOf(kinds: readonly Kind[], { kind: name = "", apiVersion, apiGroup }: Reference): Kind | undefined {
   const wanted = apiGroup ?? (apiVersion ? (apiVersion.split("/").at(-2) ?? "") : undefined);
   return kinds.find(({ group, kind }) => kind.toLowerCase() === name.toLowerCase() && (wanted === undefined || group === wanted));

@@ -1,23 +1,22 @@
-// The lines of several containers, in the order of their times.
+// Merges the log lines of several containers by timestamp.
 import type { Span } from "./ansi.ts";
 
 export interface Line {
   /** As the kubelet writes it: "2026-01-02T03:04:05.678901234Z". */
   time: string;
-  /** The container, with its pod where there are several. */
+  /** The container's name, with the pod's name if there are several pods. */
   source: string;
   /** Without escape sequences. */
   text: string;
   spans: readonly Span[];
 }
 
-/** Lines that are kept. */
-const MOST = 20_000;
+const MAX_LINES = 20_000;
 
-/** Lines that come late, from another container, find their place. */
-export function merged(before: readonly Line[], more: readonly Line[]): Line[] {
+/** Appends lines and keeps the newest MAX_LINES. Lines from another container may arrive late, and are sorted in. */
+export function mergeLines(before: readonly Line[], more: readonly Line[]): Line[] {
   const all = [...before, ...more];
   const isInOrder = more.every(({ time }, i) => time >= (all[before.length + i - 1]?.time ?? ""));
   if (!isInOrder) all.sort((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0));
-  return all.slice(-MOST);
+  return all.slice(-MAX_LINES);
 }

@@ -1,8 +1,8 @@
-// Two changes of one text, put together.
+// A three-way merge of text, by lines.
 import { diffLines } from "../../../platform/diff.ts";
 
 interface Change {
-  /** Lines of the text before that go; none for what is put in between. */
+  /** The range of base lines that is replaced. It is empty for an insertion. */
   start: number;
   end: number;
   lines: string[];
@@ -29,15 +29,15 @@ function changesOf(before: string, after: string): Change[] {
 }
 
 const isSame = (a: Change, b: Change) => a.start === b.start && a.end === b.end && a.lines.join("\n") === b.lines.join("\n");
-const touches = (a: Change, b: Change) => (a.start < b.end && b.start < a.end) || a.start === b.start;
+const overlaps = (a: Change, b: Change) => (a.start < b.end && b.start < a.end) || a.start === b.start;
 
-/** What both have made of a text; undefined where they have changed the same lines. */
+/** Returns the text with both sets of changes, or undefined if they conflict. */
 export function merge(base: string, mine: string, theirs: string): string | undefined {
   const [ours, others] = [changesOf(base, mine), changesOf(base, theirs)];
   const added = ours.filter((change) => !others.some((other) => isSame(change, other)));
-  if (added.some((change) => others.some((other) => touches(change, other)))) return undefined;
+  if (added.some((change) => others.some((other) => overlaps(change, other)))) return undefined;
   const lines = base.split("\n");
-  // From the end, so that the lines before keep their numbers.
+  // The changes are applied from the end, so that earlier lines keep their numbers.
   for (const { start, end, lines: by } of [...added, ...others].sort((a, b) => b.start - a.start || b.end - a.end))
     lines.splice(start, end - start, ...by);
   return lines.join("\n");

@@ -1,13 +1,13 @@
-// What the console's page works out by itself.
+// Tests the page's text handling, which needs no browser.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { diffLines, hunks } from "../../../platform/diff.ts";
-import { type Document, placeOf, type Schema, suggestions } from "./complete.ts";
-import { merged } from "./lines.ts";
+import { cursorPosition, type Document, type Schema, suggestions } from "./complete.ts";
+import { mergeLines } from "./lines.ts";
 import { merge } from "./merge.ts";
 import { age, duration, toneOf } from "./text.ts";
 
-test("a difference has both texts in it, and no more changes than it takes", () => {
+test("a diff reproduces both texts, and is minimal", () => {
   const text = fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 12 }).map((lines) => lines.join("\n"));
   fc.assert(
     fc.property(text, text, (before, after) => {
@@ -28,7 +28,7 @@ test("lines far from a change are left out", () => {
   expect(shown.map((line) => line && line.mark + line.text)).toEqual([undefined, " 9", "+new", " 10", undefined]);
 });
 
-test("ages and states read as kubectl has them", () => {
+test("ages and states are formatted as kubectl formats them", () => {
   const now = Date.now();
   expect([5, 119, 120, 7199, 7200, 86_400 * 3].map((s) => age(now - s * 1000, now))).toEqual(["5s", "119s", "2m", "119m", "2h", "3d"]);
   expect(["5s", "2m10s", "3d4h", "1y", "", "<none>", "web-1"].map(duration)).toEqual(
@@ -62,9 +62,9 @@ document.components!.schemas!.Pod!.properties!.spec = schemaOf({
   containers: { type: "array", items: { allOf: [{ $ref: "#/components/schemas/Container" }] } },
 });
 
-test("a manifest is completed by what its kind has at the cursor, however its lists are indented", () => {
+test("completion suggests the fields that are valid at the cursor, however lists are indented", () => {
   const at = (text: string) => {
-    const place = placeOf(text.split("\n"));
+    const place = cursorPosition(text.split("\n"));
     return place && suggestions(document, { group: "", version: "v1", kind: "Pod" }, place).map((found) => found.text);
   };
   const container = ["name", "stdin", "imagePullPolicy", "ports"];
@@ -84,7 +84,7 @@ test("a manifest is completed by what its kind has at the cursor, however its li
   expect(at("# spec")).toBeUndefined();
 });
 
-test("two changes of one manifest are both kept, unless they are of the same lines", () => {
+test("a three-way merge keeps both changes, unless they touch the same lines", () => {
   const base = "a: 1\nb: 2\nc: 3\nd: 4";
   expect(merge(base, "a: 9\nb: 2\nc: 3\nd: 4", "a: 1\nb: 2\nc: 3\nd: 8\ne: 5")).toBe("a: 9\nb: 2\nc: 3\nd: 8\ne: 5");
   expect(merge(base, "a: 1\nb: 9\nc: 3\nd: 4", "a: 1\nb: 8\nc: 3\nd: 4")).toBeUndefined();
@@ -100,8 +100,8 @@ test("two changes of one manifest are both kept, unless they are of the same lin
   );
 });
 
-test("lines of several containers stand in the order of their times", () => {
+test("log lines of several containers are sorted by timestamp", () => {
   const line = (time: string, source: string) => ({ time, source, text: "", spans: [] });
-  const first = merged([], [line("1", "a"), line("3", "a")]);
-  expect(merged(first, [line("2", "b"), line("4", "b")]).map(({ time }) => time)).toEqual(["1", "2", "3", "4"]);
+  const first = mergeLines([], [line("1", "a"), line("3", "a")]);
+  expect(mergeLines(first, [line("2", "b"), line("4", "b")]).map(({ time }) => time)).toEqual(["1", "2", "3", "4"]);
 });

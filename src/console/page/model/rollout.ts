@@ -21,8 +21,8 @@ export interface Revision {
 const REVISION = "deployment.kubernetes.io/revision";
 const CHANGE_CAUSE = "kubernetes.io/change-cause";
 
-/** Annotations that a rollback leaves as the Deployment has them. */
-const ownAnnotations = new Set([
+/** A rollback keeps the Deployment's own values of these annotations. */
+const annotationsToSkip = new Set([
   "kubectl.kubernetes.io/last-applied-configuration",
   REVISION,
   "deployment.kubernetes.io/revision-history",
@@ -42,8 +42,8 @@ function ofReplicaSet(deployment: KubeObject, record: apps.ReplicaSet): Revision
   const { template } = record.spec;
   const { "pod-template-hash": _, ...labels } = template?.metadata?.labels ?? {};
   const annotations = Object.fromEntries([
-    ...Object.entries(deployment.metadata.annotations ?? {}).filter(([name]) => ownAnnotations.has(name)),
-    ...Object.entries(recorded).filter(([name]) => !ownAnnotations.has(name)),
+    ...Object.entries(deployment.metadata.annotations ?? {}).filter(([name]) => annotationsToSkip.has(name)),
+    ...Object.entries(recorded).filter(([name]) => !annotationsToSkip.has(name)),
   ]);
   const body = [
     { op: "replace", path: "/spec/template", value: { ...template, metadata: { ...template?.metadata, labels } } },

@@ -7,28 +7,28 @@ const units: readonly [ms: number, name: string][] = [
   [1000, "s"],
 ];
 
-/** "3d", "5m": how long ago a moment is, as kubectl has it. */
+/** Formats an age in kubectl's style: "3d", "5m". */
 export function age(since: number, now = Date.now()): string {
-  const passed = Math.max(0, now - since);
-  // Two of a unit are more than one of the next.
-  const [ms, name] = units.find(([size]) => passed >= 2 * size) ?? units.at(-1)!;
-  return Number.isNaN(passed) ? "" : `${Math.floor(passed / ms)}${name}`;
+  const elapsed = Math.max(0, now - since);
+  // A unit is used only from 2 upward, so 90 minutes are "90m" rather than "1h".
+  const [ms, name] = units.find(([size]) => elapsed >= 2 * size) ?? units.at(-1)!;
+  return Number.isNaN(elapsed) ? "" : `${Math.floor(elapsed / ms)}${name}`;
 }
 
-/** Milliseconds of "2m10s", as kubectl writes how long something took; undefined for other texts. */
+/** Parses a kubectl duration such as "2m10s" into milliseconds. Returns undefined for other text. */
 export function duration(text: string): number | undefined {
   if (!/^(\d+[ydhms])+$/.test(text)) return undefined;
   const sizes = new Map([["y", 365 * 86_400_000], ...units.map(([size, name]) => [name, size] as const)]);
   return [...text.matchAll(/(\d+)([ydhms])/g)].reduce((sum, [, count, unit]) => sum + Number(count) * sizes.get(unit!)!, 0);
 }
 
-/** A moment as this place has it. */
-export const moment = (text: string): string => new Date(text).toLocaleString();
+/** Formats a timestamp in the user's locale and time zone. */
+export const localTime = (text: string): string => new Date(text).toLocaleString();
 
 /** "250m": millicores, as `kubectl top` writes them. */
 export const millicores = (cores: number): string => `${Math.ceil(cores * 1000)}m`;
 
-/** "64Mi", likewise. */
+/** "64Mi": mebibytes, as `kubectl top` writes them. */
 export const mebibytes = (bytes: number): string => `${Math.floor(bytes / 2 ** 20)}Mi`;
 
 /** "512 B", "3 KiB", "1.5 GiB" */

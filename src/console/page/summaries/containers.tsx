@@ -50,9 +50,9 @@ function stateOf({ state = {}, ready }: core.ContainerStatus, isFailing: boolean
 interface Props {
   spec: core.PodSpec;
   namespace: string | undefined;
-  /** Of a pod; a template has none. */
+  /** The pod's status. A template has none. */
   status?: core.PodStatus;
-  /** Names of containers. */
+  /** The names of the failing containers. */
   failing?: readonly string[];
 }
 

@@ -36,7 +36,7 @@ function LastLines({ pod, failure: { container, what, log } }: { pod: core.Pod; 
   );
 }
 
-/** Nothing for a healthy pod, or one that is only starting or terminating. */
+/** Renders nothing for a pod that is healthy, or only starting or terminating. */
 export function Diagnosis({ pod, withName }: { pod: core.Pod; withName?: boolean }) {
   const { namespace, name, deletionTimestamp } = pod.metadata;
   const health = podHealth(pod, Date.now());

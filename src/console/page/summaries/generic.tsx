@@ -12,15 +12,15 @@ const MAX_DEPTH = 3;
 
 const isNested = (value: unknown): value is object => typeof value === "object" && value !== null;
 
-function shown(value: unknown, depth: number): ComponentChildren {
+function renderValue(value: unknown, depth: number): ComponentChildren {
   if (!isNested(value)) return String(value);
   if (depth >= MAX_DEPTH || Object.keys(value).length === 0) return <code>{JSON.stringify(value)}</code>;
   if (!Array.isArray(value)) return <Fields of={fieldsOf(value, depth + 1)} />;
-  return value.some(isNested) ? value.map((item) => <div class="item">{shown(item, depth)}</div>) : chips(value.map(String));
+  return value.some(isNested) ? value.map((item) => <div class="item">{renderValue(item, depth)}</div>) : chips(value.map(String));
 }
 
 const fieldsOf = (part: object | undefined, depth = 0): Field[] =>
-  Object.entries(part ?? {}).map(([name, value]) => [name, shown(value, depth)]);
+  Object.entries(part ?? {}).map(([name, value]) => [name, renderValue(value, depth)]);
 
 export const generic: Summary<KubeObject & { spec?: unknown; status?: unknown }> = {
   details({ apiVersion, kind, metadata, spec, status, ...rest }) {

@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// The tree that an object is in: what it belongs to, and what belongs to it.
+// The tree of an object's owners and dependents.
 
 import type { KubeObject } from "../../../api/object.ts";
 import { getJson } from "../client/api.ts";
@@ -15,12 +15,12 @@ interface Member {
   object: KubeObject;
 }
 
-interface Branch extends Member {
-  below: Branch[];
+interface OwnerNode extends Member {
+  dependents: OwnerNode[];
 }
 
-/** Kinds whose objects controllers make for others. */
-const owned = [
+/** The kinds that are searched for dependents. */
+const dependentKinds = [
   "deployments.apps",
   "statefulsets.apps",
   "services",
@@ -31,28 +31,28 @@ const owned = [
   "endpointslices.discovery.k8s.io",
   "persistentvolumeclaims",
 ];
-/** A tree may be large; these are of one branch. */
-const MOST = 50;
+/** The maximum number of dependents that are shown per owner. */
+const MAX_DEPENDENTS = 50;
 /** Owner references can form a cycle. */
 const MAX_DEPTH = 6;
 const ACCEPT = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 
-/** From the object up to what nobody owns. */
+/** Follows owner references up to an object that has no owner. */
 async function rootOf(kinds: readonly Kind[], member: Member, signal: AbortSignal, depth = 0): Promise<Member> {
   const { namespace, ownerReferences = [] } = member.object.metadata;
   const owner = ownerReferences.find(({ controller }) => controller) ?? ownerReferences[0];
   const kind = owner && kindOf(kinds, owner);
   if (!kind || depth >= MAX_DEPTH) return member;
-  // One that is gone, or that one may not read, is where the tree begins.
+  // If the owner is deleted or may not be read, its dependent is the root.
   const object = await getJson<KubeObject>(pathOf(kind, namespace, owner.name), { signal }).catch(() => undefined);
   return object ? rootOf(kinds, { kind, object }, signal, depth + 1) : member;
 }
 
-async function treeOf(kinds: readonly Kind[], { kind, object }: TabProps, signal: AbortSignal): Promise<Branch> {
+async function treeOf(kinds: readonly Kind[], { kind, object }: TabProps, signal: AbortSignal): Promise<OwnerNode> {
   const root = await rootOf(kinds, { kind, object }, signal);
   const { namespace } = object.metadata;
   const lists = await Promise.all(
-    (namespace ? owned : []).map(async (id): Promise<Member[]> => {
+    (namespace ? dependentKinds : []).map(async (id): Promise<Member[]> => {
       const of = kinds.find((k) => k.id === id);
       if (!of) return [];
       const list = await getJson<{ items: KubeObject[] }>(pathOf(of, namespace), { accept: ACCEPT, signal }).catch(() => ({ items: [] }));
@@ -63,9 +63,9 @@ async function treeOf(kinds: readonly Kind[], { kind, object }: TabProps, signal
     lists.flat().flatMap((member) => (member.object.metadata.ownerReferences ?? []).map(({ uid }) => ({ uid, member }))),
     ({ uid }) => uid,
   );
-  const branch = (member: Member, depth = 0): Branch => ({
+  const branch = (member: Member, depth = 0): OwnerNode => ({
     ...member,
-    below: depth > MAX_DEPTH ? [] : (byOwner.get(member.object.metadata.uid!) ?? []).map((found) => branch(found.member, depth + 1)),
+    dependents: depth > MAX_DEPTH ? [] : (byOwner.get(member.object.metadata.uid!) ?? []).map((found) => branch(found.member, depth + 1)),
   });
   return branch(root);
 }
@@ -74,28 +74,28 @@ export function Owners(props: TabProps) {
   const uid = props.object.metadata.uid!;
   const kinds = useKinds();
   const { value: tree } = useLoaded((signal) => treeOf(kinds, props, signal), [props.object]);
-  if (!tree || (tree.below.length === 0 && tree.object.metadata.uid === uid)) return null;
+  if (!tree || (tree.dependents.length === 0 && tree.object.metadata.uid === uid)) return null;
   return (
     <Card title="Ownership">
       <ul class="tree">
-        <Twig branch={tree} uid={uid} />
+        <TreeItem branch={tree} uid={uid} />
       </ul>
     </Card>
   );
 }
 
-function Twig({ branch: { kind, object, below }, uid }: { branch: Branch; uid: string }) {
+function TreeItem({ branch: { kind, object, dependents }, uid }: { branch: OwnerNode; uid: string }) {
   const { name, namespace } = object.metadata;
   return (
     <li>
       <small>{kind.kind}</small>{" "}
       {object.metadata.uid === uid ? <strong>{name}</strong> : <a href={linkTo(kind.id, namespace, name)}>{name}</a>}
-      {below.length > 0 && (
+      {dependents.length > 0 && (
         <ul>
-          {below.slice(0, MOST).map((branch) => (
-            <Twig key={branch.object.metadata.uid} branch={branch} uid={uid} />
+          {dependents.slice(0, MAX_DEPENDENTS).map((branch) => (
+            <TreeItem key={branch.object.metadata.uid} branch={branch} uid={uid} />
           ))}
-          {below.length > MOST && <li>and {below.length - MOST} more</li>}
+          {dependents.length > MAX_DEPENDENTS && <li>and {dependents.length - MAX_DEPENDENTS} more</li>}
         </ul>
       )}
     </li>

@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// The ways to a port of a pod or a Service.
+// Shows how to reach a port of a pod or a Service.
 import type { ComponentChildren } from "preact";
 import { External } from "../ui/parts.tsx";
 

@@ -47,7 +47,7 @@ const summaries: Readonly<Record<string, Summary<never>>> = {
 };
 
 function Metadata({ object: { metadata } }: { object: KubeObject }) {
-  // It repeats the whole object, with a Secret's values.
+  // This annotation is hidden because it repeats the whole object, including a Secret's values.
   const { "kubectl.kubernetes.io/last-applied-configuration": _, ...annotations } = metadata.annotations ?? {};
   const annotationCount = Object.keys(annotations).length;
   return (
@@ -74,7 +74,7 @@ function Metadata({ object: { metadata } }: { object: KubeObject }) {
   );
 }
 
-/** Only where the meaning of a condition is known. */
+/** A condition gets a color only if its meaning is known. */
 function conditionTone({ type, status, reason }: Condition): Tone {
   if (isProblemType(type)) return status === "True" ? "bad" : undefined;
   if (!/Ready|Available|Progressing|Scheduled|Initialized|Established|Complete/.test(type) || reason === "PodCompleted") return undefined;

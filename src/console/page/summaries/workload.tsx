@@ -18,12 +18,12 @@ import type { Summary } from "./summary-parts.ts";
 
 type Workload = apps.Deployment | apps.StatefulSet | apps.DaemonSet | apps.ReplicaSet | batch.Job;
 
-/** The controller's own complaint, and the diagnosis of the pod that is worst off. */
+/** Shows the controller's failure condition, and the diagnosis of the least healthy pod. */
 function Lead({ kind, object }: TabProps<Workload>) {
   const health = healthOf(kind.id, object);
   const [worst] = byUrgency(usePods(object.metadata.namespace, podQuery(kind, object)).value ?? []);
   // A Job that has succeeded keeps the pods of its failed attempts.
-  const isOver = health?.label === "Complete";
+  const isComplete = health?.label === "Complete";
   return (
     <>
       {health?.tone === "bad" && health.detail && (
@@ -32,7 +32,7 @@ function Lead({ kind, object }: TabProps<Workload>) {
           <p>{health.detail}</p>
         </section>
       )}
-      {worst && !isOver && needsAttention(worst.health) && <Diagnosis key={worst.pod.metadata.uid} pod={worst.pod} withName />}
+      {worst && !isComplete && needsAttention(worst.health) && <Diagnosis key={worst.pod.metadata.uid} pod={worst.pod} withName />}
     </>
   );
 }

@@ -5,13 +5,13 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { maxStreams } from "../client/api.ts";
 import { LogFollower, type LogSource } from "../client/log.ts";
 import { podQuery, usePods } from "../client/workloads.ts";
-import { type Line, merged } from "../model/lines.ts";
+import { type Line, mergeLines } from "../model/lines.ts";
 import { LogLines } from "../ui/log-lines.tsx";
 import { Alert, FilterField } from "../ui/parts.tsx";
 import { setQuery, useRoute } from "../ui/route.ts";
 import type { TabProps } from "../ui/tab.ts";
 
-/** Lines in the page; the filter and the download cover all that are kept. */
+/** The maximum number of rendered lines. The filter and the download cover all buffered lines. */
 const MAX_SHOWN = 5000;
 const MAX_PROBLEMS = 3;
 /** Milliseconds for which new lines are collected before they are shown. */
@@ -35,7 +35,7 @@ function useLog(
     const flush = () => {
       const more = batch.flat();
       [batch, timer] = [[], undefined];
-      setLines((before) => merged(before, more));
+      setLines((before) => mergeLines(before, more));
     };
     const collect = (more: Line[]) => {
       batch.push(more);

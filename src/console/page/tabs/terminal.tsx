@@ -9,7 +9,7 @@ import { palette } from "../model/ansi.ts";
 import { setQuery, useRoute } from "../ui/route.ts";
 import type { TabProps } from "../ui/tab.ts";
 
-/** The first byte of a message says what it is. */
+/** The first byte of a message is its channel. */
 const [STDIN, STDOUT, STDERR, STATUS, RESIZE] = [0, 1, 2, 3, 4];
 const SHELL = ["sh", "-c", "command -v bash >/dev/null && exec bash || exec sh"];
 
@@ -18,8 +18,8 @@ const colorNames = ["red", "green", "yellow", "blue", "magenta", "cyan"];
 const encoder = new TextEncoder();
 const message = (channel: number, text: string) => new Uint8Array([channel, ...encoder.encode(text)]);
 
-/** How a command ended, in words. */
-function endOf(status: Uint8Array): string {
+/** Describes the Status with which a command ended. */
+function describeExit(status: Uint8Array): string {
   const { status: outcome, message: why } = JSON.parse(new TextDecoder().decode(status)) as { status: string; message?: string };
   if (why?.includes("executable file not found")) return "The container does not have this program. Enter another command.";
   return outcome === "Success" ? "The command exited." : (why ?? "The command failed.");
@@ -32,7 +32,7 @@ export function TerminalTab({ object: { metadata, spec } }: TabProps<core.Pod>) 
     ...(spec.ephemeralContainers ?? []),
   ].map(({ name }) => name);
   const container = useRoute().query.get("container") ?? metadata.annotations?.["kubectl.kubernetes.io/default-container"] ?? names[0]!;
-  /** With its arguments; empty for a shell. It is not in the URL, so that a link cannot run a command. */
+  /** The command and its arguments; empty for a shell. It is not in the URL, so that a link cannot run a command. */
   const [command, setCommand] = useState("");
   const [ended, setEnded] = useState<string>();
   const [attempt, setAttempt] = useState(0);
@@ -57,28 +57,28 @@ export function TerminalTab({ object: { metadata, spec } }: TabProps<core.Pod>) 
     for (const word of command.split(" ").some(Boolean) ? command.split(" ").filter(Boolean) : SHELL) query.append("command", word);
     const socket = openSocket(`/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}/exec?${query}`, "v5.channel.k8s.io");
     socket.binaryType = "arraybuffer";
-    /** Typed before the shell is there. */
-    const early: Uint8Array<ArrayBuffer>[] = [];
+    /** Input that was typed before the socket opened. */
+    const pendingInput: Uint8Array<ArrayBuffer>[] = [];
     const send = (channel: number, text: string) => {
       if (socket.readyState === WebSocket.OPEN) socket.send(message(channel, text));
-      else early.push(message(channel, text));
+      else pendingInput.push(message(channel, text));
     };
     const resize = () => send(RESIZE, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
     socket.onmessage = ({ data }) => {
       const bytes = new Uint8Array(data as ArrayBuffer);
       if (bytes[0] === STDOUT || bytes[0] === STDERR) terminal.write(bytes.subarray(1));
-      else if (bytes[0] === STATUS) setEnded(endOf(bytes.subarray(1)));
+      else if (bytes[0] === STATUS) setEnded(describeExit(bytes.subarray(1)));
     };
     let isOpen = false;
     socket.onopen = () => {
       isOpen = true;
       resize();
-      for (const typed of early.splice(0)) socket.send(typed);
+      for (const typed of pendingInput.splice(0)) socket.send(typed);
     };
-    // A browser does not tell what the server said.
-    const refused =
+    // Browsers do not expose the response to a failed WebSocket handshake.
+    const handshakeFailure =
       "Cannot open a terminal. The container may not be running, or a proxy may block it: kubectl proxy does, kubun console does not.";
-    socket.onclose = () => setEnded((before) => before ?? (isOpen ? "The connection was closed." : refused));
+    socket.onclose = () => setEnded((before) => before ?? (isOpen ? "The connection was closed." : handshakeFailure));
     terminal.onData((text) => send(STDIN, text));
     terminal.onResize(resize);
     const observer = new ResizeObserver(() => fit.fit());

@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// A line over the last hour, by uPlot.
+// A line chart of the last hour, drawn with uPlot.
 import { useEffect, useRef } from "preact/hooks";
 import UPlot from "uplot";
 
@@ -8,19 +8,19 @@ const HEIGHT = 120;
 const HOUR = 3600;
 const MIN_SPAN = 300;
 
-const clock = (time: number) => new Date(time * 1000).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
+const formatTime = (time: number) => new Date(time * 1000).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 
 interface Props {
   title: string;
   /** Seconds since the epoch. */
   times: readonly number[];
-  /** null where nothing is known. */
+  /** A missing sample is null. */
   values: readonly (number | null)[];
-  /** How a value reads. */
+  /** Formats a value. */
   write(value: number): string;
 }
 
-const darkness = matchMedia("(prefers-color-scheme: dark)");
+const darkScheme = matchMedia("(prefers-color-scheme: dark)");
 
 export function Chart({ title, times, values, write }: Props) {
   const box = useRef<HTMLDivElement>(null);
@@ -44,10 +44,10 @@ export function Chart({ title, times, values, write }: Props) {
           cursor: { y: false, sync: { key: "hour" } },
           scales: {
             x: { range: (_, first, last) => [Math.max(last - HOUR, Math.min(first, last - MIN_SPAN)), last] },
-            y: { range: (_, __, most) => [0, most > 0 ? 1.1 * most : 1] },
+            y: { range: (_, __, max) => [0, max > 0 ? 1.1 * max : 1] },
           },
           axes: [
-            { ...axis, size: 26, grid: { show: false }, values: (_, splits) => splits.map(clock) },
+            { ...axis, size: 26, grid: { show: false }, values: (_, splits) => splits.map(formatTime) },
             { ...axis, size: 58, values: (_, splits) => splits.map(write) },
           ],
           series: [{}, { stroke: color, width: 2, fill: color.replace(")", ", 0.12)"), points: { show: false } }],
@@ -59,10 +59,10 @@ export function Chart({ title, times, values, write }: Props) {
     draw();
     const observer = new ResizeObserver(() => plot.current?.setSize({ width: element.clientWidth, height: HEIGHT }));
     observer.observe(element);
-    darkness.addEventListener("change", draw);
+    darkScheme.addEventListener("change", draw);
     return () => {
       observer.disconnect();
-      darkness.removeEventListener("change", draw);
+      darkScheme.removeEventListener("change", draw);
       plot.current?.destroy();
       plot.current = null;
     };

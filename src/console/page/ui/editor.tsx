@@ -9,7 +9,7 @@ import { drawSelection, EditorView, keymap, lineNumbers } from "@codemirror/view
 import { tags } from "@lezer/highlight";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { getJson } from "../client/api.ts";
-import { type Document, placeOf, suggestions } from "../model/complete.ts";
+import { cursorPosition, type Document, suggestions } from "../model/complete.ts";
 import type { Kind } from "../model/kind.ts";
 
 const highlighting = HighlightStyle.define([
@@ -31,12 +31,12 @@ const theme = EditorView.theme({
   ".cm-completionInfo": { maxWidth: "26rem", whiteSpace: "normal" },
 });
 
-/** Of changes that the page makes, and nobody has typed. */
-const given = Annotation.define<boolean>();
+/** Marks changes that the page made, rather than the user. */
+const programmatic = Annotation.define<boolean>();
 
 const documents = new Map<string, Promise<Document>>();
 
-/** The OpenAPI document of a kind's group and version; loaded once a page. */
+/** Returns the OpenAPI document of a kind's group and version. It is fetched once per page load. */
 function documentOf({ group, version }: Kind): Promise<Document> {
   const path = group ? `apis/${group}/${version}` : `api/${version}`;
   let found = documents.get(path);
@@ -50,28 +50,28 @@ function documentOf({ group, version }: Kind): Promise<Document> {
 
 async function complete(kind: Kind, context: CompletionContext): Promise<CompletionResult | null> {
   const text = context.state.sliceDoc(0, context.pos);
-  const place = placeOf(text.split("\n"));
-  if (!place || (!place.word && !context.explicit)) return null;
-  const found = suggestions(await documentOf(kind), kind, place);
+  const position = cursorPosition(text.split("\n"));
+  if (!position || (!position.word && !context.explicit)) return null;
+  const found = suggestions(await documentOf(kind), kind, position);
   return {
-    from: context.pos - place.word.length,
+    from: context.pos - position.word.length,
     validFor: /^[\w./-]*$/,
     options: found.map(({ text: label, type, description }) => ({
       label,
       detail: type,
       info: description,
-      apply: place.field === undefined ? `${label}:${type === "object" || type?.endsWith("[]") ? "" : " "}` : label,
+      apply: position.field === undefined ? `${label}:${type === "object" || type?.endsWith("[]") ? "" : " "}` : label,
     })),
   };
 }
 
-/** What differs alone, so that the cursor stays where it is in the rest. */
-function changeTo(before: string, after: string) {
-  const most = Math.min(before.length, after.length);
+/** Returns a change that replaces only the differing range, so that the cursor keeps its position elsewhere. */
+function minimalChange(before: string, after: string) {
+  const maxCommon = Math.min(before.length, after.length);
   let from = 0;
-  while (from < most && before[from] === after[from]) from++;
+  while (from < maxCommon && before[from] === after[from]) from++;
   let same = 0;
-  while (same < most - from && before.at(-1 - same) === after.at(-1 - same)) same++;
+  while (same < maxCommon - from && before.at(-1 - same) === after.at(-1 - same)) same++;
   return { from, to: before.length - same, insert: after.slice(from, after.length - same) };
 }
 
@@ -108,7 +108,7 @@ export function Editor({ kind, label, value, readOnly = false, change }: Props) 
           EditorState.readOnly.of(readOnly),
           EditorView.contentAttributes.of({ "aria-label": label, spellcheck: "false", tabindex: "0" }),
           EditorView.updateListener.of(({ docChanged, state, transactions }) => {
-            if (docChanged && !transactions.some((one) => one.annotation(given))) changed.current(state.doc.toString());
+            if (docChanged && !transactions.some((one) => one.annotation(programmatic))) changed.current(state.doc.toString());
           }),
         ],
       }),
@@ -117,10 +117,11 @@ export function Editor({ kind, label, value, readOnly = false, change }: Props) 
     return () => editor.destroy();
   }, [kind, label, readOnly]);
 
-  // What others put there; what was typed is there already.
+  // Copies a value that the parent set into the editor. Typed text is already there.
   useLayoutEffect(() => {
     const doc = view.current?.state.doc.toString();
-    if (doc !== undefined && doc !== value) view.current!.dispatch({ changes: changeTo(doc, value), annotations: given.of(true) });
+    if (doc !== undefined && doc !== value)
+      view.current!.dispatch({ changes: minimalChange(doc, value), annotations: programmatic.of(true) });
   }, [value]);
 
   return <div ref={box} class="editor" />;

@@ -11,7 +11,7 @@ const sourceColors = [4, 5, 6, 3, 2, 12, 13, 14].map((n) => palette[n]!);
 export function LogLines({ lines, withSource, withTime }: { lines: readonly Line[]; withSource?: boolean; withTime?: boolean }) {
   // Preact skips a vnode that it has rendered before, so a new line costs little however many there are.
   const vnodeOf = useMemo(() => {
-    const made = new WeakMap<Line, VNode>();
+    const cache = new WeakMap<Line, VNode>();
     const colors = new Map<string, string>();
     let next = 0;
     const colorOf = (source: string) => {
@@ -26,8 +26,8 @@ export function LogLines({ lines, withSource, withTime }: { lines: readonly Line
       </div>
     );
     return (line: Line) => {
-      if (!made.has(line)) made.set(line, render(line));
-      return made.get(line);
+      if (!cache.has(line)) cache.set(line, render(line));
+      return cache.get(line);
     };
   }, [withSource, withTime]);
   return <>{lines.map(vnodeOf)}</>;

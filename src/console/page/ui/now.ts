@@ -3,11 +3,11 @@ import { useEffect, useState } from "preact/hooks";
 /** Milliseconds. */
 const PERIOD = 10_000;
 
-/** The time, for a component that shows ages: it is rendered again as they grow. */
+/** Returns the current time and renders the component again periodically, so that its ages stay up to date. */
 export function useNow(): number {
-  const [, setTurn] = useState(0);
+  const [, setTick] = useState(0);
   useEffect(() => {
-    const timer = setInterval(() => setTurn((turn) => turn + 1), PERIOD);
+    const timer = setInterval(() => setTick((tick) => tick + 1), PERIOD);
     return () => clearInterval(timer);
   }, []);
   return Date.now();

@@ -4,15 +4,15 @@ import { type ComponentChildren, Fragment } from "preact";
 import { useKinds } from "../client/discover.ts";
 import type { Health } from "../model/health.ts";
 import { kindOf, type Reference } from "../model/kind.ts";
-import { age, moment } from "../model/text.ts";
+import { age, localTime } from "../model/text.ts";
 import { linkTo, setQuery } from "./route.ts";
-import { Scrolls } from "./scrolls.tsx";
+import { ScrollArea } from "./scroll-area.tsx";
 
 interface CardProps {
   title: ComponentChildren;
   /** Beside the title. */
   aside?: ComponentChildren;
-  /** It shares a row with another card where there is room. */
+  /** The card shares a row with another one if the page is wide enough. */
   half?: boolean;
   children: ComponentChildren;
 }
@@ -60,7 +60,7 @@ export const pairs = (map: object | undefined): ComponentChildren[] =>
 
 export const ago = (time: string | undefined): ComponentChildren =>
   time && (
-    <time dateTime={time} title={moment(time)}>
+    <time dateTime={time} title={localTime(time)}>
       {age(Date.parse(time))} ago
     </time>
   );
@@ -79,7 +79,7 @@ interface TableProps {
 export function Table({ label, columns, rows, empty = "None." }: TableProps) {
   if (rows.length === 0) return <p class="empty">{empty}</p>;
   return (
-    <Scrolls label={label}>
+    <ScrollArea label={label}>
       <table>
         <thead>
           <tr>
@@ -102,11 +102,11 @@ export function Table({ label, columns, rows, empty = "None." }: TableProps) {
           ))}
         </tbody>
       </table>
-    </Scrolls>
+    </ScrollArea>
   );
 }
 
-/** A table in a card of its own. Without rows it is left out, unless it has a text for that. */
+/** A table in its own card. A table without rows is omitted unless `empty` is set. */
 export const TableCard = ({ title, aside, ...table }: Omit<TableProps, "label"> & { title: string; aside?: ComponentChildren }) =>
   table.rows.length === 0 && !table.empty ? null : (
     <Card title={title} aside={aside}>
@@ -120,7 +120,7 @@ export const Alert = ({ of }: { of: { message: string } | undefined }) => (of ? 
 
 interface RefProps {
   to: Reference;
-  /** Of the object that has the reference. */
+  /** The namespace of the referring object. */
   namespace?: string;
   tab?: string;
   withKind?: boolean;

@@ -35,7 +35,7 @@ export function withQuery(path: string, query: Readonly<Record<string, string | 
   return given.length > 0 ? `${path}?${new URLSearchParams(given)}` : path;
 }
 
-/** The URL of a list, or of an object where it has a name. */
+/** Returns the URL of a list, or of an object if a name is given. */
 export function linkTo(kind: string, namespace?: string, name?: string, tab?: string): string {
   if (!name) return withQuery(`#/${kind}`, { namespace });
   return `#/${[kind, namespace || "-", name, ...(tab ? [tab] : [])].map(encodeURIComponent).join("/")}`;

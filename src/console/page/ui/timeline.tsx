@@ -3,25 +3,25 @@
 import { useState } from "preact/hooks";
 import { parseExact } from "../../../api/codec/exact.ts";
 import { encodeYaml } from "../../../api/codec/yaml.ts";
-import { type ChangesQuery, listChanges, type ToldChange } from "../client/history.ts";
+import { type ChangeJson, type ChangesQuery, listChanges } from "../client/history.ts";
 import { usePolled } from "../client/objects.ts";
-import { Difference } from "./difference.tsx";
+import { DiffView } from "./diff-view.tsx";
 import { Alert, ago } from "./parts.tsx";
 import { linkTo } from "./route.ts";
 
-/** Milliseconds between two requests for new changes, and for one that never changes. */
+/** Polling periods in milliseconds. A single change is immutable, so it is never polled again. */
 const PERIOD = 5000;
 const NEVER = 2 ** 31 - 1;
-const PAGE = 50;
-/** The newest changes of one object that are open at first. */
-const OPEN = 3;
+const PAGE_SIZE = 50;
+/** How many of an object's newest changes are expanded initially. */
+const INITIALLY_OPEN = 3;
 
 const tones = { CREATED: "good", UPDATED: "", DELETED: "bad" } as const;
 
 const yaml = (json: string | undefined): string | undefined => json && encodeYaml(parseExact(json)).trimEnd();
 const dateOf = (time: string | undefined): Date => new Date(Number(time));
 
-function Diff({ change: { resource, namespace, name, revision } }: { change: ToldChange }) {
+function Diff({ change: { resource, namespace, name, revision } }: { change: ChangeJson }) {
   const query = { resource, namespace, name, withObjects: true, continue: String(BigInt(revision) + 1n) };
   const { value, problem } = usePolled((signal) => listChanges(query, 1, signal), [revision], NEVER);
   const [change] = value?.changes ?? [];
@@ -30,11 +30,11 @@ function Diff({ change: { resource, namespace, name, revision } }: { change: Tol
   return change.problem ? (
     <p role="alert">{change.problem}</p>
   ) : (
-    <Difference label={`${resource}/${name} at revision ${revision}`} before={yaml(change.before)} after={yaml(change.after)} />
+    <DiffView label={`${resource}/${name} at revision ${revision}`} before={yaml(change.before)} after={yaml(change.after)} />
   );
 }
 
-function Entry({ change, isOfOne, isOpen }: { change: ToldChange; isOfOne: boolean; isOpen: boolean }) {
+function Entry({ change, isSingleObject, isOpen }: { change: ChangeJson; isSingleObject: boolean; isOpen: boolean }) {
   const { type, resource, namespace, name, user = "an unknown user", impersonator, manager, fields = [] } = change;
   const [open, setOpen] = useState(isOpen);
   const time = dateOf(change.time);
@@ -45,7 +45,9 @@ function Entry({ change, isOfOne, isOpen }: { change: ToldChange; isOfOne: boole
           {time.toLocaleTimeString()}
         </time>
         <span class={`badge ${tones[type]}`}>{type.toLowerCase()}</span>
-        {!isOfOne && <a href={linkTo(resource, namespace, name, "history")}>{[resource, namespace, name].filter(Boolean).join(" / ")}</a>}
+        {!isSingleObject && (
+          <a href={linkTo(resource, namespace, name, "history")}>{[resource, namespace, name].filter(Boolean).join(" / ")}</a>
+        )}
         <span>by {impersonator ? `${impersonator} as ${user}` : user}</span>
         <span class="aside">
           {manager && `${manager} · `}
@@ -61,9 +63,9 @@ function Entry({ change, isOfOne, isOpen }: { change: ToldChange; isOfOne: boole
 }
 
 export function Timeline({ query }: { query: ChangesQuery }) {
-  const [limit, setLimit] = useState(PAGE);
+  const [limit, setLimit] = useState(PAGE_SIZE);
   const { value, problem } = usePolled((signal) => listChanges(query, limit, signal), [JSON.stringify(query), limit], PERIOD);
-  const isOfOne = query.name !== undefined;
+  const isSingleObject = query.name !== undefined;
   return (
     <>
       <Alert of={problem} />
@@ -75,8 +77,8 @@ export function Timeline({ query }: { query: ChangesQuery }) {
               <Entry
                 key={`${change.revision} ${change.resource} ${change.name}`}
                 change={change}
-                isOfOne={isOfOne}
-                isOpen={isOfOne && i < OPEN}
+                isSingleObject={isSingleObject}
+                isOpen={isSingleObject && i < INITIALLY_OPEN}
               />
             ))}
           </ol>

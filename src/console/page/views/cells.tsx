@@ -1,43 +1,43 @@
 /** @jsxImportSource preact */
 // The cells and column headers of a list.
-import type { Column, Row } from "../client/follow.ts";
+import type { Column, Row } from "../client/watch-table.ts";
 import { podRowTone } from "../model/health.ts";
 import type { Kind } from "../model/kind.ts";
 import { age, duration, type Tone, toneOf } from "../model/text.ts";
 
 export interface Sorting {
-  /** Of all columns, shown or not. */
+  /** An index into all columns, including hidden ones. */
   column: number;
   descending: boolean;
 }
 
-/** Columns that say how long ago something was. */
-const since = ["Age", "Last Seen", "First Seen", "Last Schedule"];
+/** The columns that hold an age. */
+const ageColumns = ["Age", "Last Seen", "First Seen", "Last Schedule"];
 
-/** The moment that a cell tells of, in milliseconds since the epoch; undefined where it tells of none. */
-function momentOf({ name }: Column, row: Row, i: number): number | undefined {
+/** Converts an age cell to milliseconds since the epoch. Returns undefined for other cells. */
+function timestampOf({ name }: Column, row: Row, i: number): number | undefined {
   if (name === "Age") return row.created;
-  const ago = since.includes(name) ? duration(String(row.cells[i])) : undefined;
-  return ago === undefined ? undefined : row.told - ago;
+  const ago = ageColumns.includes(name) ? duration(String(row.cells[i])) : undefined;
+  return ago === undefined ? undefined : row.receivedAt - ago;
 }
 
-/** How long something took, or is ago, to sort by; undefined for columns of other values. */
-export function spanOf(column: Column, i: number): ((row: Row) => number) | undefined {
-  // What never was comes last.
+/** Returns the sort key function of a duration or age column, and undefined for other columns. */
+export function timeSortKey(column: Column, i: number): ((row: Row) => number) | undefined {
+  // Rows without a value sort last.
   if (column.name === "Duration") return (row) => duration(String(row.cells[i])) ?? Number.POSITIVE_INFINITY;
-  return since.includes(column.name) ? (row) => -(momentOf(column, row, i) ?? Number.NEGATIVE_INFINITY) : undefined;
+  return ageColumns.includes(column.name) ? (row) => -(timestampOf(column, row, i) ?? Number.NEGATIVE_INFINITY) : undefined;
 }
 
-/** As it is to be read now. */
+/** Returns a cell's text, with an age recomputed for `now`. */
 export function textOf(column: Column, row: Row, i: number, now: number): string {
-  const moment = momentOf(column, row, i);
-  return moment === undefined ? String(row.cells[i] ?? "") : age(moment, now);
+  const timestamp = timestampOf(column, row, i);
+  return timestamp === undefined ? String(row.cells[i] ?? "") : age(timestamp, now);
 }
 
 export interface RowsProps {
   kind: Kind;
   columns: readonly Column[];
-  /** Names of those to be seen. */
+  /** The names of the visible columns. */
   chosen: ReadonlySet<string>;
   rows: readonly Row[];
   sorting: Sorting;
@@ -53,7 +53,7 @@ export function cellTone(kind: Kind, columns: readonly Column[], row: Row, i: nu
   if (type !== "string" || !stateColumn.test(name)) return undefined;
   const cell = (wanted: string) => String(row.cells[columns.findIndex((column) => column.name === wanted)]);
   if (kind.id === "pods")
-    return name === "Status" ? podRowTone(cell("Ready"), cell("Status"), cell("Restarts"), now - row.told) : undefined;
+    return name === "Status" ? podRowTone(cell("Ready"), cell("Status"), cell("Restarts"), now - row.receivedAt) : undefined;
   return toneOf(row.cells[i]);
 }
 

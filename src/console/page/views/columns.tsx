@@ -1,23 +1,23 @@
 /** @jsxImportSource preact */
-// Which columns of a kind are shown: as kubectl has them, until somebody chooses others.
+// The visible columns of a kind. They default to kubectl's.
 import { useMemo, useState } from "preact/hooks";
-import type { Column } from "../client/follow.ts";
+import type { Column } from "../client/watch-table.ts";
 import type { Kind } from "../model/kind.ts";
 
 const keyOf = (kind: Kind) => `kubun-columns ${kind.id}`;
 
-/** The names of a kind's columns that are shown, and what changes them; this browser remembers them. */
+/** Returns the names of a kind's visible columns, and a setter that saves them in localStorage. */
 export function useColumns(kind: Kind, columns: readonly Column[]): [ReadonlySet<string>, (names: ReadonlySet<string>) => void] {
-  const [kept, setKept] = useState(() => localStorage.getItem(keyOf(kind)));
+  const [saved, setSaved] = useState(() => localStorage.getItem(keyOf(kind)));
   const shown = useMemo(() => {
-    const usual = columns.filter(({ priority }) => priority === 0).map(({ name }) => name);
-    // The first one is always there: it leads to the object.
-    return new Set([...columns.slice(0, 1).map(({ name }) => name), ...(kept ? (JSON.parse(kept) as string[]) : usual)]);
-  }, [columns, kept]);
+    const defaults = columns.filter(({ priority }) => priority === 0).map(({ name }) => name);
+    // The first column is always visible, because it links to the object.
+    return new Set([...columns.slice(0, 1).map(({ name }) => name), ...(saved ? (JSON.parse(saved) as string[]) : defaults)]);
+  }, [columns, saved]);
   const choose = (names: ReadonlySet<string>) => {
     const value = JSON.stringify([...names]);
     localStorage.setItem(keyOf(kind), value);
-    setKept(value);
+    setSaved(value);
   };
   return [shown, choose];
 }

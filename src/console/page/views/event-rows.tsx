@@ -1,10 +1,10 @@
 /** @jsxImportSource preact */
 // The list of events, whose messages are too long for rows of one line.
 import { useState } from "preact/hooks";
-import type { Column, Row } from "../client/follow.ts";
+import type { Column, Row } from "../client/watch-table.ts";
 import { Ref } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
-import { Scrolls } from "../ui/scrolls.tsx";
+import { ScrollArea } from "../ui/scroll-area.tsx";
 import { type RowsProps, SortButton, sortOrder, textOf } from "./cells.tsx";
 
 const PAGE = 200;
@@ -24,7 +24,7 @@ export function EventRows({ columns, chosen, rows, sorting, sort, now }: RowsPro
   const shown = columns.map((column, i) => ({ column, i })).filter(({ column }) => chosen.has(column.name));
   return (
     <div class="card">
-      <Scrolls label="Table of events">
+      <ScrollArea label="Table of events">
         <table>
           <thead>
             <tr>
@@ -47,7 +47,7 @@ export function EventRows({ columns, chosen, rows, sorting, sort, now }: RowsPro
             ))}
           </tbody>
         </table>
-      </Scrolls>
+      </ScrollArea>
       {rows.length > limit && (
         <button type="button" onClick={() => setLimit(limit + PAGE)}>
           Show more

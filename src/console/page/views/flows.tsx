@@ -1,10 +1,10 @@
 /** @jsxImportSource preact */
-// The connections of pods, and what network policies said of them.
+// The connections of pods, with the verdicts of network policies.
 import { endText, gapTexts, portText, reasonText, stagedText } from "../../../client/flow-text.ts";
 import type { FlowEnd, ListFlowsResponse } from "../../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 import { request } from "../client/api.ts";
-import type { Told } from "../client/ask.ts";
 import { usePolled } from "../client/objects.ts";
+import type { ProtoJson } from "../client/rpc.ts";
 import { Alert, ago, Badge, Table } from "../ui/parts.tsx";
 import { linkTo, setQuery, useNamespace } from "../ui/route.ts";
 
@@ -19,21 +19,21 @@ const filters: Readonly<Record<string, string>> = {
   STAGED: "Reversed by staged policies",
 };
 
-async function listFlows(question: object, signal: AbortSignal): Promise<Told<ListFlowsResponse>> {
-  const body = JSON.stringify({ ...question, limit: MAX_ROWS });
+async function listFlows(params: object, signal: AbortSignal): Promise<ProtoJson<ListFlowsResponse>> {
+  const body = JSON.stringify({ ...params, limit: MAX_ROWS });
   const response = await request("/kubun.cluster.v1.FlowLogs/ListFlows", { method: "POST", type: "application/json", body, signal });
-  return response.json() as Promise<Told<ListFlowsResponse>>;
+  return response.json() as Promise<ProtoJson<ListFlowsResponse>>;
 }
 
-const end = (of: Told<FlowEnd> = {}) =>
+const renderEndpoint = (of: ProtoJson<FlowEnd> = {}) =>
   String(of.kind) === "POD" ? <a href={linkTo("pods", of.namespace, of.name)}>{endText(of)}</a> : endText(of);
 
 export function Flows({ query }: { query: URLSearchParams }) {
   const namespace = useNamespace();
   const verdict = Object.keys(filters).find((key) => key === query.get("verdict")) ?? "";
   const name = query.get("name") ?? "";
-  const question = { namespace, name, verdict: verdict || undefined };
-  const { value, problem } = usePolled((signal) => listFlows(question, signal), [namespace, name, verdict], PERIOD);
+  const params = { namespace, name, verdict: verdict || undefined };
+  const { value, problem } = usePolled((signal) => listFlows(params, signal), [namespace, name, verdict], PERIOD);
   const { flows = [], nodes = [] } = value ?? {};
   return (
     <section class="view" aria-labelledby="title">
@@ -67,8 +67,8 @@ export function Flows({ query }: { query: URLSearchParams }) {
             columns={["Last seen", "Source", "Destination", "Port", "Count", "Verdict", "Reason"]}
             rows={flows.map((flow) => [
               ago(new Date(Number(flow.lastSeen)).toISOString()),
-              end(flow.source),
-              end(flow.destination),
+              renderEndpoint(flow.source),
+              renderEndpoint(flow.destination),
               portText(flow),
               String(flow.connections),
               <Badge of={flow.verdict?.allowed ? { label: "Allowed", tone: "good" } : { label: "Denied", tone: "bad" }} />,

@@ -1,10 +1,10 @@
 /** @jsxImportSource preact */
 // What changed in the cluster, and in one object.
 import type { Kind } from "../model/kind.ts";
-import { later } from "../ui/later.tsx";
+import { lazy } from "../ui/lazy.tsx";
 import { useNamespace } from "../ui/route.ts";
 
-const Timeline = later(async () => (await import("../ui/timeline.tsx")).Timeline);
+const Timeline = lazy(async () => (await import("../ui/timeline.tsx")).Timeline);
 
 export function HistoryView() {
   const namespace = useNamespace();

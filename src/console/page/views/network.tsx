@@ -3,36 +3,36 @@
 import { useState } from "preact/hooks";
 import type { TopologyResponse, TopologyResponse_Node } from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { type ApiError, request } from "../client/api.ts";
-import { ask, type Told } from "../client/ask.ts";
 import { useKinds } from "../client/discover.ts";
 import { usePolled } from "../client/objects.ts";
+import { callCluster, type ProtoJson } from "../client/rpc.ts";
 import { pathOf } from "../model/kind.ts";
 import { age, toneOf } from "../model/text.ts";
 import { Badge } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
 
-type Node = Told<TopologyResponse_Node>;
+type Node = ProtoJson<TopologyResponse_Node>;
 
 const PERIOD = 5000;
-/** More nodes than these make no picture that one can read. */
-const DRAWN = 24;
-/** Nodes, and pods of one, that are listed. */
-const MOST = 200;
+/** A diagram of more nodes would be unreadable. */
+const MAX_DRAWN_NODES = 24;
+/** The maximum number of listed nodes, and of listed pods per node. */
+const MAX_LISTED = 200;
 const [WIDTH, HEIGHT] = [720, 360];
 
-const isWell = ({ ready, networkProblem }: Node) => ready === true && !networkProblem;
+const isHealthy = ({ ready, networkProblem }: Node) => ready === true && !networkProblem;
 
-/** What a link between two nodes is like: BGP sessions, where either tells of them, decide. */
+/** Returns the state of the link between two nodes. If either reports a BGP session with the other, that session decides. */
 function linkOf(a: Node, b: Node): { tone: "good" | "busy" | "bad"; title: string } {
   const session = [a, b].flatMap((node, i) => (node.peers ?? []).filter(({ ip }) => [b, a][i]!.addresses?.includes(ip ?? ""))).at(0);
   const title = `${a.name} – ${b.name}: ${a.network}`;
-  if (!isWell(a) || !isWell(b)) return { tone: "bad", title: `${title}, ${isWell(a) ? b.name : a.name} is not ready` };
+  if (!isHealthy(a) || !isHealthy(b)) return { tone: "bad", title: `${title}, ${isHealthy(a) ? b.name : a.name} is not ready` };
   if (!session) return { tone: "good", title };
   return { tone: session.state === "Established" ? "good" : "bad", title: `${title}, BGP ${session.state}` };
 }
 
-function Picture({ nodes }: { nodes: readonly Node[] }) {
-  const places = nodes.map((_, i) => {
+function Diagram({ nodes }: { nodes: readonly Node[] }) {
+  const positions = nodes.map((_, i) => {
     const angle = (2 * Math.PI * i) / nodes.length - (nodes.length === 2 ? Math.PI : Math.PI / 2);
     const isAlone = nodes.length === 1;
     return {
@@ -40,7 +40,9 @@ function Picture({ nodes }: { nodes: readonly Node[] }) {
       y: HEIGHT / 2 + (isAlone ? 0 : 0.36 * HEIGHT * Math.sin(angle)),
     };
   });
-  const links = nodes.flatMap((a, i) => nodes.slice(i + 1).map((b, j) => ({ ...linkOf(a, b), from: places[i]!, to: places[i + 1 + j]! })));
+  const links = nodes.flatMap((a, i) =>
+    nodes.slice(i + 1).map((b, j) => ({ ...linkOf(a, b), from: positions[i]!, to: positions[i + 1 + j]! })),
+  );
   return (
     <svg
       class="card map"
@@ -54,12 +56,12 @@ function Picture({ nodes }: { nodes: readonly Node[] }) {
         </line>
       ))}
       {nodes.map((node, i) => (
-        <g key={node.name} transform={`translate(${places[i]!.x} ${places[i]!.y})`}>
-          <circle r="20" class={isWell(node) ? "good" : "bad"} />
+        <g key={node.name} transform={`translate(${positions[i]!.x} ${positions[i]!.y})`}>
+          <circle r="20" class={isHealthy(node) ? "good" : "bad"} />
           <text class="count" dy="5">
             {node.pods?.length ?? 0}
           </text>
-          <text dy={places[i]!.y < HEIGHT / 2 - 1 ? -28 : 38}>{node.name}</text>
+          <text dy={positions[i]!.y < HEIGHT / 2 - 1 ? -28 : 38}>{node.name}</text>
         </g>
       ))}
     </svg>
@@ -77,7 +79,7 @@ function Card({ node }: { node: Node }) {
         <Badge
           of={{
             label: node.ready ? [networkProblem, ...pressures].filter(Boolean).join(", ") || "Ready" : "NotReady",
-            tone: isWell(node) ? "good" : "bad",
+            tone: isHealthy(node) ? "good" : "bad",
           }}
         />
       </div>
@@ -105,7 +107,7 @@ function Card({ node }: { node: Node }) {
         )}
       </dl>
       <ul class="pods" aria-label={`Pods of ${name}`}>
-        {pods.slice(0, MOST).map(({ namespace, name: pod, phase, ips = [] }) => (
+        {pods.slice(0, MAX_LISTED).map(({ namespace, name: pod, phase, ips = [] }) => (
           <li key={`${namespace}/${pod}`}>
             <a href={linkTo("pods", namespace, pod)} title={ips.join(", ")}>
               {pod}
@@ -113,25 +115,25 @@ function Card({ node }: { node: Node }) {
             <small class={phase === "Running" ? undefined : toneOf(phase)}>{phase === "Running" ? ips[0] : phase}</small>
           </li>
         ))}
-        {pods.length > MOST && <li>and {pods.length - MOST} more</li>}
+        {pods.length > MAX_LISTED && <li>and {pods.length - MAX_LISTED} more</li>}
       </ul>
     </li>
   );
 }
 
 export function Network() {
-  const { value, problem } = usePolled((signal) => ask("Topology", {}, signal), [], PERIOD);
-  const { nodes = [], pending = [] }: Told<TopologyResponse> = value ?? {};
+  const { value, problem } = usePolled((signal) => callCluster("Topology", {}, signal), [], PERIOD);
+  const { nodes = [], pending = [] }: ProtoJson<TopologyResponse> = value ?? {};
   return (
     <div class="view">
       <div class="bar">
         <h1>Network map</h1>
         <span>{[...new Set(nodes.map(({ network }) => network))].join(", ")}</span>
-        <AskForSessions nodes={nodes} />
+        <ShowSessionsButton nodes={nodes} />
       </div>
       {problem && <p role="alert">{problem.message}</p>}
       {!value && !problem && <p role="status">Loading …</p>}
-      {nodes.length > 0 && nodes.length <= DRAWN && <Picture nodes={nodes} />}
+      {nodes.length > 0 && nodes.length <= MAX_DRAWN_NODES && <Diagram nodes={nodes} />}
       {pending.length > 0 && (
         <p class="busy">
           Not scheduled:{" "}
@@ -145,21 +147,21 @@ export function Network() {
         </p>
       )}
       <ul class="nodes">
-        {nodes.slice(0, MOST).map((node) => (
+        {nodes.slice(0, MAX_LISTED).map((node) => (
           <Card key={node.name} node={node} />
         ))}
       </ul>
-      {nodes.length > MOST && <p>and {nodes.length - MOST} more nodes</p>}
+      {nodes.length > MAX_LISTED && <p>and {nodes.length - MAX_LISTED} more nodes</p>}
     </div>
   );
 }
 
-/** Calico's nodes tell of their BGP sessions once a CalicoNodeStatus asks them. */
-function AskForSessions({ nodes }: { nodes: readonly Node[] }) {
-  const [refusal, setRefusal] = useState<string>();
+/** Calico's nodes report their BGP sessions only while a CalicoNodeStatus exists for them. */
+function ShowSessionsButton({ nodes }: { nodes: readonly Node[] }) {
+  const [failure, setFailure] = useState<string>();
   const kind = useKinds().find(({ id }) => id === "caliconodestatuses.projectcalico.org");
-  const silent = nodes.filter(({ network, peers }) => network?.startsWith("calico") && !peers?.length);
-  if (!kind || silent.length === 0 || nodes.length < 2) return null;
+  const unreported = nodes.filter(({ network, peers }) => network?.startsWith("calico") && !peers?.length);
+  if (!kind || unreported.length === 0 || nodes.length < 2) return null;
   const create = (node = "") =>
     request(pathOf(kind), {
       method: "POST",
@@ -171,10 +173,10 @@ function AskForSessions({ nodes }: { nodes: readonly Node[] }) {
         spec: { node, classes: ["BGP"], updatePeriodSeconds: 10 },
       }),
     }).catch((error: ApiError) => {
-      // Somebody has asked already.
+      // A conflict means that the CalicoNodeStatus already exists.
       if (error.code !== 409) throw error;
     });
-  const submit = () => Promise.all(silent.map(({ name }) => create(name))).catch((error: ApiError) => setRefusal(error.message));
+  const submit = () => Promise.all(unreported.map(({ name }) => create(name))).catch((error: ApiError) => setFailure(error.message));
   return (
     <>
       <button
@@ -184,7 +186,7 @@ function AskForSessions({ nodes }: { nodes: readonly Node[] }) {
       >
         Show BGP sessions
       </button>
-      {refusal && <span role="alert">{refusal}</span>}
+      {failure && <span role="alert">{failure}</span>}
     </>
   );
 }

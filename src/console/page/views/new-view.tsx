@@ -1,34 +1,34 @@
 /** @jsxImportSource preact */
-// Making an object from YAML.
+// The view that creates an object from YAML.
 import { useState } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
 import { type ApiError, getJson } from "../client/api.ts";
 import { type Kind, pathOf } from "../model/kind.ts";
-import { later } from "../ui/later.tsx";
+import { lazy } from "../ui/lazy.tsx";
 import { linkTo } from "../ui/route.ts";
 
-const Editor = later(async () => (await import("../ui/editor.tsx")).Editor);
+const Editor = lazy(async () => (await import("../ui/editor.tsx")).Editor);
 
-/** What every object needs; its name is still to come. */
-const beginning = ({ group, version, kind, namespaced }: Kind, namespace: string) =>
+/** The initial manifest, which ends where the user types the name. */
+const skeleton = ({ group, version, kind, namespaced }: Kind, namespace: string) =>
   `apiVersion: ${group ? `${group}/` : ""}${version}
 kind: ${kind}
 metadata:
 ${namespaced ? `  namespace: ${namespace}\n` : ""}  name: `;
 
 export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) {
-  const [home, setHome] = useState(namespace || "default");
-  const [text, setText] = useState(() => beginning(kind, home));
-  const [said, setSaid] = useState<{ text: string; bad?: boolean }>();
+  const [targetNamespace, setTargetNamespace] = useState(namespace || "default");
+  const [text, setText] = useState(() => skeleton(kind, targetNamespace));
+  const [notice, setNotice] = useState<{ text: string; bad?: boolean }>();
 
-  const post = async (isTrial: boolean) => {
+  const post = async (dryRun: boolean) => {
     try {
-      const path = `${pathOf(kind, home)}${isTrial ? "?dryRun=All" : ""}`;
+      const path = `${pathOf(kind, targetNamespace)}${dryRun ? "?dryRun=All" : ""}`;
       const { metadata } = await getJson<KubeObject>(path, { method: "POST", type: "application/yaml", body: text });
-      if (isTrial) setSaid({ text: "The dry run succeeded." });
+      if (dryRun) setNotice({ text: "The dry run succeeded." });
       else location.hash = linkTo(kind.id, metadata.namespace, metadata.name);
     } catch (error) {
-      setSaid({ text: (error as ApiError).message, bad: true });
+      setNotice({ text: (error as ApiError).message, bad: true });
     }
   };
   return (
@@ -40,11 +40,11 @@ export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) 
             Namespace
             <input
               type="text"
-              value={home}
+              value={targetNamespace}
               spellcheck={false}
               onChange={({ currentTarget: { value } }) => {
-                setText(text.replace(`\n  namespace: ${home}\n`, `\n  namespace: ${value}\n`));
-                setHome(value);
+                setText(text.replace(`\n  namespace: ${targetNamespace}\n`, `\n  namespace: ${value}\n`));
+                setTargetNamespace(value);
               }}
             />
           </label>
@@ -58,7 +58,7 @@ export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) 
           </button>
         </div>
       </div>
-      {said && <p role={said.bad ? "alert" : "status"}>{said.text}</p>}
+      {notice && <p role={notice.bad ? "alert" : "status"}>{notice.text}</p>}
       <div class="halves">
         <Editor kind={kind} label="The object as YAML" value={text} change={setText} />
       </div>

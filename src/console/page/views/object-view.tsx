@@ -13,7 +13,7 @@ import { EventsTab } from "../tabs/events-tab.tsx";
 import { PodLogsTab, WorkloadLogsTab } from "../tabs/logs.tsx";
 import { PlacementTab } from "../tabs/placement.tsx";
 import { YamlTab } from "../tabs/yaml-view.tsx";
-import { later } from "../ui/later.tsx";
+import { lazy } from "../ui/lazy.tsx";
 import { useNow } from "../ui/now.ts";
 import { Alert, Badge } from "../ui/parts.tsx";
 import { linkTo, listLink, useNamespace } from "../ui/route.ts";
@@ -25,7 +25,7 @@ interface Tab {
   title: string;
   /** Absent for the history, which is also shown without the object. */
   Body?: FunctionComponent<TabProps<never>>;
-  /** The kinds that have it; without, all. */
+  /** The kinds that have this tab; by default, all. */
   kinds?: readonly string[];
   needs?: Permission;
 }
@@ -43,7 +43,7 @@ const tabs: readonly Tab[] = [
   {
     id: "terminal",
     title: "Terminal",
-    Body: later<TabProps<core.Pod>>(async () => (await import("../tabs/terminal.tsx")).TerminalTab),
+    Body: lazy<TabProps<core.Pod>>(async () => (await import("../tabs/terminal.tsx")).TerminalTab),
     kinds: ["pods"],
     needs: { verb: "create", subresource: "exec" },
   },
@@ -54,7 +54,7 @@ const tabs: readonly Tab[] = [
 ];
 
 /** Milliseconds for which the result of an action is shown. */
-const RESULT_SHOWN = 8000;
+const TOAST_DURATION = 8000;
 
 /** The list that an object is in: that of all namespaces if the user has chosen all, else that of its own. */
 export const parentLink = (kind: Kind, chosen: string, own: string | undefined): string => listLink(kind, chosen && (own ?? ""));
@@ -65,7 +65,7 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
   const now = useNow();
   const [result, setResult] = useState<string>();
   useEffect(() => {
-    const timer = setTimeout(() => setResult((shown) => (shown === result ? undefined : shown)), RESULT_SHOWN);
+    const timer = setTimeout(() => setResult((shown) => (shown === result ? undefined : shown)), TOAST_DURATION);
     return () => clearTimeout(timer);
   }, [result]);
   const own = tabs.filter(({ kinds }) => kinds?.includes(kind.id) ?? true);
@@ -76,7 +76,7 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
     name,
   );
   const current = own.find(({ id }) => id === tab) ?? own[0]!;
-  const lacking = current.needs && forbidden(current.needs);
+  const forbiddenReason = current.needs && forbidden(current.needs);
   return (
     <article class="view">
       <div class="heading">
@@ -94,14 +94,14 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
       </div>
       <nav class="tabs" aria-label="Views of the object">
         {own.map((one) => {
-          const obstacle = one.needs && forbidden(one.needs);
+          const disabledReason = one.needs && forbidden(one.needs);
           return (
             <a
               key={one.id}
               href={linkTo(kind.id, namespace, name, one.id)}
               aria-current={one === current ? "page" : undefined}
-              class={obstacle ? "forbidden" : undefined}
-              title={obstacle}
+              class={disabledReason ? "forbidden" : undefined}
+              title={disabledReason}
             >
               {one.title}
             </a>
@@ -110,8 +110,8 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
       </nav>
       {gone && <p role="alert">This {kind.kind} was deleted. Its last state is shown.</p>}
       <Alert of={problem} />
-      {lacking && <p role="alert">{lacking}</p>}
-      {object && !lacking && current.Body && <current.Body kind={kind} object={object as never} />}
+      {forbiddenReason && <p role="alert">{forbiddenReason}</p>}
+      {object && !forbiddenReason && current.Body && <current.Body kind={kind} object={object as never} />}
       {!current.Body && <ObjectHistory kind={kind} namespace={namespace} name={name} />}
       <div class="toast" role="status">
         {result}

@@ -9,42 +9,42 @@ import { failuresOf } from "../model/failures.ts";
 import { type Health, healthOf, needsAttention } from "../model/health.ts";
 import { type Kind, pathOf, titleOf } from "../model/kind.ts";
 import { EventTable, newestFirst } from "../ui/events.tsx";
-import { later } from "../ui/later.tsx";
+import { lazy } from "../ui/lazy.tsx";
 import { Badge, Card, TableCard } from "../ui/parts.tsx";
 import { linkTo, useNamespace } from "../ui/route.ts";
 import { ApiHealth, StoreMembers } from "./store.tsx";
 import { MachineTable, UsageTiles, useMachines } from "./usage.tsx";
 
-const Hour = later(async () => (await import("./hour.tsx")).Hour);
+const LastHour = lazy(async () => (await import("./last-hour.tsx")).LastHour);
 
 /** Milliseconds. */
 const PERIOD = 10_000;
 const MAX_WARNINGS = 10;
-const MAX_TROUBLES = 50;
+const MAX_UNHEALTHY = 50;
 
-/** The kinds that have a tile, and those that are only checked for trouble. */
-const counted = ["nodes", "pods", "deployments.apps"];
-const checked = [...counted, "statefulsets.apps", "daemonsets.apps", "jobs.batch", "persistentvolumeclaims"];
+/** The kinds that have a tile, and all kinds whose health is checked. */
+const tileKinds = ["nodes", "pods", "deployments.apps"];
+const checkedKinds = [...tileKinds, "statefulsets.apps", "daemonsets.apps", "jobs.batch", "persistentvolumeclaims"];
 
-interface Listed {
+interface KindList {
   kind: Kind;
   objects: readonly KubeObject[];
-  troubles: readonly { object: KubeObject; health: Health }[];
+  unhealthy: readonly { object: KubeObject; health: Health }[];
   problem?: ApiError;
 }
 
-async function listOf(kind: Kind, namespace: string, signal: AbortSignal): Promise<Listed> {
+async function listOf(kind: Kind, namespace: string, signal: AbortSignal): Promise<KindList> {
   try {
     const warnings = kind.id === "events" ? "&fieldSelector=type%3DWarning" : "";
-    // From the watch cache: it need not be of this very moment.
+    // resourceVersion=0 reads from the watch cache, which is fresh enough here.
     const { items } = await getJson<{ items: KubeObject[] }>(`${pathOf(kind, namespace)}?resourceVersion=0${warnings}`, { signal });
-    const troubles = items.flatMap((object) => {
+    const unhealthy = items.flatMap((object) => {
       const health = healthOf(kind.id, object);
       return health && needsAttention(health) ? [{ object, health }] : [];
     });
-    return { kind, objects: items, troubles };
+    return { kind, objects: items, unhealthy };
   } catch (error) {
-    return { kind, objects: [], troubles: [], problem: error as ApiError };
+    return { kind, objects: [], unhealthy: [], problem: error as ApiError };
   }
 }
 
@@ -53,15 +53,15 @@ function causeOf(kind: Kind, object: KubeObject, { detail }: Health): string | u
   return failure ? `Container ${failure.container} ${failure.what}` : detail;
 }
 
-function Tile({ of: { kind, objects, troubles }, namespace }: { of: Listed; namespace: string }) {
-  const tone = troubles.some(({ health }) => health.tone === "bad") ? "bad" : "busy";
+function Tile({ of: { kind, objects, unhealthy }, namespace }: { of: KindList; namespace: string }) {
+  const tone = unhealthy.some(({ health }) => health.tone === "bad") ? "bad" : "busy";
   return (
     <li>
       <a class="card" href={linkTo(kind.id, kind.namespaced ? namespace : undefined)}>
         <span>{titleOf(kind)}</span>
         <strong>{objects.length}</strong>
-        {troubles.length > 0 ? (
-          <span class={tone}>{`${troubles.length} ${troubles.length === 1 ? "needs" : "need"} attention`}</span>
+        {unhealthy.length > 0 ? (
+          <span class={tone}>{`${unhealthy.length} ${unhealthy.length === 1 ? "needs" : "need"} attention`}</span>
         ) : (
           objects.length > 0 && <span class="good">All healthy</span>
         )}
@@ -71,7 +71,7 @@ function Tile({ of: { kind, objects, troubles }, namespace }: { of: Listed; name
 }
 
 /** One message, however many lists have failed. */
-function Problems({ of, namespace }: { of: readonly Listed[]; namespace: string }) {
+function Problems({ of, namespace }: { of: readonly KindList[]; namespace: string }) {
   const failed = of.filter(({ problem }) => problem);
   const other = failed.find(({ problem }) => problem!.code !== 403);
   if (other) return <p role="alert">{other.problem!.message}</p>;
@@ -91,7 +91,7 @@ function Problems({ of, namespace }: { of: readonly Listed[]; namespace: string 
 export function Overview() {
   const kinds = useKinds();
   const namespace = useNamespace();
-  const wanted = [...checked, "events"].flatMap((id) => kinds.filter((kind) => kind.id === id));
+  const wanted = [...checkedKinds, "events"].flatMap((id) => kinds.filter((kind) => kind.id === id));
   const { value: lists = [] } = usePolled(
     (signal) => Promise.all(wanted.map((kind) => listOf(kind, namespace, signal))),
     [namespace],
@@ -101,7 +101,7 @@ export function Overview() {
   const objectsOf = <T,>(id: string) => (lists.find(({ kind }) => kind.id === id)?.objects ?? []) as T[];
   const machines = useMachines(objectsOf<core.Node>("nodes"));
   const warnings = newestFirst(objectsOf<core.Event>("events")).slice(0, MAX_WARNINGS);
-  const troubles = lists.flatMap(({ kind, troubles }) => troubles.map((one) => ({ kind, ...one })));
+  const unhealthy = lists.flatMap(({ kind, unhealthy }) => unhealthy.map((one) => ({ kind, ...one })));
   return (
     <div class="view">
       <div class="bar">
@@ -113,15 +113,15 @@ export function Overview() {
       </div>
       <Problems of={lists} namespace={namespace} />
       <ul class="tiles">
-        {lists.map((one) => counted.includes(one.kind.id) && !one.problem && <Tile key={one.kind.id} of={one} namespace={namespace} />)}
+        {lists.map((one) => tileKinds.includes(one.kind.id) && !one.problem && <Tile key={one.kind.id} of={one} namespace={namespace} />)}
         <UsageTiles machines={machines} />
       </ul>
       <TableCard
         title="Needs attention"
-        aside={troubles.length > MAX_TROUBLES && <small>{`${MAX_TROUBLES} of ${troubles.length}`}</small>}
+        aside={unhealthy.length > MAX_UNHEALTHY && <small>{`${MAX_UNHEALTHY} of ${unhealthy.length}`}</small>}
         columns={["Object", "Status", "Namespace", "Details"]}
-        rows={troubles
-          .slice(0, MAX_TROUBLES)
+        rows={unhealthy
+          .slice(0, MAX_UNHEALTHY)
           .map(({ kind, object, health }) => [
             [
               <small>{kind.kind} </small>,
@@ -132,7 +132,7 @@ export function Overview() {
             causeOf(kind, object, health),
           ])}
       />
-      <Hour />
+      <LastHour />
       {warnings.length > 0 && (
         <Card title="Recent warnings" aside={<a href={linkTo("events", namespace)}>All events</a>}>
           <EventTable events={warnings} withObject />

@@ -1,18 +1,18 @@
 /** @jsxImportSource preact */
-// May one pod reach another, and which rule says so.
+// Checks whether one pod may reach another, and shows the rule that decides.
 import { useState } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
 import { getJson } from "../client/api.ts";
-import { ask } from "../client/ask.ts";
 import { useLoaded } from "../client/objects.ts";
+import { callCluster } from "../client/rpc.ts";
 import { linkTo } from "../ui/route.ts";
 
-/** Pods that are offered; others can be written. */
-const MOST = 1000;
+/** The maximum number of suggested pods. Other names can still be typed. */
+const MAX_SUGGESTIONS = 1000;
 const ACCEPT = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 
 async function podNames(signal: AbortSignal): Promise<string[]> {
-  const { items } = await getJson<{ items: KubeObject[] }>(`/api/v1/pods?limit=${MOST}`, { accept: ACCEPT, signal });
+  const { items } = await getJson<{ items: KubeObject[] }>(`/api/v1/pods?limit=${MAX_SUGGESTIONS}`, { accept: ACCEPT, signal });
   return items.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
 }
 
@@ -25,15 +25,15 @@ function podOf(text: string) {
 const isAddress = (text: string) => /^[\d.]+$/.test(text) || text.includes(":");
 
 const fields = ["from", "to", "port", "protocol"] as const;
-type Question = Record<(typeof fields)[number], string>;
+type Connection = Record<(typeof fields)[number], string>;
 
 export function Reachability({ query }: { query: URLSearchParams }) {
-  const asked = Object.fromEntries(fields.map((name) => [name, query.get(name) ?? ""])) as Question;
-  const [given, setGiven] = useState<Question>({ ...asked, protocol: asked.protocol || "TCP" });
+  const submitted = Object.fromEntries(fields.map((name) => [name, query.get(name) ?? ""])) as Connection;
+  const [form, setForm] = useState<Connection>({ ...submitted, protocol: submitted.protocol || "TCP" });
   const { value: names = [] } = useLoaded(podNames, []);
   const submit = (event: Event) => {
     event.preventDefault();
-    location.hash = `#/reachability?${new URLSearchParams(given)}`;
+    location.hash = `#/reachability?${new URLSearchParams(form)}`;
   };
   const field = (name: "from" | "to" | "port", title: string, placeholder: string, list?: string) => (
     <label class="field">
@@ -46,8 +46,8 @@ export function Reachability({ query }: { query: URLSearchParams }) {
         placeholder={placeholder}
         autocomplete="off"
         spellcheck={false}
-        value={given[name]}
-        onInput={({ currentTarget: { value } }) => setGiven((before) => ({ ...before, [name]: value }))}
+        value={form[name]}
+        onInput={({ currentTarget: { value } }) => setForm((before) => ({ ...before, [name]: value }))}
       />
     </label>
   );
@@ -61,10 +61,7 @@ export function Reachability({ query }: { query: URLSearchParams }) {
         {field("port", "Port", "80 or http")}
         <label class="field">
           Protocol
-          <select
-            value={given.protocol}
-            onChange={({ currentTarget: { value } }) => setGiven((before) => ({ ...before, protocol: value }))}
-          >
+          <select value={form.protocol} onChange={({ currentTarget: { value } }) => setForm((before) => ({ ...before, protocol: value }))}>
             {["TCP", "UDP", "SCTP"].map((name) => (
               <option key={name}>{name}</option>
             ))}
@@ -79,15 +76,15 @@ export function Reachability({ query }: { query: URLSearchParams }) {
           ))}
         </datalist>
       </form>
-      {asked.from && asked.to && asked.port && <Answer of={asked} />}
+      {submitted.from && submitted.to && submitted.port && <Verdict of={submitted} />}
     </section>
   );
 }
 
-function Answer({ of: { from, to, port, protocol } }: { of: Question }) {
+function Verdict({ of: { from, to, port, protocol } }: { of: Connection }) {
   const target = isAddress(to) ? { ip: to.trim() } : { pod: podOf(to) };
   const { value, problem } = useLoaded(
-    (signal) => ask("ExplainReachability", { from: podOf(from), ...target, port: port.trim(), protocol }, signal),
+    (signal) => callCluster("ExplainReachability", { from: podOf(from), ...target, port: port.trim(), protocol }, signal),
     [from, to, port, protocol],
   );
   if (problem) return <p role="alert">{problem.message}</p>;
@@ -111,7 +108,7 @@ function Answer({ of: { from, to, port, protocol } }: { of: Question }) {
   );
 }
 
-/** What a policy says, with the way to it. */
+/** Shows a verdict, with a link to the NetworkPolicy that it names. */
 function Rule({ text }: { text: string }) {
   const [named, namespace, name] = /\bNetworkPolicy ([\w.-]+)\/([\w.-]+)/.exec(text) ?? [];
   if (!named) return <>{text}</>;

@@ -1,17 +1,17 @@
 /** @jsxImportSource preact */
-// The rows of a table: of ten thousand, only those that can be seen are there.
-// They lie in boxes of their own, as a browser lays out a whole <table> anew for each row that comes.
+// A virtualized table, which renders only the visible rows. It uses positioned elements, because a browser lays out a
+// whole <table> again for each added row.
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Column, Row } from "../client/follow.ts";
+import type { Column, Row } from "../client/watch-table.ts";
 import type { Tone } from "../model/text.ts";
 import { linkTo } from "../ui/route.ts";
 import { cellTone, type RowsProps, SortButton, sortOrder, textOf } from "./cells.tsx";
 
 /** Pixels, as in the style sheet. */
 const ROW_HEIGHT = 36;
-/** Rows come and go by so many; that many more are there above and below what can be seen. */
+/** Rows are added and removed in blocks of this size. One extra block is rendered above and below the viewport. */
 const BLOCK = 4;
-/** Rows by which the width of a column is found. */
+/** How many rows are measured to choose a column's width. */
 const SAMPLE = 300;
 
 const phone = matchMedia("(max-width: 40rem)");
@@ -27,20 +27,21 @@ function useIsPhone(): boolean {
 }
 
 /** On a phone the status follows the name, so that both are on the screen, and the namespace comes last. */
-const phoneRank = ({ column, i }: Shown): number => (i === 0 ? 0 : column.name === "Status" ? 1 : column.name === "Namespace" ? 3 : 2);
+const phoneRank = ({ column, i }: VisibleColumn): number =>
+  i === 0 ? 0 : column.name === "Status" ? 1 : column.name === "Namespace" ? 3 : 2;
 
 const widthOf = (column: Column, i: number, rows: readonly Row[]) =>
   Math.min(
     48,
-    rows.slice(0, SAMPLE).reduce((most, { cells }) => Math.max(most, String(cells[i] ?? "").length), column.name.length + 2),
+    rows.slice(0, SAMPLE).reduce((max, { cells }) => Math.max(max, String(cells[i] ?? "").length), column.name.length + 2),
   );
 
-interface Shown {
+interface VisibleColumn {
   column: Column;
   i: number;
 }
 
-/** Rows that a key goes on by, upwards below 0. */
+/** Returns how many rows each key moves the selection. Negative is up. */
 const stepsOf = (page: number, all: number): Record<string, number> => ({
   ArrowDown: 1,
   ArrowUp: -1,
@@ -54,11 +55,11 @@ const stepsOf = (page: number, all: number): Record<string, number> => ({
 
 export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsProps) {
   const box = useRef<HTMLDivElement>(null);
-  /** The first row that can be seen, at the begin of a block, and how many there is room for. */
+  /** The first visible row, rounded down to a block, and how many rows fit. */
   const [view, setView] = useState({ first: 0, count: 40 });
-  /** By uid, as rows come and go above it. */
+  /** The selected row's UID. An index would change as rows are added above it. */
   const [current, setCurrent] = useState<string>();
-  /** The same without waiting for the next picture, for keys that come fast. */
+  /** The same UID, updated without waiting for a render, because keys may repeat faster. */
   const last = useRef<string | undefined>(undefined);
   const isPhone = useIsPhone();
   const shown = useMemo(() => {
@@ -74,8 +75,8 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsPr
     [shown, rows],
   );
 
-  const look = () => {
-    // The last news of its size may come when it has gone.
+  const updateViewport = () => {
+    // The ResizeObserver may fire after the element is unmounted.
     if (!box.current) return;
     const { scrollTop, clientHeight } = box.current;
     const first = Math.floor(scrollTop / ROW_HEIGHT / BLOCK) * BLOCK;
@@ -83,7 +84,7 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsPr
     setView((before) => (before.first === first && before.count === count ? before : { first, count }));
   };
   useEffect(() => {
-    const observer = new ResizeObserver(look);
+    const observer = new ResizeObserver(updateViewport);
     observer.observe(box.current!);
     return () => observer.disconnect();
   }, []);
@@ -92,22 +93,22 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsPr
   const to = Math.min(rows.length, view.first + view.count + 2 * BLOCK);
   const linkOf = ({ namespace, name }: Row) => linkTo(kind.id, namespace, name);
 
-  const go = (step: number) => {
+  const moveSelection = (step: number) => {
     const at = rows.findIndex(({ uid }) => uid === last.current);
     const next = Math.max(0, Math.min(rows.length - 1, at + step));
     last.current = rows[next]?.uid;
     setCurrent(last.current);
     const { scrollTop, clientHeight } = box.current!;
-    // The head covers the first row's height.
+    // The header covers one row at the top.
     const [above, below] = [next * ROW_HEIGHT, (next + 2) * ROW_HEIGHT - clientHeight];
     if (scrollTop > above) box.current!.scrollTop = above;
     else if (scrollTop < below) box.current!.scrollTop = below;
   };
-  const pressed = (event: KeyboardEvent) => {
+  const onKeyDown = (event: KeyboardEvent) => {
     const page = Math.floor(box.current!.clientHeight / ROW_HEIGHT) - 2;
     const step = stepsOf(page, rows.length)[event.key];
     const row = rows.find(({ uid }) => uid === last.current);
-    if (step) go(step);
+    if (step) moveSelection(step);
     else if (event.key === "Enter" && event.target === box.current && row) location.hash = linkOf(row);
     else return;
     event.preventDefault();
@@ -119,8 +120,8 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsPr
       role="region"
       aria-label={`${kind.plural}: arrow keys select a row, Enter opens it`}
       tabIndex={0}
-      onKeyDown={pressed}
-      onScroll={look}
+      onKeyDown={onKeyDown}
+      onScroll={updateViewport}
     >
       <div role="table" aria-label={kind.plural} aria-rowcount={rows.length + 1} style={{ "--columns": template }}>
         <div role="row" class="head" aria-rowindex={1}>
@@ -132,7 +133,7 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsPr
         </div>
         <div role="rowgroup" style={{ height: `${rows.length * ROW_HEIGHT}px` }}>
           {rows.slice(from, to).map((row, i) => (
-            // What scrolls out makes room for what comes in: that takes less than new elements.
+            // The key reuses the elements of rows that scroll out, which is cheaper than creating new ones.
             <div
               key={(from + i) % (view.count + 3 * BLOCK)}
               role="row"
@@ -157,7 +158,7 @@ function Cells({
   toneAt,
 }: {
   row: Row;
-  shown: readonly Shown[];
+  shown: readonly VisibleColumn[];
   link: string;
   now: number;
   toneAt(i: number): Tone;
@@ -166,7 +167,7 @@ function Cells({
   return (
     <>
       <div role="cell">
-        {/* The table has the focus, and its keys lead here. */}
+        {/* The link is not a tab stop, because the table has the focus and Enter opens the selected row. */}
         <a href={link} tabIndex={-1}>
           {textOf(name!.column, row, name!.i, now)}
         </a>

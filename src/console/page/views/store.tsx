@@ -1,15 +1,15 @@
 /** @jsxImportSource preact */
 // etcd's members, and whether the apiserver's own checks succeed.
 import { type ApiError, request } from "../client/api.ts";
-import { ask } from "../client/ask.ts";
 import { usePolled } from "../client/objects.ts";
+import { callCluster } from "../client/rpc.ts";
 import { size } from "../model/text.ts";
 import { Alert, Badge, Card, Table } from "../ui/parts.tsx";
 
 /** Milliseconds. */
 const PERIOD = 10_000;
 
-/** The checks that fail; without any the server is ready. */
+/** Returns the failing /readyz checks. The server is ready if there are none. */
 async function failedChecks(signal: AbortSignal): Promise<string[]> {
   try {
     await request("/readyz", { accept: "text/plain", signal });
@@ -36,8 +36,8 @@ export function ApiHealth() {
 const milliseconds = (value: number) => `${value.toFixed(value < 10 ? 1 : 0)} ms`;
 
 export function StoreMembers() {
-  const { value, problem } = usePolled((signal) => ask("Store", {}, signal), [], PERIOD);
-  // Other clusters than kubun's do not report it, and not every user may read it.
+  const { value, problem } = usePolled((signal) => callCluster("Store", {}, signal), [], PERIOD);
+  // Only kubun's clusters report this, and not every user may read it.
   if (!value && (!problem || problem.code < 500)) return null;
   const { members = [], readLatency = 0, size: bytes = 0n, version, errors = [] } = value ?? {};
   return (

@@ -2,31 +2,31 @@
 // All objects of a kind.
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Usage } from "../../../api/rules/machines.ts";
-import { type Column, follow, type Row, type Table } from "../client/follow.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
 import { usePermissions } from "../client/permissions.ts";
+import { type Column, type Row, type Table, watchTable } from "../client/watch-table.ts";
 import { type Kind, titleOf } from "../model/kind.ts";
 import { mebibytes, millicores } from "../model/text.ts";
 import { useNow } from "../ui/now.ts";
 import { Alert, FilterField } from "../ui/parts.tsx";
 import { rememberList, setQuery } from "../ui/route.ts";
-import { type Sorting, spanOf } from "./cells.tsx";
+import { type Sorting, timeSortKey } from "./cells.tsx";
 import { ColumnChoice, useColumns } from "./columns.tsx";
 import { EventRows } from "./event-rows.tsx";
 import { Rows } from "./rows.tsx";
 
-const inOrder = new Intl.Collator(undefined, { numeric: true }).compare;
+const compare = new Intl.Collator(undefined, { numeric: true }).compare;
 
 function sorted(rows: Row[], columns: readonly Column[], { column, descending }: Sorting): Row[] {
   const sign = descending ? -1 : 1;
   const by = columns[column];
-  const span = by && spanOf(by, column);
-  if (span) {
-    const spans = new Map(rows.map((row) => [row, span(row)]));
-    return rows.sort((a, b) => (spans.get(a) === spans.get(b) ? 0 : sign * (spans.get(a)! - spans.get(b)!)));
+  const sortKey = by && timeSortKey(by, column);
+  if (sortKey) {
+    const keys = new Map(rows.map((row) => [row, sortKey(row)]));
+    return rows.sort((a, b) => (keys.get(a) === keys.get(b) ? 0 : sign * (keys.get(a)! - keys.get(b)!)));
   }
-  const byName = (a: Row, b: Row) => inOrder(a.namespace, b.namespace) || inOrder(a.name, b.name);
-  return rows.sort((a, b) => sign * inOrder(String(a.cells[column] ?? ""), String(b.cells[column] ?? "")) || byName(a, b));
+  const byName = (a: Row, b: Row) => compare(a.namespace, b.namespace) || compare(a.name, b.name);
+  return rows.sort((a, b) => sign * compare(String(a.cells[column] ?? ""), String(b.cells[column] ?? "")) || byName(a, b));
 }
 
 /** The rows that have every word of the filter. */
@@ -60,7 +60,7 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
   useEffect(() => {
     const end = new AbortController();
     setTable({ columns: [], rows: new Map(), loading: true });
-    void follow(kind, namespace, end.signal, setTable);
+    void watchTable(kind, namespace, end.signal, setTable);
     return () => end.abort();
   }, [kind, namespace]);
 
@@ -81,7 +81,7 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
   }, [table, usage, filter, sort]);
   const total = table.rows.size;
   const [chosen, choose] = useColumns(kind, columns);
-  const noCreate = usePermissions(kind, [create], namespace)(create);
+  const createForbidden = usePermissions(kind, [create], namespace)(create);
   const Body = kind.id === "events" ? EventRows : Rows;
   const sortBy = ({ column, descending }: Sorting) => setQuery({ sort: `${descending ? "-" : ""}${columns[column]!.name}` });
   return (
@@ -97,8 +97,8 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
           <ColumnChoice columns={columns} chosen={chosen} choose={choose} />
           {kind.verbs.includes("create") &&
             kind.id !== "events" &&
-            (noCreate ? (
-              <button type="button" disabled title={noCreate}>
+            (createForbidden ? (
+              <button type="button" disabled title={createForbidden}>
                 Create
               </button>
             ) : (

@@ -11,7 +11,7 @@ const resources = [
   { title: "Memory", name: "memory", write: size, unit: "" },
 ] as const;
 
-/** None where the cluster has no metrics. */
+/** The list is empty if the cluster has no metrics. */
 export function useMachines(nodes: readonly core.Node[]): Machine[] {
   const usage = useUsage("nodes");
   return machinesOf(nodes, ({ metadata }) => usage?.get(usageKey(metadata)));

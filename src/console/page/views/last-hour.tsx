@@ -1,8 +1,8 @@
 /** @jsxImportSource preact */
-// The last hour of the cluster.
+// Charts of the cluster's metrics over the last hour.
 import { useMemo } from "preact/hooks";
-import { ask } from "../client/ask.ts";
 import { usePolled } from "../client/objects.ts";
+import { callCluster } from "../client/rpc.ts";
 import { size } from "../model/text.ts";
 import { Chart } from "../ui/chart.tsx";
 import { Alert, Card } from "../ui/parts.tsx";
@@ -15,38 +15,38 @@ const number =
   (value: number) =>
     `${value.toFixed(value >= 100 ? 0 : digits)}${unit}`;
 
-interface Figure {
+interface Metric {
   title: string;
   of: "cpu" | "memory" | "pods" | "requests" | "requestLatency" | "storeLatency";
   write(value: number): string;
-  /** What the service leaves out is 0, unless it may be unknown. */
-  mayLack?: boolean;
+  /** An omitted value means "unknown" if this is set, and 0 otherwise. */
+  isOptional?: boolean;
 }
 
-const figures: readonly Figure[] = [
-  { title: "CPU (cores)", of: "cpu", write: number(1), mayLack: true },
-  { title: "Memory", of: "memory", write: size, mayLack: true },
+const metrics: readonly Metric[] = [
+  { title: "CPU (cores)", of: "cpu", write: number(1), isOptional: true },
+  { title: "Memory", of: "memory", write: size, isOptional: true },
   { title: "Pods", of: "pods", write: number(0) },
   { title: "API requests per second", of: "requests", write: number(1) },
   { title: "API latency (mean)", of: "requestLatency", write: number(1, " ms") },
-  { title: "etcd read latency", of: "storeLatency", write: number(1, " ms"), mayLack: true },
+  { title: "etcd read latency", of: "storeLatency", write: number(1, " ms"), isOptional: true },
 ];
 
-export function Hour() {
-  const { value, problem } = usePolled((signal) => ask("History", {}, signal), [], PERIOD);
+export function LastHour() {
+  const { value, problem } = usePolled((signal) => callCluster("History", {}, signal), [], PERIOD);
   const samples = value?.samples ?? [];
   const last = samples.at(-1)?.time;
-  // They come twice a minute, and the page asks more often.
+  // The lines are memoized, because the page polls more often than the server samples (twice a minute).
   const lines = useMemo(
     () => ({
       times: samples.map(({ time }) => Number(time) / 1000),
-      values: figures.map(({ of, mayLack }) =>
-        samples.map((sample) => (sample[of] === undefined ? (mayLack ? null : 0) : Number(sample[of]))),
+      values: metrics.map(({ of, isOptional }) =>
+        samples.map((sample) => (sample[of] === undefined ? (isOptional ? null : 0) : Number(sample[of]))),
       ),
     }),
     [last],
   );
-  // Other clusters than kubun's have no history, and not every user may read it.
+  // Only kubun's clusters have this history, and not every user may read it.
   if (!value) return null;
   return (
     <Card title="Last hour" aside={<small>whole cluster</small>}>
@@ -55,9 +55,9 @@ export function Hour() {
         <p class="empty">Charts appear one minute after the API server has started.</p>
       ) : (
         <div class="charts">
-          {figures.map(
+          {metrics.map(
             ({ title, write }, i) =>
-              // Simulated nodes use nothing.
+              // Simulated nodes report no usage.
               lines.values[i]!.some((value) => value !== null) && (
                 <Chart key={title} title={title} times={lines.times} values={lines.values[i]!} write={write} />
               ),

@@ -1,15 +1,7 @@
 /** @jsxImportSource preact */
 import { diffLines, hunks } from "../../../platform/diff.ts";
 
-export function Difference({
-  before,
-  after,
-  label = "Changes",
-}: {
-  before: string | undefined;
-  after: string | undefined;
-  label?: string;
-}) {
+export function DiffView({ before, after, label = "Changes" }: { before: string | undefined; after: string | undefined; label?: string }) {
   const lines = hunks(diffLines(before, after));
   const isSame = lines.every((line) => !line || line.mark === " ");
   return (

@@ -1,12 +1,12 @@
 /** @jsxImportSource preact */
-// Parts of the page that are large, and seldom the first to be looked at.
+// Lazy loading for large parts of the page that the first view rarely needs.
 import type { FunctionComponent } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-/** A component whose code comes when it is first shown. */
-export function later<P extends object>(load: () => Promise<FunctionComponent<P>>): FunctionComponent<P> {
+/** Returns a component whose code is loaded when it is first rendered. */
+export function lazy<P extends object>(load: () => Promise<FunctionComponent<P>>): FunctionComponent<P> {
   let loaded: FunctionComponent<P> | undefined;
-  return function Later(props: P) {
+  return function Lazy(props: P) {
     const [Body, setBody] = useState(() => loaded);
     const [isMissing, setMissing] = useState(false);
     useEffect(() => {

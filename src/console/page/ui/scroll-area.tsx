@@ -2,8 +2,8 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
-/** Around a table that may be wider than the page: keys reach it where there is something to scroll to. */
-export function Scrolls({ label, children }: { label: string; children: ComponentChildren }) {
+/** Wraps a table that may be wider than the page. It can take the keyboard focus only if it overflows. */
+export function ScrollArea({ label, children }: { label: string; children: ComponentChildren }) {
   const box = useRef<HTMLDivElement>(null);
   const [isWide, setWide] = useState(false);
   useEffect(() => {
@@ -12,7 +12,7 @@ export function Scrolls({ label, children }: { label: string; children: Componen
     const observe = () => {
       for (const element of [current!, ...current!.children]) sizes.observe(element);
     };
-    // A table may come in place of what was there while it was loaded.
+    // A table may replace the placeholder that was shown while it loaded.
     const changes = new MutationObserver(observe);
     changes.observe(current!, { childList: true });
     observe();

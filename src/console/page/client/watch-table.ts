@@ -7,7 +7,7 @@ export interface Column {
   name: string;
   type: string;
   description: string;
-  /** 0 for those that kubectl shows without -o wide. */
+  /** 0 for the columns that kubectl shows without -o wide. */
   priority: number;
 }
 
@@ -17,19 +17,19 @@ export interface Row {
   namespace: string;
   /** Milliseconds since the epoch. */
   created: number;
-  /** When the cells were told, likewise. */
-  told: number;
+  /** When the row was received, in milliseconds since the epoch. */
+  receivedAt: number;
   cells: readonly unknown[];
-  /** What a filter looks in. */
+  /** The text that a filter searches. */
   text: string;
 }
 
 export interface Table {
   columns: readonly Column[];
   rows: ReadonlyMap<string, Row>;
-  /** More is on its way. */
+  /** More pages of the list are still to be loaded. */
   loading: boolean;
-  /** Why it is not up to date. */
+  /** The error that keeps the table from being up to date. */
   problem?: ApiError;
 }
 
@@ -42,7 +42,7 @@ interface Metadata {
   labels?: Record<string, string>;
 }
 
-interface TableAnswer {
+interface TableResponse {
   metadata: { resourceVersion?: string; continue?: string };
   /** null after the first event of a watch. */
   columnDefinitions?: Column[] | null;
@@ -50,54 +50,67 @@ interface TableAnswer {
 }
 
 type Event =
-  | { type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; object: TableAnswer }
+  | { type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; object: TableResponse }
   | { type: "ERROR"; object: { code: number; message: string } };
 
 const ACCEPT = "application/json;as=Table;v=v1;g=meta.k8s.io";
-/** Objects of a page; the first is small, to be there at once. */
+/** The list's `limit` for the first page and for later ones. The first is small so that it appears quickly. */
 const pageSizes = [200, 5000];
-const RETRY = 2000;
+const RETRY_DELAY = 2000;
 
-/** kubectl puts it in front; here the name is what stays in sight. */
+/** kubectl prints this column first. Here it is second, so that the name stays visible. */
 const namespaceColumn: Column = { name: "Namespace", type: "string", description: "The namespace of the object.", priority: 0 };
-const second = <T>(all: readonly T[], one: T): T[] => [...all.slice(0, 1), one, ...all.slice(1)];
+const insertSecond = <T>(all: readonly T[], one: T): T[] => [...all.slice(0, 1), one, ...all.slice(1)];
 
-/** "node=worker-1", as a filter may have it. */
-const markOf = (name: string, value: unknown) => `${name.replaceAll(" ", "-")}=${value}`;
+/** Returns a term that a filter can match, such as "node=worker-1". */
+const filterTerm = (name: string, value: unknown) => `${name.replaceAll(" ", "-")}=${value}`;
 
 function rowOf(
-  { cells: given, object: { metadata } }: NonNullable<TableAnswer["rows"]>[number],
+  { cells: given, object: { metadata } }: NonNullable<TableResponse["rows"]>[number],
   showNamespace: boolean,
   columns: readonly Column[],
 ): Row {
   const { uid = "", name = "", namespace = "", creationTimestamp = "", labels = {} } = metadata;
-  const cells = showNamespace ? second(given, namespace) : given;
-  const marks = [...Object.entries(labels), ...columns.map(({ name: column }, i) => [column, cells[i]] as const)];
-  const text = [...cells, ...marks.map(([key, value]) => markOf(key, value))].join("\n").toLowerCase();
-  return { uid: uid || `${namespace}/${name}`, name, namespace, created: Date.parse(creationTimestamp), told: Date.now(), cells, text };
+  const cells = showNamespace ? insertSecond(given, namespace) : given;
+  const terms = [...Object.entries(labels), ...columns.map(({ name: column }, i) => [column, cells[i]] as const)];
+  const text = [...cells, ...terms.map(([key, value]) => filterTerm(key, value))].join("\n").toLowerCase();
+  return {
+    uid: uid || `${namespace}/${name}`,
+    name,
+    namespace,
+    created: Date.parse(creationTimestamp),
+    receivedAt: Date.now(),
+    cells,
+    text,
+  };
 }
 
-/** Lists and watches until the signal aborts; tells of each state that may be shown. */
-export async function follow(kind: Kind, namespace: string | undefined, signal: AbortSignal, show: (table: Table) => void): Promise<void> {
+/** Lists and watches until the signal aborts, and calls `show` whenever the table changes. */
+export async function watchTable(
+  kind: Kind,
+  namespace: string | undefined,
+  signal: AbortSignal,
+  show: (table: Table) => void,
+): Promise<void> {
   const showNamespace = kind.namespaced && !namespace;
   let columns: readonly Column[] = [];
   let rows = new Map<string, Row>();
-  let isDue = false;
+  let isScheduled = false;
   let state: Pick<Table, "loading" | "problem"> = { loading: true };
-  const tell = (next: typeof state) => {
+  const notify = (next: typeof state) => {
     state = next;
-    // A busy cluster has more events than a screen has pictures.
-    if (isDue) return;
-    isDue = true;
+    // Updates are batched per animation frame, because a busy cluster sends events faster than that.
+    if (isScheduled) return;
+    isScheduled = true;
     requestAnimationFrame(() => {
-      isDue = false;
+      isScheduled = false;
       if (!signal.aborted) show({ columns, rows, ...state });
     });
   };
-  const take = (answer: TableAnswer, into: Map<string, Row>) => {
-    const { rows: found = [] } = answer;
-    const given = answer.columnDefinitions ?? [];
-    if (given.length > 0) columns = showNamespace ? second(given, namespaceColumn) : given;
+  const addRows = (response: TableResponse, into: Map<string, Row>) => {
+    const { rows: found = [] } = response;
+    const given = response.columnDefinitions ?? [];
+    if (given.length > 0) columns = showNamespace ? insertSecond(given, namespaceColumn) : given;
     for (const row of found.map((one) => rowOf(one, showNamespace, columns))) into.set(row.uid, row);
   };
   const path = pathOf(kind, namespace);
@@ -110,19 +123,19 @@ export async function follow(kind: Kind, namespace: string | undefined, signal: 
         limit: String(pageSizes[Math.min(page, pageSizes.length - 1)]),
         ...(from && { continue: from }),
       });
-      const answer = await getJson<TableAnswer>(`${path}?${query}`, { accept: ACCEPT, signal });
-      take(answer, found);
-      from = answer.metadata.continue ?? "";
+      const response = await getJson<TableResponse>(`${path}?${query}`, { accept: ACCEPT, signal });
+      addRows(response, found);
+      from = response.metadata.continue ?? "";
       if (isFirst || !from) rows = found;
-      tell({ loading: from !== "" });
-      if (!from) return answer.metadata.resourceVersion ?? "";
+      notify({ loading: from !== "" });
+      if (!from) return response.metadata.resourceVersion ?? "";
     }
   };
 
-  /** Where a watch goes on from; empty before the list. */
+  /** The resourceVersion from which the watch resumes; empty before the list. */
   let version = "";
-  /** The version that the last watch broke off at. */
-  let brokenAt = "";
+  /** The resourceVersion at which the last watch was disconnected. */
+  let disconnectedAt = "";
 
   const watch = async (): Promise<void> => {
     const query = new URLSearchParams({ watch: "1", allowWatchBookmarks: "1", resourceVersion: version });
@@ -131,8 +144,8 @@ export async function follow(kind: Kind, namespace: string | undefined, signal: 
       version = event.object.rows?.[0]?.object.metadata.resourceVersion ?? event.object.metadata?.resourceVersion ?? version;
       if (event.type === "BOOKMARK") continue;
       if (event.type === "DELETED") for (const row of event.object.rows ?? []) rows.delete(rowOf(row, showNamespace, columns).uid);
-      else take(event.object, rows);
-      tell({ loading: false });
+      else addRows(event.object, rows);
+      notify({ loading: false });
     }
   };
 
@@ -143,18 +156,18 @@ export async function follow(kind: Kind, namespace: string | undefined, signal: 
       await watch();
     } catch (error) {
       if (signal.aborted) return;
-      // The connection went, and not the server: the watch goes on where it was.
-      if (!(error instanceof ApiError) && version && brokenAt !== version) {
-        brokenAt = version;
+      // Only the connection was lost, so the watch resumes without a relist.
+      if (!(error instanceof ApiError) && version && disconnectedAt !== version) {
+        disconnectedAt = version;
         continue;
       }
       const problem = error instanceof ApiError ? error : new ApiError(0, String(error));
       version = "";
-      // The version is too old: a new list is all that it takes.
+      // The resourceVersion is too old, so the loop relists.
       if (problem.code === 410) continue;
-      tell({ loading: false, problem });
+      notify({ loading: false, problem });
       if (problem.code === 401 || problem.code === 403 || problem.code === 404) return;
-      await pause(RETRY);
+      await pause(RETRY_DELAY);
     }
   }
 }
