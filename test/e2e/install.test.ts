@@ -1,6 +1,6 @@
 // The package as a user gets it: installed into an empty folder, or as one
 // executable without the repository, packages and Bun.
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +12,9 @@ import { visitConsole } from "./support/console.ts";
 import { machineState } from "./support/machine.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 import { kubectlOnPath, onDeno, root } from "./support/tools.ts";
+
+// Each test installs packages and compiles kubun, beside other tests that have priority.
+setDefaultTimeout(900_000);
 
 const scratch = mkdtempSync(join(tmpdir(), "kubun-install-"));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -29,7 +32,7 @@ const checkout = join(scratch, "checkout");
 beforeAll(async () => {
   await copyCheckout(checkout);
   const [packed] = JSON.parse(
-    await ok(["npm", "pack", "--json", "--pack-destination", scratch], { cwd: checkout, env, timeout: 280_000 }),
+    await ok(["npm", "pack", "--json", "--pack-destination", scratch], { cwd: checkout, env, timeout: 600_000 }),
   ) as {
     filename: string;
   }[];
@@ -123,7 +126,7 @@ for (const { title, install, start, needs = [] } of sources)
   test.skipIf(lacks(...needs))(title, async () => {
     const dir = join(scratch, title.replaceAll(/\W/g, "-"));
     mkdirSync(dir);
-    await ok(install, { cwd: dir, env, timeout: 280_000 });
+    await ok(install, { cwd: dir, env, timeout: 600_000 });
     expect(existsSync(join(dir, "node_modules/kubun/proto/kubun/cluster/v1/cluster.proto"))).toBe(true);
     if (install[0] === "npm") await useOnNode(dir);
     await using machine = await OwnMachine.boot();
@@ -158,12 +161,12 @@ for (const [name, project] of Object.entries(projects))
     const { install, options, test: command } = project();
     const dir = join(scratch, `project-${name}`);
     await addLibraryTests(dir);
-    await ok(install, { cwd: dir, env, timeout: 280_000 });
+    await ok(install, { cwd: dir, env, timeout: 600_000 });
     await ok([tsc, "-p", "."], { cwd: dir });
     const config = { extends: "./tsconfig.json", compilerOptions: { ...options, noEmit: true }, files: [`${name}.spec.ts`] };
     writeFileSync(join(dir, "tsconfig.test.json"), JSON.stringify(config));
     if (options) await ok([tsc, "-p", "tsconfig.test.json"], { cwd: dir });
-    const { code, stdout, stderr } = await run(command, { cwd: dir, env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" }, timeout: 280_000 });
+    const { code, stdout, stderr } = await run(command, { cwd: dir, env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" }, timeout: 600_000 });
     expect([code, stdout + stderr]).toEqual([0, expect.stringMatching(/\b[1-9]\d* pass/)]);
   });
 
