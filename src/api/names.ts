@@ -18,7 +18,7 @@ const qualified = whole(QUALIFIED_REGEX);
 const value = whole(LABEL_VALUE_REGEX);
 const service = whole("[a-z]([-a-z0-9]*[a-z0-9])?");
 
-const tooLong = (limit: number) => `must be no more than ${limit} bytes`;
+const tooLong = (limit: number, unit = "characters") => `must be no more than ${limit} ${unit}`;
 const bytes = (text: string) => (text.length < 22 ? text.length : Buffer.byteLength(text));
 
 /** A DNS label: at most 63 characters (RFC 1123). */
@@ -78,14 +78,14 @@ export const qualifiedName: (text: string) => readonly string[] = memo((text) =>
   if (parts.length === 2) {
     name = parts[1]!;
     if (parts[0] === "") errors.push("prefix part must be non-empty");
-    else errors.push(...dns1123Subdomain(parts[0]!).map((e) => `prefix part ${e}`));
+    else errors.push(...dns1123Subdomain(parts[0]!).map((e) => `prefix part ${e === tooLong(253) ? tooLong(253, "bytes") : e}`));
   } else if (parts.length > 2) {
     return [
       `a valid label key ${example("must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character", QUALIFIED_REGEX, "MyName", "my.name", "123-abc")} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')`,
     ];
   }
   if (name === "") errors.push("name part must be non-empty");
-  else if (bytes(name) > 63) errors.push(`name part ${tooLong(63)}`);
+  else if (bytes(name) > 63) errors.push(`name part ${tooLong(63, "bytes")}`);
   if (!qualified.test(name))
     errors.push(
       `name part ${example("must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character", QUALIFIED_REGEX, "MyName", "my.name", "123-abc")}`,
@@ -96,7 +96,7 @@ export const qualifiedName: (text: string) => readonly string[] = memo((text) =>
 /** A label's value: at most 63 characters, or empty. */
 export function labelValue(text: string): string[] {
   const errors: string[] = [];
-  if (bytes(text) > 63) errors.push(tooLong(63));
+  if (bytes(text) > 63) errors.push(tooLong(63, "bytes"));
   if (!value.test(text))
     errors.push(
       example(

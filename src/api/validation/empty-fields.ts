@@ -9,7 +9,7 @@ const significant = new RegExp(
   `\\.(${[
     "ephemeralContainers.(ports|resizePolicy|restartPolicyRules|resources.claims)",
     "spec.resources.claims",
-    "volumeClaimTemplate.metadata.(ownerReferences|finalizers|managedFields)",
+    "(volumeClaimTemplate|spec).metadata.(ownerReferences|finalizers|managedFields)",
     "behavior.scale(Up|Down).policies",
     "openAPIV3Schema.(allOf|anyOf|oneOf|enum|definitions|patternProperties|x-kubernetes-list-map-keys)",
     "dependencies",

@@ -117,7 +117,10 @@ export function objectMetaUpdate(meta: metaV1.ObjectMeta, old: metaV1.ObjectMeta
     const added = (meta.finalizers ?? []).filter((f) => !(old.finalizers ?? []).includes(f));
     errors.forbidden(
       "metadata.finalizers",
-      `no new finalizers can be added if the object is being deleted, found new finalizers []string{${added.map((f) => JSON.stringify(f)).join(", ")}}`,
+      `no new finalizers can be added if the object is being deleted, found new finalizers []string{${[...new Set(added)]
+        .sort()
+        .map((f) => JSON.stringify(f))
+        .join(", ")}}`,
     );
   }
 }

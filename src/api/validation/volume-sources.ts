@@ -104,7 +104,7 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
     const [prefix, form] =
       kind === "Managed"
         ? ["/subscriptions/", "{sub-id}/resourcegroups/{group-name}/providers/microsoft.compute/disks/{disk-id}"]
-        : ["https://", "{account-name}.blob.windows.net/{container-name}/{disk-name}.vhd"];
+        : ["https://", "{account-name}.blob.core.windows.net/{container-name}/{disk-name}.vhd"];
     if (!diskURI.startsWith(prefix)) errors.notSupported(`${field}.diskURI`, diskURI, [prefix + form]);
   },
   azureFile(s: core.AzureFilePersistentVolumeSource, field, errors) {

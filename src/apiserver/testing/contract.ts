@@ -253,6 +253,14 @@ function responses({ call, get }: Client): void {
     ]);
   });
 
+  test("validation errors have upstream's wording", async () => {
+    const long = await call("POST", "/api/v1/namespaces", { metadata: { name: "a".repeat(64) } });
+    expect(long.message).toContain("must be no more than 63 characters");
+    const binding = { metadata: { name: "a" }, roleRef: { kind: "Role", name: "a" }, subjects: [{ kind: "Robot", name: "a" }] };
+    const { message } = await call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/rolebindings", binding);
+    expect(message).toEndWith('supported values: "ServiceAccount", "User", "Group"');
+  });
+
   test("a watch has the plain type of JSON, and warnings", async () => {
     const { headers, body } = await get(`${CORE}/endpoints?watch=True`);
     await body!.cancel();

@@ -17,6 +17,7 @@ import type { Authenticator } from "../auth/authenticator.ts";
 import type { ModesAuthorizer } from "../auth/modes.ts";
 import type { ApiObject } from "../model/object.ts";
 import type { Attributes, RequestContext, UserInfo } from "../model/request.ts";
+import { managedFieldsOf } from "../registry/managed.ts";
 import { dedupeOwners } from "../registry/owner-references.ts";
 import { Entry } from "../storage/entry.ts";
 import type { Authorizer } from "./api.ts";
@@ -93,7 +94,8 @@ function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, ofSubject: b
 /** A review is a question and no object: it has no name, and no labels. */
 function noMetadata({ metadata }: KubeObject, errors: Errors, ...except: string[]): void {
   const rest = Object.entries(metadata).filter(([key, value]) => !except.includes(key) && !ignored.has(key) && value !== undefined);
-  if (rest.length) errors.invalid("metadata", Object.fromEntries(rest), "must be empty");
+  if (rest.length)
+    errors.invalid("metadata", Object.fromEntries(rest), except.length ? `must be empty except for ${except}` : "must be empty");
 }
 
 /** Of what a client sends of metadata, the server's own. */
@@ -238,10 +240,12 @@ export const reviews = (options: ReviewOptions): VirtualResource[] =>
       info,
       async create(context, target, object) {
         dedupeOwners({ object, context });
+        const managedFields = managedFieldsOf(info, undefined, object, context, "", timestamp(Date.now()));
         dropDisabled(info.schema, options.gates, object);
         const { metadata, spec = {}, ...rest } = object;
         if (info.namespaced) metadata.namespace ||= target.namespace;
         const status = await answer({ ...object, spec }, context, target.namespace);
+        if (managedFields) metadata.managedFields = managedFields;
         const answered = { ...rest, spec: object.spec, kind: info.kind, apiVersion: apiVersion(info), metadata, status };
         if (info.kind === "SelfSubjectReview") answered.metadata = { creationTimestamp: timestamp(Date.now()) };
         return new Entry("", 0, Object.freeze(answered));

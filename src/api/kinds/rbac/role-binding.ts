@@ -7,6 +7,6 @@ export const roleBinding: Rules<rbac.RoleBinding> = {
   createOnUpdate: true,
   nameErrors: pathSegment,
   defaults: bindingDefaults,
-  validate: binding(true, "ClusterRole", "Role"),
+  validate: binding(true, "Role", "ClusterRole"),
   table: bindingTable,
 };

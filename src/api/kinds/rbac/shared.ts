@@ -41,7 +41,7 @@ function subject(s: rbac.Subject, at: string, errors: Errors, namespaced: boolea
       if (s.apiGroup !== RBAC) errors.notSupported(`${at}.apiGroup`, s.apiGroup, [RBAC]);
       break;
     default:
-      errors.notSupported(`${at}.kind`, s.kind, ["ServiceAccount", "User", "Group"]);
+      errors.notSupported(`${at}.kind`, s.kind, ["ServiceAccount", "User", "Group"], true);
   }
 }
 
@@ -52,7 +52,7 @@ export const binding =
     if (!b.roleRef?.name) errors.required("roleRef.name");
     else errors.names("roleRef.name", b.roleRef.name, pathSegment(b.roleRef.name));
     if (b.roleRef && b.roleRef.apiGroup !== RBAC) errors.notSupported("roleRef.apiGroup", b.roleRef.apiGroup, [RBAC]);
-    if (b.roleRef && !kinds.includes(b.roleRef.kind)) errors.notSupported("roleRef.kind", b.roleRef.kind, kinds);
+    if (b.roleRef && !kinds.includes(b.roleRef.kind)) errors.notSupported("roleRef.kind", b.roleRef.kind, kinds, true);
     if (old && !deepEqual(b.roleRef, old.roleRef))
       errors.invalid("roleRef", b.roleRef, errors.gates.atLeast("1.37") ? IMMUTABLE : "cannot change roleRef");
     (b.subjects ?? []).forEach((s, i) => {
