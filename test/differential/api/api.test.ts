@@ -4,13 +4,12 @@ import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { apiContract } from "../../../src/apiserver/testing/contract.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
-import { isAccepted } from "../accepted.ts";
-import { cases, upstreamProgram } from "../setup.ts";
+import { cases, OLDER_UPSTREAM, upstreamProgram } from "../setup.ts";
 import { creatableKinds } from "./discovery.ts";
-import { Random } from "./edits.ts";
+import { type Edit, Random } from "./edits.ts";
 import { type Finding, Player, signatureOf } from "./player.ts";
 import { samples } from "./samples.ts";
-import { describeScript, randomScript } from "./script.ts";
+import { describeEdit, describeScript, randomScript } from "./script.ts";
 import { type Servers, startServers } from "./servers.ts";
 import { targetOf } from "./targets.ts";
 
@@ -20,12 +19,16 @@ const count = cases(800, 10_000);
 /** A Binding is created through its pod. The rules of a user are a list in no defined order. */
 const withoutSample = ["authorization.k8s.io/v1/SelfSubjectRulesReview", "v1/Binding"];
 
+/** What 1.35 adds, turns on or treats differently. It is not sent to 1.34. */
+const CHANGED_IN_135 =
+  /hostnameOverride|restartPolicyRules|ontainers.*restartPolicy|fileKeyRef|image"?[=:]\{|terminatingReplicas|tolerance|tokenRequests|serviceAccountTokenInSecrets|workloadRef|declaredFeatures|userAnnotations|PreferClose|nodeAllocatableUpdatePeriodSeconds|errorCode|distinctAttribute|allocationTimestamp|^\w* status\.(resources|allocatedResources)=|requests.*tolerations|^binding metadata\.(labels|annotations)/;
+
 const report = ({ script, difference }: Finding): string =>
   [
-    `KUBUN_SEED=${seed}: ${script.kind}, sample ${script.sample}: ${difference.name}`,
+    `KUBUN_SEED=${seed}: ${script.kind}, sample ${script.sample}: ${difference.aspect} ${difference.field}`,
     ...describeScript(script).map((step) => `  ${step}`),
-    `kubun:    ${JSON.stringify(difference.ours)}`,
-    `upstream: ${JSON.stringify(difference.upstream)}`,
+    `kubun:    ${difference.ours}`,
+    `upstream: ${difference.upstream}`,
   ].join("\n");
 
 describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kube-apiserver", () => {
@@ -39,8 +42,7 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
 
   beforeAll(async () => {
     servers = await startServers();
-    const { flags, upstream } = servers.versions;
-    player = new Player(servers, (name) => isAccepted("API server", name, flags.length > 0 ? "emulation" : upstream));
+    player = new Player(servers);
     [ours, theirs] = await Promise.all([creatableKinds(servers.both[0]), creatableKinds(servers.both[1])]);
   }, 300_000);
 
@@ -66,9 +68,11 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
         const random = new Random(seeded(seed + Bun.hash.crc32(`${kind} ${sample}`)));
         // A server that emulates an older version still knows the fields of its own.
         const emulated = servers.versions.flags.length > 0 ? parseKubernetesVersion(servers.versions.kubun) : undefined;
+        const isComparable = (edit: Edit, subresource: string): boolean =>
+          servers.versions.upstream !== OLDER_UPSTREAM || !CHANGED_IN_135.test(`${subresource} ${describeEdit(edit)}`);
         const reports: string[] = [];
         for (let requests = 0; requests < requestsPerSample; ) {
-          const { steps, finding } = await player.play(randomScript(kind, sample, random, emulated));
+          const { steps, finding } = await player.play(randomScript(kind, sample, random, emulated, isComparable));
           requests += steps;
           compared += steps;
           if (!finding) continue;

@@ -3,25 +3,47 @@ import type { RawResponse } from "../../../src/apiserver/testing/raw-requests.ts
 import type { Json, JsonObject } from "./edits.ts";
 
 export interface Difference {
-  /** The same for all cases of one cause: "object .spec.replicas", "cause spec.ports[].name: FieldValueRequired". */
-  name: string;
-  ours: Json | undefined;
-  upstream: Json | undefined;
+  aspect: "error" | "warning" | "object";
+  /** Without indexes: "spec.ports[].name". Empty for an error without causes. */
+  field: string;
+  /**
+   * For an error, the status code and the field's cause, or else the whole message in parentheses.
+   * Otherwise the warning, the value as JSON, or "absent".
+   */
+  ours: string;
+  upstream: string;
 }
 
-/** UIDs, the current time, and allocated addresses and ports. */
-const chosen: readonly [pattern: RegExp, placeholder: string][] = [
-  [/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, "UID"],
-  [/"(?!2020-)\d{4}-\d\d-\d\dT[\d:.]+Z"/g, '"NOW"'],
-  [/"resourceVersion":"\d+"/g, '"resourceVersion":"N"'],
-  [/\b10\.96\.\d+\.\d+/g, "CLUSTER-IP"],
-  [/\b3[0-2]\d{3}\b/g, "30000"],
-  [/"(\d+m)?\d+m?s"/g, '"AGE"'],
+const UID = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
+const CLUSTER_IP = /\b10\.96\.\d+\.\d+/g;
+const NODE_PORT = /\b3[0-2]\d{3}\b/g;
+const AGE = /^(\d+m)?\d+m?s$/g;
+/** Milliseconds by which the servers' times for one request can differ on a busy machine. */
+const MAX_SKEW = 120_000;
+
+type Equivalence = (ours: string, upstream: string) => boolean;
+
+function apartFrom(...patterns: RegExp[]): Equivalence {
+  const masked = (text: string): string => patterns.reduce((rest, pattern) => rest.replace(pattern, "*"), text);
+  return (ours, upstream) => masked(ours) === masked(upstream);
+}
+
+/** Fields whose values each server chooses for itself. */
+const chosen: readonly [field: RegExp, isEquivalent: Equivalence][] = [
+  [/^(metadata|details)\.uid$|[lL]abels\.(batch\.kubernetes\.io\/)?controller-uid$/, apartFrom(UID)],
+  [/^metadata\.resourceVersion$/, apartFrom(/^\d+$/)],
+  [
+    /^metadata\.(creationTimestamp|deletionTimestamp|managedFields\[\]\.time)$|^status\..*last\w+Time$|\.timeAdded$/,
+    (ours, upstream) => Math.abs(Date.parse(ours) - Date.parse(upstream)) < MAX_SKEW,
+  ],
+  [/^spec\.clusterIP(s\[\])?$/, apartFrom(CLUSTER_IP)],
+  [/^spec\.(ports\[\]\.nodePort|healthCheckNodePort)$/, apartFrom(NODE_PORT)],
+  [/^rows\[\]\.cells\[\]$/, apartFrom(UID, CLUSTER_IP, NODE_PORT, AGE, /^(?!2020-)\d{4}-\d\d-\d\dT[\d:]+Z$/)],
 ];
 
 /** @param ignoresStatus leaves out the status and its managers */
 function normalized(text: string, ignoresStatus = false): JsonObject {
-  const body = JSON.parse(chosen.reduce((all, [pattern, placeholder]) => all.replace(pattern, placeholder), text)) as JsonObject;
+  const body = JSON.parse(text) as JsonObject;
   const metadata = ((body.object as JsonObject | undefined) ?? body).metadata as JsonObject | undefined;
   const keyOf = ({ manager, operation, subresource }: JsonObject): string => `${manager} ${operation} ${subresource}`;
   if (metadata?.managedFields)
@@ -35,67 +57,89 @@ function normalized(text: string, ignoresStatus = false): JsonObject {
   return body;
 }
 
-const withoutVersion = (line = ""): string => line.replace(/"resourceVersion":"\d+"|"type":"ADDED"|"type":"MODIFIED"/g, "");
+const withoutVersion = (line: string): string => line.replace(/"resourceVersion":"\d+"|"type":"ADDED"|"type":"MODIFIED"/g, "");
 
-/** Whether such a write happens depends on the second in which each server got the request. */
-const changesOnlyTimes = (line: string, previous: string | undefined): boolean =>
-  previous !== undefined &&
-  withoutVersion(line) !== withoutVersion(previous) &&
-  Bun.deepEquals(normalized(line), { ...normalized(previous), type: "MODIFIED" });
+/** Leaves out writes that only one of the servers may have made. */
+function isIncidental(line: string, before: string): boolean {
+  const [{ type, object }, previous] = [normalized(line), normalized(before)];
+  if (type !== "MODIFIED" || !between(object, previous.object).next().done) return false;
+  // Upstream stores a new PVC or Job without some defaults, so the first update is a write even if it changes nothing.
+  const storesDefaults = previous.type === "ADDED" && ["PersistentVolumeClaim", "Job"].includes((object as JsonObject).kind as string);
+  // Whether a write changes only times depends on the second in which each server got the request.
+  return storesDefaults || withoutVersion(line) !== withoutVersion(before);
+}
 
 /** The events of a watch. */
 export function eventsOf(text: string): JsonObject[] {
-  const events = text.split("\n").flatMap((line, i, lines) => (line && !changesOnlyTimes(line, lines[i - 1]) ? [normalized(line)] : []));
-  // Upstream stores a new PVC or Job without some defaults, so the first update is a write even if it changes nothing.
-  const storesDefaults = (event: JsonObject, i: number): boolean =>
-    event.type === "MODIFIED" &&
-    ["PersistentVolumeClaim", "Job"].includes((event.object as JsonObject).kind as string) &&
-    Bun.deepEquals({ ...event, type: "ADDED" }, events[i - 1]);
-  return events.filter((event, i) => !storesDefaults(event, i));
+  const lines = text.split("\n").filter(Boolean);
+  return lines.filter((line, i) => i === 0 || !isIncidental(line, lines[i - 1]!)).map((line) => normalized(line));
 }
 
-export function* between(ours: Json | undefined, upstream: Json | undefined, name: string): Generator<Difference> {
+export function* eventDifferences(ours: readonly JsonObject[], upstream: readonly JsonObject[]): Generator<Difference> {
+  const [a, b] = [ours, upstream].map((events) =>
+    events.map(({ type, object }) => (type === "ERROR" ? JSON.stringify(object) : type)).join(),
+  );
+  if (a !== b) return yield* between(a, b, "events");
+  for (const [i, { object }] of ours.entries()) yield* between(object, upstream[i]!.object);
+}
+
+function* between(ours: Json | undefined, upstream: Json | undefined, field = ""): Generator<Difference> {
   if (Bun.deepEquals(ours, upstream)) return;
-  if (typeof ours !== "object" || typeof upstream !== "object" || !ours || !upstream || Array.isArray(ours) !== Array.isArray(upstream))
-    return yield { name, ours, upstream };
+  const whole = (): Difference => ({
+    aspect: "object",
+    field,
+    ours: JSON.stringify(ours) ?? "absent",
+    upstream: JSON.stringify(upstream) ?? "absent",
+  });
+  if (typeof ours !== typeof upstream) return yield whole();
+  if (typeof ours !== "object" && chosen.some(([path, isEquivalent]) => path.test(field) && isEquivalent(`${ours}`, `${upstream}`))) return;
+  if (typeof ours !== "object" || !ours || !upstream || Array.isArray(ours) !== Array.isArray(upstream)) return yield whole();
   // Upstream discards all entries where kubun records an element by its index, so they cannot be paired.
-  if (name.endsWith(".managedFields") && /"i:\d+"/.test(JSON.stringify(ours))) return yield { name, ours, upstream };
-  if (Array.isArray(ours) && ours.length !== (upstream as Json[]).length) return yield { name, ours, upstream };
+  if (field.endsWith(".managedFields") && /"i:\d+"/.test(JSON.stringify(ours))) return yield whole();
+  if (Array.isArray(ours) && ours.length !== (upstream as Json[]).length) return yield whole();
   // Differences in managedFields often follow from those in the fields.
   const keys = [...new Set([...Object.keys(ours), ...Object.keys(upstream)])].sort((a, b) => +(a === "metadata") - +(b === "metadata"));
   for (const key of keys)
-    yield* between((ours as JsonObject)[key], (upstream as JsonObject)[key], Array.isArray(ours) ? `${name}[]` : `${name}.${key}`);
-}
-
-/** A Status' causes by field and reason, which is what programs go by. */
-function causesOf(status: JsonObject): Set<string> {
-  const causes = ((status.details as JsonObject | undefined)?.causes ?? []) as JsonObject[];
-  return new Set(causes.map(({ field, reason }) => `${field}: ${reason}`));
+    yield* between(
+      (ours as JsonObject)[key],
+      (upstream as JsonObject)[key],
+      Array.isArray(ours) ? `${field}[]` : field ? `${field}.${key}` : key,
+    );
 }
 
 const withoutIndexes = (text = ""): string => text.replace(/\[[^\]]*\]/g, "[]");
 const warningsOf = ({ warnings }: RawResponse): Set<string> => new Set(warnings.match(/(?<=299 - ")(\\.|[^"\\])*/g));
 
+/** A response's causes by field and reason, which is what programs go by, and its outcome for each. */
+function errorsOf(code: number, { details, message }: JsonObject) {
+  const list = ((details as JsonObject | undefined)?.causes ?? []) as Record<string, string>[];
+  const causes = new Map(list.map((cause) => [`${cause.field}: ${cause.reason}`, cause]));
+  const outcome = (key = ""): string => (code < 400 ? `${code}` : `${code} ${causes.get(key)?.message ?? `(${message})`}`);
+  return { causes, outcome };
+}
+
+/** The messages of other codes quote Go's values and types. */
+const comparedMessages: readonly number[] = [403, 404, 405, 409];
+
 /** The differences, the most important first. */
 export function* differencesOf(ours: RawResponse, upstream: RawResponse, ignoresStatus: boolean): Generator<Difference> {
   const [a, b] = [normalized(ours.text, ignoresStatus), normalized(upstream.text, ignoresStatus)];
-  const [causesA, causesB] = [causesOf(a), causesOf(b)];
-  const causes = [...causesB.symmetricDifference(causesA)];
-  const [cause] = causes;
-  const messages = { ours: a.message ?? ours.code, upstream: b.message ?? upstream.code };
-  if (ours.code !== upstream.code) return yield { name: `status ${ours.code}/${upstream.code} ${withoutIndexes(cause)}`, ...messages };
-  for (const one of causes)
-    yield {
-      name: `${ours.code === 422 && !causesA.isDisjointFrom(causesB) ? "additional " : ""}cause ${withoutIndexes(one)}`,
-      ...messages,
-    };
+  const [errorsA, errorsB] = [errorsOf(ours.code, a), errorsOf(upstream.code, b)];
+  const error = (key = ""): Difference => ({
+    aspect: "error",
+    field: withoutIndexes((errorsA.causes.get(key) ?? errorsB.causes.get(key))?.field),
+    ours: errorsA.outcome(key),
+    upstream: errorsB.outcome(key),
+  });
+  const causes = new Set(errorsB.causes.keys()).symmetricDifference(errorsA.causes);
+  for (const key of causes) yield error(key);
+  const isReworded = comparedMessages.includes(ours.code) && errorsA.causes.size === 0 && !apartFrom(UID)(`${a.message}`, `${b.message}`);
+  if (causes.size === 0 && (ours.code !== upstream.code || isReworded || (ours.code >= 400 && a.reason !== b.reason))) yield error();
+  if (ours.code !== upstream.code) return;
   const [warningsA, warningsB] = [warningsOf(ours), warningsOf(upstream)];
-  for (const warning of warningsB.symmetricDifference(warningsA))
-    yield {
-      name: `warning ${withoutIndexes(warning.split(": ")[0])}${ours.code < 400 ? "" : " (rejected)"}`,
-      ours: [...warningsA],
-      upstream: [...warningsB],
-    };
-  if (ours.code < 400) yield* between(a, b, "object ");
-  else if (a.reason !== b.reason) yield { name: `reason ${a.reason}/${b.reason}`, ...messages };
+  for (const text of warningsB.symmetricDifference(warningsA)) {
+    const outcome = (warnings: Set<string>): string => (warnings.has(text) ? text : "absent");
+    yield { aspect: "warning", field: withoutIndexes(text.split(": ")[0]), ours: outcome(warningsA), upstream: outcome(warningsB) };
+  }
+  if (ours.code < 400) yield* between(a, b);
 }

@@ -1,15 +1,24 @@
 // Plays scripts to both servers, and shrinks those that show a difference.
 
 import { type RawResponse, types } from "../../../src/apiserver/testing/raw-requests.ts";
+import { isAccepted } from "./accepted.ts";
 import type { Client } from "./client.ts";
-import { between, type Difference, differencesOf, eventsOf } from "./compare.ts";
+import { type Difference, differencesOf, eventDifferences, eventsOf } from "./compare.ts";
 import type { JsonObject } from "./edits.ts";
-import { describeScript, requestOf, type Script, type Step, smallerScripts } from "./script.ts";
+import type { Circumstances } from "./patterns.ts";
+import { describeEdit, requestOf, type Script, type Step, smallerScripts } from "./script.ts";
 import type { Servers } from "./servers.ts";
 import { subresources, targetOf } from "./targets.ts";
 
 const WATCH_TIMEOUT_SECONDS = 20;
 const MAX_SHRINK_ATTEMPTS = 8;
+
+/** A Deployment's generation counts its annotations too, and kubun writes the status of a policy at any time. */
+const contentOf = ({ metadata, ...rest }: JsonObject): object => ({
+  ...rest,
+  ...(rest.kind === "ValidatingAdmissionPolicy" && { status: undefined }),
+  annotations: rest.kind === "Deployment" && (metadata as JsonObject).annotations,
+});
 
 /** One script's object on one server. */
 class Run {
@@ -18,6 +27,8 @@ class Run {
   readonly #name: string;
   readonly #path: string;
   #current: JsonObject | undefined;
+  /** Of the last response that had the object. */
+  content: object | undefined;
   /** The resourceVersion of each creation, by UID. */
   readonly #created = new Map<string, number>();
 
@@ -40,6 +51,7 @@ class Run {
 
   #remember({ verb, subresource = "" }: Step, body: JsonObject): void {
     this.#current = verb === "delete" || subresources[subresource]!.body ? undefined : body;
+    if (this.#current) this.content = contentOf(this.#current);
     const { uid, resourceVersion } = (this.#current?.metadata ?? {}) as Record<string, string>;
     if (uid && !this.#created.has(uid)) this.#created.set(uid, Number(resourceVersion));
   }
@@ -85,20 +97,17 @@ export interface Finding {
 }
 
 /** The same for the findings of one cause. Where a status has no causes, the start of its message tells them apart. */
-export function signatureOf({ script, difference: { name, ours, upstream } }: Finding): string {
-  const words = name.endsWith(" ") ? [ours, upstream].map((message) => `${message}`.replace(/"[^"]*"|\d+/g, "").slice(0, 60)) : [];
-  return [script.kind, name, ...words].join(" ");
+export function signatureOf({ script, difference: { aspect, field, ours, upstream } }: Finding): string {
+  const words = field === "" ? [ours, upstream].map((message) => message.replace(/"[^"]*"|\d+/g, "").slice(0, 60)) : [];
+  return [script.kind, aspect, field, ...words].join(" ");
 }
 
 export class Player {
   readonly #servers: Servers;
-  readonly #isAccepted: (name: string) => boolean;
   #played = 0;
 
-  /** @param isAccepted is given "KIND NAME; ours: VALUE; upstream: VALUE; steps: STEP; STEP" */
-  constructor(servers: Servers, isAccepted: (name: string) => boolean) {
+  constructor(servers: Servers) {
     this.#servers = servers;
-    this.#isAccepted = isAccepted;
   }
 
   /** Stops at the first difference after which the servers may have different objects. Returns the number of steps that were compared. */
@@ -106,29 +115,36 @@ export class Player {
     const { kind, hasStatusController } = targetOf(script.kind);
     const name = `o${this.#played++}`;
     const runs = this.#servers.both.map((client) => new Run(client, script, name));
-    const isNew = ({ name, ours, upstream }: Difference, steps = script.steps): boolean =>
-      !this.#isAccepted(
-        `${kind} ${name}; ours: ${JSON.stringify(ours)}; upstream: ${JSON.stringify(upstream)}; steps: ${describeScript({ ...script, steps }).join("; ")}`,
-      );
+    const { flags, upstream: release } = this.#servers.versions;
+    const watching: Circumstances = {
+      kind,
+      version: flags.length > 0 ? "emulation" : release,
+      verb: "watch",
+      subresource: "",
+      hasStatus: false,
+      hasEmpty: false,
+      isRejected: false,
+      isUnchanged: false,
+    };
     try {
       for (const [i, step] of script.steps.entries()) {
+        const before = runs[0]!.content;
         const [ours, upstream] = await Promise.all(runs.map((run) => run.send(step)));
         const differences = [...differencesOf(ours!, upstream!, hasStatusController)];
-        const difference = differences.find((one) => isNew(one, script.steps.slice(0, i + 1)));
+        const { verb, subresource = "", edits } = step;
+        const hasStatus = !subresource && edits.some(({ path }) => path[0] === "status");
+        const hasEmpty = edits.some((edit) => /[=:](\[\]|\{\})|caBundle"?[=:]""/.test(describeEdit(edit)));
+        const isUnchanged = Bun.deepEquals(before, contentOf(JSON.parse(ours!.text)));
+        const circumstances = { ...watching, verb, subresource, hasStatus, hasEmpty, isRejected: ours!.code >= 400, isUnchanged };
+        const difference = differences.find((one) => !isAccepted(one, circumstances));
         if (difference) return { steps: i + 1, finding: { script: { ...script, steps: script.steps.slice(0, i + 1) }, difference } };
         if (differences.length > 0 && Math.min(ours!.code, upstream!.code) < 300) return { steps: i + 1 };
       }
     } finally {
       await Promise.all(runs.map((run) => run.remove()));
     }
-    const [ours, upstream] = script.watch ? await Promise.all(runs.map((run) => run.events())) : [];
-    const typesOf = (events: JsonObject[] = []): string =>
-      events.map(({ type, object }) => (type === "ERROR" ? JSON.stringify(object) : type)).join();
-    const difference = between(
-      { types: typesOf(ours), events: ours ?? [] },
-      { types: typesOf(upstream), events: upstream ?? [] },
-      "watch ",
-    ).find((one) => isNew(one));
+    const [ours = [], upstream = []] = script.watch ? await Promise.all(runs.map((run) => run.events())) : [];
+    const difference = eventDifferences(ours, upstream).find((one) => !isAccepted(one, watching));
     return { steps: script.steps.length, finding: difference && { script, difference } };
   }
 
@@ -137,7 +153,7 @@ export class Player {
     for (const smaller of smallerScripts(finding.script)) {
       if (attempts-- === 0) break;
       const { finding: found } = await this.play(smaller);
-      if (found?.difference.name === finding.difference.name) return this.shrink(found, attempts);
+      if (found && signatureOf(found) === signatureOf(finding)) return this.shrink(found, attempts);
     }
     return finding;
   }

@@ -40,7 +40,13 @@ function sampleOf(script: Pick<Script, "kind" | "sample">, subresource: string, 
 }
 
 /** @param version leaves out the fields and values that this version lacks */
-export function randomScript(kind: string, sample: number, random: Random, version?: KubernetesVersion): Script {
+export function randomScript(
+  kind: string,
+  sample: number,
+  random: Random,
+  version: KubernetesVersion | undefined,
+  isComparable: (edit: Edit, subresource: string) => boolean,
+): Script {
   const target = targetOf(kind);
   const usable = target.hasStatusController ? [] : target.subresources.filter((name) => name in subresources);
   const step = (verb: Step["verb"], subresource = ""): Step => {
@@ -52,7 +58,9 @@ export function randomScript(kind: string, sample: number, random: Random, versi
     const startsAt = (field: string): boolean => edits(field) || random.chance(0.05);
     return {
       verb: isCreated ? "create" : verb,
-      edits: Array.from({ length: count }, () => randomEdit(schema, base, random, startsAt)),
+      edits: Array.from({ length: count }, () => randomEdit(schema, base, random, startsAt)).filter((edit) =>
+        isComparable(edit, subresource),
+      ),
       ...(subresource && { subresource }),
       ...(random.chance(0.5) && { manager: random.pick(verb === "apply" ? ["other", "kubectl"] : ["other", CLIENT_SIDE_APPLY]) }),
       ...(verb === "apply" && random.chance(0.4) && { force: true }),
@@ -155,11 +163,13 @@ function* smallerValues(value: Json | undefined): Generator<Json> {
     for (const smaller of smallerValues(member)) yield from(entries.with(i, [name, smaller]));
 }
 
+export const describeEdit = ({ path, value }: Edit): string =>
+  `${path.join(".")}${value === undefined ? " removed" : `=${JSON.stringify(value)}`}`;
+
 /** One line for each step. */
 export function describeScript({ steps }: Script): string[] {
   return steps.map(({ verb, subresource, manager, force, dryRun, edits }) => {
     const options = [subresource && `/${subresource}`, manager && `as ${manager}`, force && "forced", dryRun && "dry run"];
-    const changes = edits.map(({ path, value }) => `${path.join(".")}${value === undefined ? " removed" : `=${JSON.stringify(value)}`}`);
-    return [verb, ...options, ...changes].filter(Boolean).join(" ");
+    return [verb, ...options, ...edits.map(describeEdit)].filter(Boolean).join(" ");
   });
 }

@@ -1,0 +1,42 @@
+// What an accepted difference can depend on. Earlier requests of a script are not among it.
+import type { Difference } from "./compare.ts";
+
+export interface Circumstances {
+  kind: string;
+  /** Upstream's, such as "1.35", or "emulation", which has traits of two versions. */
+  version: string;
+  /** Of the request's step, or "watch". */
+  verb: string;
+  subresource: string;
+  /** The request has a status, although it is not one for that subresource. */
+  hasStatus: boolean;
+  /** The request has an empty list, map or `caBundle`. */
+  hasEmpty: boolean;
+  isRejected: boolean;
+  /** kubun's object is as it was before the request, apart from its metadata. */
+  isUnchanged: boolean;
+}
+
+type Text = string | RegExp;
+type Facts = Difference & Omit<Circumstances, "version">;
+
+/** Without `versions`, it holds for all. */
+export type Pattern = { [K in keyof Facts]?: Facts[K] extends string ? Text : boolean } & { versions?: readonly string[] };
+
+export const ANY = /(?:)/;
+
+const patternOf =
+  (aspect: Difference["aspect"]) =>
+  (kind: Text, field: Text, ours: Text, upstream: Text, only?: Pattern): Pattern => ({ aspect, kind, field, ours, upstream, ...only });
+
+export const error = patternOf("error");
+export const warning = patternOf("warning");
+export const object = patternOf("object");
+
+export function matches({ versions, ...pattern }: Pattern, difference: Difference, { version, ...circumstances }: Circumstances): boolean {
+  if (versions && version !== "emulation" && !versions.includes(version)) return false;
+  const facts: Record<string, unknown> = { ...difference, ...circumstances };
+  return Object.entries(pattern).every(([name, wanted]) =>
+    wanted instanceof RegExp ? wanted.test(String(facts[name])) : wanted === facts[name],
+  );
+}
