@@ -72,7 +72,7 @@ describe("objects that are refused", () => {
       { metadata: meta, roleRef: { apiGroup: "example.com", kind: "Group", name: "a" } },
       [
         'roleRef.apiGroup: Unsupported value: "example.com": supported values: "rbac.authorization.k8s.io"',
-        'roleRef.kind: Unsupported value: "Group": supported values: "ClusterRole", "Role"',
+        'roleRef.kind: Unsupported value: "Group": supported values: "Role", "ClusterRole"',
       ],
     ],
     [
