@@ -64,13 +64,17 @@ spec:
       containers: [{ name: box, image: ${BOX}, imagePullPolicy: Never, command: [echo, result] }]
 `;
 
-for (const released of [releases.first, releases.latest]) {
+for (const released of [releases.first, releases.second]) {
   const inHistory = await releaseInHistory(released);
   describe.skipIf(lacks(inHistory))(`a cluster of ${released}`, () => upgradeTests(released, []));
   describe.skipIf(lacks(inHistory, exhaustive))(`in test:all, one of ${released} with three control planes`, () =>
     upgradeTests(released, ["--control-planes=3"]),
   );
 }
+
+describe.skipIf(lacks(await releaseInHistory(releases.latest), exhaustive))(`in test:all, a cluster of ${releases.latest}`, () =>
+  upgradeTests(releases.latest, []),
+);
 
 function upgradeTests(released: string, flags: readonly string[]): void {
   let release: Release | undefined;
@@ -156,7 +160,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     expect(await running()).toEqual(pods);
   });
 
-  if (released === releases.latest)
+  if (released === releases.second)
     test("it is upgraded to the newest Kubernetes version in steps, with every object and container kept", async () => {
       const up = (version: string) =>
         cluster.kubun(["up", "--detach", `--data-dir=${cluster.dataDir}`, `--kubernetes-version=${version}`], { timeout: 180_000 });
