@@ -40,7 +40,7 @@ async function teller(host: Host, count: number): Promise<void> {
     protocol bgp peer { local as 64512; neighbor 10.9.0.1 as 64512; ${COMMON} ipv4 { import all; export where source = RTS_STATIC; next hop self; }; }`);
   await until(
     "BIRD has its routes",
-    () => host.ask("show route count", "bird.ctl"),
+    () => host.birdc("show route count", "bird.ctl"),
     (t) => t.includes(`${count} of`),
     120,
   );
@@ -72,14 +72,14 @@ async function learn(count: number, isOurs: boolean, from: Source): Promise<Figu
   const socket = isOurs ? "kubun.ctl" : "bird.ctl";
   await until(
     "a session",
-    () => learner.ask("show protocols", socket),
+    () => learner.birdc("show protocols", socket),
     (t) => t.includes("Established"),
     120,
   );
   const [began, before] = [performance.now(), usage(child.pid)];
   const since = () => (performance.now() - began) / 1000;
   const has = async (host: Host, at: string) =>
-    Number(/(\d+) of \d+ routes for (\d+) networks/.exec(await host.ask("show route count", at))?.[2] ?? 0);
+    Number(/(\d+) of \d+ routes for (\d+) networks/.exec(await host.birdc("show route count", at))?.[2] ?? 0);
   // A listing of the kernel's routes would take its own time: the kernel counts them.
   const inKernel = async () => (await learner.run("cat", "/proc/net/fib_triestat")).match(/Prefixes:\s+(\d+)/)?.[1];
   const [table, kernel, told] = await Promise.all([

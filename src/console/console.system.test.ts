@@ -194,8 +194,8 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await go("#/networkpolicies.networking.k8s.io/kube-public/bare");
     await shows("Created");
     expect(await page.evaluate("[...document.querySelectorAll('.summary h2')].map((h) => h.textContent)")).not.toContain("Spec");
-    const careful = { securityContext: { runAsNonRoot: true }, containers: [{ name: "c", image: "i" }] };
-    await s.call("POST", "/api/v1/namespaces/default/pods", { metadata: { name: "careful" }, spec: careful });
+    const nonRootSpec = { securityContext: { runAsNonRoot: true }, containers: [{ name: "c", image: "i" }] };
+    await s.call("POST", "/api/v1/namespaces/default/pods", { metadata: { name: "careful" }, spec: nonRootSpec });
     await go("#/pods/default/careful");
     await shows("runAsNonRoot=true");
     await s.call("DELETE", "/api/v1/namespaces/default/pods/careful");
@@ -273,8 +273,8 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await shows('User "bob" cannot list resource "pods"');
     await shows("Nodes\n1");
     await go("#/nodes/-/n");
-    const obstacles = ["You may not patch nodes.", "You may not create pods/eviction.", "You may not delete nodes."];
-    await page.until(`[...document.querySelectorAll("button:disabled")].map((b) => b.title).join() === "${obstacles}"`);
+    const disabledReasons = ["You may not patch nodes.", "You may not create pods/eviction.", "You may not delete nodes."];
+    await page.until(`[...document.querySelectorAll("button:disabled")].map((b) => b.title).join() === "${disabledReasons}"`);
     await page.evaluate("sessionStorage.setItem('kubun-token', 'ann-1'); location.hash = '#/'; location.reload()");
     await shows("Pods\n1");
   });

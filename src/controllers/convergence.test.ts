@@ -214,7 +214,7 @@ async function put(cluster: Cluster, { of, object }: Fixture, change: object | u
   const labelled = { ...object.metadata, labels: { ...object.metadata.labels, ...metadata?.labels } };
   // Keep the spec fields of other writers, as the API server keeps a PVC's volumeName.
   const spec = (o: object) => (o as { spec?: object }).spec;
-  const made = present
+  const stored = present
     ? await all.update({
         ...present,
         ...next,
@@ -222,7 +222,7 @@ async function put(cluster: Cluster, { of, object }: Fixture, change: object | u
         metadata: { ...present.metadata, labels: labelled.labels },
       } as KubeObject)
     : await all.create({ ...next, metadata: labelled } as KubeObject);
-  if (next.status) await all.updateStatus({ ...made, status: next.status } as KubeObject);
+  if (next.status) await all.updateStatus({ ...stored, status: next.status } as KubeObject);
 }
 
 const settings = { rootCaPem: "-----BEGIN CERTIFICATE-----" };

@@ -114,8 +114,8 @@ describe("garbage collection", () => {
   test("deletes dependents whose owner never existed or was recreated", async () => {
     const api = await cluster("garbage-collector-controller");
     const { make } = await family(api);
-    const stranger = { ...ref(deployments as Collection, { metadata: { name: "d", uid: "another" } }) };
-    await make(configMaps as Collection, "stale", [stranger]);
+    const staleOwner = { ...ref(deployments as Collection, { metadata: { name: "d", uid: "another" } }) };
+    await make(configMaps as Collection, "stale", [staleOwner]);
     await make(configMaps as Collection, "ghost", [ref(configMaps as Collection, { metadata: { name: "none", uid: "none" } })]);
     await until(
       "both gone",
@@ -191,14 +191,17 @@ describe("a namespace", () => {
   test("that is recreated keeps its contents, even if the cache is stale", async () => {
     const api = new MemoryApi();
     for (const of of [configMaps, pods, namespaces]) api.resources.push(of);
-    const doomed = await resource(api, namespaces).create(space("default"));
+    const deletedNamespace = await resource(api, namespaces).create(space("default"));
     await resource(api, configMaps, "default").create({ metadata: { name: "new" } });
     const list = api.list.bind(api);
     // The first list is from before the deletion finished.
     api.list = async <T>(target: Target, options?: ListOptions) => {
       const found = await list<T>(target, options);
       if (target.resource !== "namespaces") return found;
-      const old = { ...doomed, metadata: { ...doomed.metadata, uid: "old", deletionTimestamp: "2026-01-01T00:00:00Z" } };
+      const old = {
+        ...deletedNamespace,
+        metadata: { ...deletedNamespace.metadata, uid: "old", deletionTimestamp: "2026-01-01T00:00:00Z" },
+      };
       return { ...found, items: [{ ...old, status: { phase: "Terminating" } }] as T[] };
     };
     const manager = new ControllerManager({ transport: api, controllers: ["namespace-controller"] });

@@ -94,8 +94,8 @@ describe("the node controller", () => {
     const clock = new SimulatedClock(now);
     const api = new MemoryApi(clock);
     for (const [i, status] of ready.entries()) {
-      const made = await resource(api, nodes).create({ ...node(), metadata: { name: `n${i}` } });
-      await resource(api, nodes).updateStatus({ ...made, status: node(status).status });
+      const created = await resource(api, nodes).create({ ...node(), metadata: { name: `n${i}` } });
+      await resource(api, nodes).updateStatus({ ...created, status: node(status).status });
     }
     const manager = new ControllerManager({ transport: api, controllers: ["node-lifecycle-controller"], clock });
     running.push(manager);

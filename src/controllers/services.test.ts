@@ -60,8 +60,8 @@ test("EndpointSlices follow Endpoints written by hand while their Service has no
   const db = await resource(api, services, "default").create({ metadata: { name: "db" }, spec: { ports: [{ port: 5432 }] } });
   for (const name of ["db", "lock"])
     await all.create({ metadata: { name }, subsets: [{ addresses: [{ ip: "10.1.1.1" }], ports: [{ port: 5432 }] }] });
-  const [made] = await until("a slice", async () => (await slices.list()).items.length > 0 && (await slices.list()).items);
-  expect(made).toMatchObject({ endpoints: [{ addresses: ["10.1.1.1"] }], ports: [{ port: 5432 }] });
+  const [created] = await until("a slice", async () => (await slices.list()).items.length > 0 && (await slices.list()).items);
+  expect(created).toMatchObject({ endpoints: [{ addresses: ["10.1.1.1"] }], ports: [{ port: 5432 }] });
   await resource(api, services, "default").update({ ...db, spec: { ...db.spec, selector: { app: "db" } } });
   await until("its end", async () => (await slices.list()).items.length === 0);
 });
@@ -119,11 +119,13 @@ test("a PDB reports an unknown scale, and a pod with two PDBs gets a warning", a
     const found = (await api.list<coreV1.Event>(coreEvents)).items.filter((e) => e.type === "Warning");
     return new Set(found.map((e) => e.reason)).size === 2 && found;
   });
-  const says = (reason: string) => reported.find((e) => e.reason === reason)?.message;
-  expect(says("CalculateExpectedPodCountFailed")).toBe(
+  const messageOf = (reason: string) => reported.find((e) => e.reason === reason)?.message;
+  expect(messageOf("CalculateExpectedPodCountFailed")).toBe(
     'Failed to calculate the number of expected pods: no matches for kind "Thing" in version "example.com/v1"',
   );
-  expect(says("MultiplePodDisruptionBudgets")).toBe('Pod "default"/"a" matches multiple PodDisruptionBudgets, so it can\'t be evicted.');
+  expect(messageOf("MultiplePodDisruptionBudgets")).toBe(
+    'Pod "default"/"a" matches multiple PodDisruptionBudgets, so it can\'t be evicted.',
+  );
 });
 
 test("LoadBalancer Services get unique addresses, which are reused after their deletion", async () => {

@@ -179,7 +179,7 @@ export const kubelet =
   async ({ api, clock }: Cluster): Promise<void> => {
     for (const pod of api.all<core.Pod>(pods)) {
       const { namespace, name = "", deletionTimestamp } = pod.metadata;
-      const mine = resource(api, pods, namespace);
+      const podClient = resource(api, pods, namespace);
       const time = timestamp(clock.now());
       const status = (phase: core.PodPhase, ready: "True" | "False"): core.Pod => ({
         ...pod,
@@ -188,11 +188,11 @@ export const kubelet =
       const isOver = pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed";
       try {
         if (deletionTimestamp) {
-          if (!isOver && pod.spec.nodeName) await mine.updateStatus(status("Failed", "False"));
-          await mine.delete(name, { gracePeriodSeconds: 0 });
-        } else if (!pod.spec.nodeName) await mine.update({ ...pod, spec: { ...pod.spec, nodeName: nodeFor(pod) } });
-        else if (!pod.status?.phase) await mine.updateStatus(status("Running", "True"));
-        else if (!isOver && end(pod)) await mine.updateStatus(status(end(pod)!, "False"));
+          if (!isOver && pod.spec.nodeName) await podClient.updateStatus(status("Failed", "False"));
+          await podClient.delete(name, { gracePeriodSeconds: 0 });
+        } else if (!pod.spec.nodeName) await podClient.update({ ...pod, spec: { ...pod.spec, nodeName: nodeFor(pod) } });
+        else if (!pod.status?.phase) await podClient.updateStatus(status("Running", "True"));
+        else if (!isOver && end(pod)) await podClient.updateStatus(status(end(pod)!, "False"));
       } catch (error) {
         if (!isNotFound(error)) throw error;
       }

@@ -132,12 +132,12 @@ function finalState(cluster: Cluster, { of }: Scenario): unknown {
 }
 
 async function begin(scenario: Scenario, spec: object, lifetime?: number): Promise<Cluster> {
-  let most = 0;
+  let peak = 0;
   const cluster: Cluster = new Cluster(scenario.controllers, {}, ({ list: _, ...c }) => {
     const [owner] = cluster.list(scenario.of);
-    if (owner) most = Math.max(scenario.maxPods(owner), recentMaxPods(cluster, scenario));
+    if (owner) peak = Math.max(scenario.maxPods(owner), recentMaxPods(cluster, scenario));
     const running = cluster.list(pods).filter(isActive).length;
-    return running > most ? `${running} pods, and ${most} are allowed (${c.writes} writes)` : undefined;
+    return running > peak ? `${running} pods, and ${peak} are allowed (${c.writes} writes)` : undefined;
   });
   for (const [of, object] of scenario.world ?? []) await resource(cluster.api, of, object.metadata.namespace).create(object);
   await cluster.start(lifetime);
@@ -178,8 +178,8 @@ for (const [name, scenario] of Object.entries(scenarios)) {
     // A short run crashes after every write. In a long run, the seed selects the crash points.
     const stride = Math.ceil(writes / CRASH_POINTS);
     for (let lifetime = 1 + (seed % stride); lifetime < writes; lifetime += stride) {
-      const { end, created: made } = await whole(lifetime);
-      expect({ lifetime, end, created: made }).toEqual({ lifetime, ...wanted });
+      const { end, created: creations } = await whole(lifetime);
+      expect({ lifetime, end, created: creations }).toEqual({ lifetime, ...wanted });
     }
   });
 
@@ -257,14 +257,16 @@ test("a CronJob whose controller dies between any two writes has one Job for eac
         if (cluster.isDead) await cluster.restart();
         cluster.clock.advance(5000);
       }
-      const made = cluster.api.writes.filter((w) => w.verb === "create" && w.target.resource === "jobs").map((w) => w.object.metadata.name);
-      return { made, pods: created(cluster), writes: cluster.writes };
+      const creations = cluster.api.writes
+        .filter((w) => w.verb === "create" && w.target.resource === "jobs")
+        .map((w) => w.object.metadata.name);
+      return { creations, pods: created(cluster), writes: cluster.writes };
     } finally {
       await cluster.stop();
     }
   };
   const { writes, ...wanted } = await runs();
-  expect([wanted.made.length, wanted.pods]).toEqual([3, 3]);
+  expect([wanted.creations.length, wanted.pods]).toEqual([3, 3]);
   for (let lifetime = 1; lifetime < writes; lifetime += 2) {
     const { writes: _, ...found } = await runs(lifetime);
     expect({ lifetime, ...found }).toEqual({ lifetime, ...wanted });
@@ -279,13 +281,13 @@ test("a deleted Deployment leaves no dependents, whenever the controllers crash"
     for (const of of [deployments, replicaSets, pods] as Collection[]) cluster.api.resources.push(of);
     await cluster.start();
     try {
-      const mine = resource(cluster.api, deployments, NAMESPACE);
-      await mine.create({ metadata: { name: "web" }, spec: scenario.specs[0] as apps.DeploymentSpec });
+      const deploymentClient = resource(cluster.api, deployments, NAMESPACE);
+      await deploymentClient.create({ metadata: { name: "web" }, spec: scenario.specs[0] as apps.DeploymentSpec });
       for (let step = Math.floor(random() * 12); step > 0; step--) {
         await cluster.run(Math.floor(random() * 10));
         await kubelet()(cluster);
       }
-      await mine.delete("web", { propagationPolicy: random() < 0.5 ? "Foreground" : "Background" });
+      await deploymentClient.delete("web", { propagationPolicy: random() < 0.5 ? "Foreground" : "Background" });
       for (let life = 1; life <= 3; life++) {
         await cluster.restart(1 + Math.floor(random() * 4));
         await cluster.settle(kubelet());

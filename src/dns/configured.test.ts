@@ -8,7 +8,7 @@ import { testPki } from "../testing/certificates.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
 import { DnsServer } from "./mod.ts";
-import { ask, data, FakeUpstream, service, slice } from "./testing.ts";
+import { data, FakeUpstream, sendQuery, service, slice } from "./testing.ts";
 
 const a = (name: string, ip: string, ttl = 60) => ({ type: "A" as const, name, ttl, data: ip });
 
@@ -66,7 +66,7 @@ test("a stub domain is forwarded to its own servers, and excepted names are not 
       forward . 127.0.0.1:${rest.port} { except private.test }
     }`);
   const answerOf = async (name: string) => {
-    const answer = await ask(port, name, "A");
+    const answer = await sendQuery(port, name, "A");
     return answer.rcode === "NOERROR" ? `${answer.answers![0]!.name} ${data(answer)}` : answer.rcode;
   };
   expect(await answerOf("git.corp.test")).toBe("git.corp.test 192.0.2.1");
@@ -75,25 +75,25 @@ test("a stub domain is forwarded to its own servers, and excepted names are not 
   expect(await answerOf("shop.test")).toBe("shop.test 10.96.0.7");
   expect(await answerOf("web.default.svc.cluster.local")).toBe("web.default.svc.cluster.local 10.96.0.7");
   expect(await answerOf("x.private.test")).toBe("SERVFAIL");
-  expect(data(await ask(port, "9.2.0.192.in-addr.arpa", "PTR"))).toEqual(["printer.test", "scanner.test"]);
+  expect(data(await sendQuery(port, "9.2.0.192.in-addr.arpa", "PTR"))).toEqual(["printer.test", "scanner.test"]);
   expect([corp.queries, rest.queries]).toEqual([["udp git.corp.test A"], ["udp www.test A"]]);
 });
 
 test("zone transfers are refused", async () => {
   const port = await start(". {\n kubernetes cluster.local\n}");
-  for (const type of ["AXFR", "IXFR"] as const) expect((await ask(port, "cluster.local", type)).rcode).toBe("REFUSED");
+  for (const type of ["AXFR", "IXFR"] as const) expect((await sendQuery(port, "cluster.local", type)).rcode).toBe("REFUSED");
 });
 
 test("serve_stale returns an expired response at once while refreshing it, for the configured duration", async () => {
   const [up] = upstreams as [FakeUpstream];
   up.answers.set("old.test A", { answers: [a("old.test", "192.0.2.1", 1)] });
   const port = await start(`. {\n forward . 127.0.0.1:${up.port}\n cache {\n success 1000 60 0\n serve_stale 1h immediate\n }\n}`);
-  expect(data(await ask(port, "old.test", "A"))).toEqual(["192.0.2.1"]);
+  expect(data(await sendQuery(port, "old.test", "A"))).toEqual(["192.0.2.1"]);
   up.answers.set("old.test A", { answers: [a("old.test", "192.0.2.2")] });
   await Bun.sleep(1100);
-  const stale = await ask(port, "old.test", "A");
+  const stale = await sendQuery(port, "old.test", "A");
   expect([data(stale), stale.answers![0]]).toMatchObject([["192.0.2.1"], { ttl: 0 }]);
-  await until("the new answer", async () => data(await ask(port, "old.test", "A"))[0] === "192.0.2.2");
+  await until("the new answer", async () => data(await sendQuery(port, "old.test", "A"))[0] === "192.0.2.2");
 });
 
 test("DNS over TLS reuses one connection, and verifies the server name", async () => {
@@ -105,15 +105,15 @@ test("DNS over TLS reuses one connection, and verifies the server name", async (
   const by = (zone: string, name: string) =>
     `${zone} {\n forward . tls://127.0.0.1:${secure.port} {\n tls ca.pem\n tls_servername ${name}\n }\n}\n`;
   const port = await start(by(".", "localhost") + by("other.test", "other.test"));
-  for (const name of ["one.test", "two.test"]) expect(data(await ask(port, name, "A"))).toEqual(["192.0.2.5"]);
-  expect((await ask(port, "x.other.test", "A")).rcode).toBe("SERVFAIL");
+  for (const name of ["one.test", "two.test"]) expect(data(await sendQuery(port, name, "A"))).toEqual(["192.0.2.5"]);
+  expect((await sendQuery(port, "x.other.test", "A")).rcode).toBe("SERVFAIL");
   expect(secure.queries).toEqual(["tls one.test A", "tls two.test A"]);
 });
 
 test("a changed Corefile is reloaded, unless it is invalid", async () => {
   const hosts = (ip: string) => `. {\n hosts {\n ${ip} x.test\n }\n}`;
   const port = await start(hosts("192.0.2.1"));
-  const is = (ip: string) => async () => data(await ask(port, "x.test", "A"))[0] === ip;
+  const is = (ip: string) => async () => data(await sendQuery(port, "x.test", "A"))[0] === ip;
   expect(await is("192.0.2.1")()).toBe(true);
   writeFileSync(join(directory, "Corefile"), `${hosts("192.0.2.2")}\n# longer`);
   await until("the new address", is("192.0.2.2"));
@@ -128,7 +128,7 @@ test("the CoreDNS ConfigMap applies while it exists, and an invalid one gets an 
     metadata: { name: "coredns", namespace: "kube-system" },
     data: { Corefile: corefile, NodeHosts: "192.0.2.3 node.test" },
   });
-  const rcode = async () => (await ask(port, "node.test", "A")).rcode;
+  const rcode = async () => (await sendQuery(port, "node.test", "A")).rcode;
   expect(await rcode()).toBe("SERVFAIL");
   await all.create(put(".:53 {\n hosts /etc/coredns/NodeHosts {\n fallthrough\n }\n}"));
   await until("the names of the ConfigMap", async () => (await rcode()) === "NOERROR");

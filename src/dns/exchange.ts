@@ -82,7 +82,7 @@ const noEdnsRcodes: readonly number[] = [Rcode.FORMERR, Rcode.NOTIMP];
 /** The server's response. Throws when none comes in `ms` milliseconds. */
 export async function exchange(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
   const isStream = to.tcp || to.tls !== undefined;
-  const send = (how: Question) => (isStream ? overStream(to, how, ms) : overUdp(to, how, ms));
+  const send = (request: Question) => (isStream ? overStream(to, request, ms) : overUdp(to, request, ms));
   let response = await send(question);
   if (noEdnsRcodes.includes(response[3]! & 15)) response = await send({ ...question, plain: true });
   if (response.length === 12) throw new Error(`${to.host}:${to.port} rejected the query as malformed`);

@@ -143,7 +143,7 @@ export class Relay {
   async #pass(message: Buffer, answer: (message: Buffer) => void): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, 3000);
-    const onward = await Bun.udpSocket({
+    const upstreamSocket = await Bun.udpSocket({
       connect: { hostname: "127.0.0.1", port: this.to },
       socket: {
         data: (_, found) => {
@@ -153,10 +153,10 @@ export class Relay {
         error: () => resolve(),
       },
     });
-    onward.send(message);
+    upstreamSocket.send(message);
     await promise;
     clearTimeout(timer);
-    onward.close();
+    upstreamSocket.close();
   }
 
   [Symbol.dispose](): void {
@@ -167,7 +167,7 @@ export class Relay {
 export type Decoded = Packet & { rcode: string; flag_tc: boolean; flag_aa: boolean };
 
 /** Asks once over UDP; rejects after 20 seconds. */
-export async function ask(
+export async function sendQuery(
   port: number,
   name: string,
   type: RecordType,

@@ -9,7 +9,7 @@ import { untilTrue } from "../testing/until.ts";
 import { DnsServer } from "./mod.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 import { parseResolvConf } from "./resolv-conf.ts";
-import { ask, data, FakeUpstream, Relay } from "./testing.ts";
+import { data, FakeUpstream, Relay, sendQuery } from "./testing.ts";
 
 const a = (name: string, ip: string, ttl = 60) => ({ type: "A" as const, name, ttl, data: ip });
 
@@ -33,7 +33,7 @@ describe("upstream servers", () => {
       failing.answers.set("x.test A", { rcode: "SERVFAIL" });
       good.answers.set("x.test A", { answers: [a("x.test", "192.0.2.1")] });
       await using s = await serve({ upstreams: [silent, failing, good].map((u) => ({ host: "127.0.0.1", port: u.port })) });
-      expect(data(await ask(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
+      expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
     } finally {
       for (const u of [silent, failing, good]) u.stop();
     }
@@ -43,8 +43,8 @@ describe("upstream servers", () => {
     const port = freePort();
     await using s = await serve({ listen: [{ host: "127.0.0.1", port }], upstreams: [{ host: "127.0.0.1", port }] });
     const began = performance.now();
-    expect((await ask(s.port, "x.test", "A")).rcode).toBe("SERVFAIL");
-    expect((await ask(s.port, "y.test", "A")).rcode).toBe("SERVFAIL");
+    expect((await sendQuery(s.port, "x.test", "A")).rcode).toBe("SERVFAIL");
+    expect((await sendQuery(s.port, "y.test", "A")).rcode).toBe("SERVFAIL");
     expect(performance.now() - began).toBeLessThan(10_000);
   });
 
@@ -53,31 +53,31 @@ describe("upstream servers", () => {
     try {
       writeFileSync(join(directory, "resolv.conf"), "# nothing\nsearch example.com\noptions ndots:5\n");
       await using s = await serve({ resolvConf: join(directory, "resolv.conf") });
-      expect((await ask(s.port, "x.test", "A")).rcode).toBe("SERVFAIL");
+      expect((await sendQuery(s.port, "x.test", "A")).rcode).toBe("SERVFAIL");
     } finally {
       rmSync(directory, { recursive: true });
     }
   });
 
   const resolver = async (address: string, options: { host?: string; port?: number } = {}) => {
-    const made = await FakeUpstream.start(options.port, options.host);
-    for (const name of ["x.test", "y.test"]) made.answers.set(`${name} A`, { answers: [a(name, address)] });
-    return Object.assign(made, { [Symbol.dispose]: () => made.stop() });
+    const server = await FakeUpstream.start(options.port, options.host);
+    for (const name of ["x.test", "y.test"]) server.answers.set(`${name} A`, { answers: [a(name, address)] });
+    return Object.assign(server, { [Symbol.dispose]: () => server.stop() });
   };
 
   test("are reached at IPv6 addresses, over UDP and TCP", async () => {
     using six = await resolver("192.0.2.6", { host: "::1" });
     six.answers.set("long.test A", { answers: [a("long.test", "192.0.2.7")], truncate: true });
     await using s = await serve({ upstreams: [{ host: "::1", port: six.port }] });
-    expect(data(await ask(s.port, "x.test", "A"))).toEqual(["192.0.2.6"]);
-    expect(data(await ask(s.port, "long.test", "A"))).toEqual(["192.0.2.7"]);
+    expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.6"]);
+    expect(data(await sendQuery(s.port, "long.test", "A"))).toEqual(["192.0.2.7"]);
   });
 
   test("without EDNS support are queried without it", async () => {
     using old = await resolver("192.0.2.1");
     old.rejectsEdns = true;
     await using s = await serve({ upstreams: [{ host: "127.0.0.1", port: old.port }] });
-    expect(data(await ask(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
+    expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
   });
 
   test("are replaced as soon as resolv.conf changes, also for cached names", async () => {
@@ -88,16 +88,16 @@ describe("upstream servers", () => {
       using office = await resolver("198.51.100.1");
       writeFileSync(file, `nameserver 127.0.0.1:${home.port}\n`);
       await using s = await serve({ resolvConf: file });
-      expect(data(await ask(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
+      expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
       // As NetworkManager does it.
       writeFileSync(`${file}.new`, `nameserver 127.0.0.1:${office.port}\noptions use-vc\n`);
       renameSync(`${file}.new`, file);
-      await untilTrue(async () => data(await ask(s.port, "x.test", "A"))[0] === "198.51.100.1");
+      await untilTrue(async () => data(await sendQuery(s.port, "x.test", "A"))[0] === "198.51.100.1");
       expect(office.queries).toEqual(["tcp x.test A"]);
       // Cached names are still served while the host is offline.
       rmSync(file);
-      await untilTrue(async () => (await ask(s.port, "new.test", "A")).rcode === "SERVFAIL");
-      expect(data(await ask(s.port, "x.test", "A"))).toEqual(["198.51.100.1"]);
+      await untilTrue(async () => (await sendQuery(s.port, "new.test", "A")).rcode === "SERVFAIL");
+      expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["198.51.100.1"]);
     } finally {
       rmSync(directory, { recursive: true });
     }
@@ -108,16 +108,16 @@ describe("upstream servers", () => {
     using second = await resolver("192.0.2.2");
     first.silent = true;
     await using s = await serve({ upstreams: [first, second].map(({ port }) => ({ host: "127.0.0.1", port })), cacheTtl: 0 });
-    expect(data(await ask(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
+    expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
     await untilTrue(async () => {
       const began = performance.now();
-      expect(data(await ask(s.port, "y.test", "A"))).toEqual(["192.0.2.2"]);
+      expect(data(await sendQuery(s.port, "y.test", "A"))).toEqual(["192.0.2.2"]);
       expect(performance.now() - began).toBeLessThan(700);
       // Continue past the first backoff.
       return second.queries.length > 30;
     });
     first.silent = false;
-    await untilTrue(async () => data(await ask(s.port, "x.test", "A"))[0] === "192.0.2.1");
+    await untilTrue(async () => data(await sendQuery(s.port, "x.test", "A"))[0] === "192.0.2.1");
   });
 
   test("that later start to forward to this server are detected and skipped", async () => {
@@ -125,12 +125,12 @@ describe("upstream servers", () => {
     using other = await resolver("192.0.2.2");
     using between = await Relay.start(other.port);
     await using s = await serve({ upstreams: [between, good].map(({ port }) => ({ host: "127.0.0.1", port })), cacheTtl: 0 });
-    expect(data(await ask(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
+    expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
     between.to = s.port;
-    expect(data(await ask(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
+    expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
     await untilTrue(async () => {
       const began = performance.now();
-      await ask(s.port, "y.test", "A");
+      await sendQuery(s.port, "y.test", "A");
       return performance.now() - began < 200;
     });
     expect(good.queries.length).toBeGreaterThan(1);

@@ -196,10 +196,10 @@ class Writer {
     this.#limit = limit;
     scratch.set(query.question, 12);
     this.at = 12 + query.question.length;
-    for (let rest = query.name, here = 12; rest !== ""; ) {
-      this.#names.set(rest, here);
+    for (let rest = query.name, offset = 12; rest !== ""; ) {
+      this.#names.set(rest, offset);
       const dot = rest.indexOf(".");
-      here += dot + 1;
+      offset += dot + 1;
       rest = dot < 0 ? "" : rest.slice(dot + 1);
     }
   }
@@ -312,8 +312,8 @@ function sizeOf(d: RecordData): number {
  * additional record does not.
  */
 export function encodeReply(query: Query, reply: Reply, limit: number): Uint8Array {
-  const room = limit - (query.edns ? OPT_BYTES : 0);
-  const w = new Writer(Math.max(room, 12 + query.question.length), query);
+  const available = limit - (query.edns ? OPT_BYTES : 0);
+  const w = new Writer(Math.max(available, 12 + query.question.length), query);
   let truncated = false;
   const counts = [0, 0, 0];
   [reply.answers, reply.authorities ?? [], reply.additionals ?? []].forEach((section, i) => {

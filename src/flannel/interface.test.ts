@@ -93,8 +93,8 @@ describe("the external interface", () => {
   });
 
   test("is the one with the route to an address, and uses that route's source address", () => {
-    const wayThere = { ...route("eth0", "IPv4", "192.168.1.1"), dst: "203.0.113.9", prefsrc: "192.168.1.5" };
-    expect(chosen({ canReach: "203.0.113.9" }, ["IPv4"], { ...host, canReachRoute: wayThere })).toBe("eth0 192.168.1.5 192.168.1.5");
+    const routeToTarget = { ...route("eth0", "IPv4", "192.168.1.1"), dst: "203.0.113.9", prefsrc: "192.168.1.5" };
+    expect(chosen({ canReach: "203.0.113.9" }, ["IPv4"], { ...host, canReachRoute: routeToTarget })).toBe("eth0 192.168.1.5 192.168.1.5");
     expect(chosen({ canReach: "203.0.113.9" })).toContain("couldn't lookup route to 203.0.113.9");
   });
 

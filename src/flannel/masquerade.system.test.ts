@@ -45,15 +45,15 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("masquerade", () => {
     await network.router("address add 10.244.3.10/32 dev lo");
     await b.run("ip", "route", "add", "10.244.3.0/24", "via", "10.244.1.0", "dev", "flannel.1", "onlink");
     const outside = (url: string) => network.run("curl", "-sS", "--max-time", "5", url);
-    const ask = (url: string) => ["curl", "-sS", "--max-time", "5", url] as const;
+    const curl = (url: string) => ["curl", "-sS", "--max-time", "5", url] as const;
     expect({
-      "pod to pod": await a.pod(...ask("http://10.244.2.10")),
-      "pod to pod, IPv6": await a.pod(...ask("http://[fd44:2::10]")),
-      "pod to pod, by way of another host": await b.pod(...ask("http://10.244.3.10")),
-      "pod to the world": await a.pod(...ask("http://10.9.0.254")),
-      "pod to the world, IPv6": await a.pod(...ask("http://[fd09::fe]")),
-      "host to another's pod": await a.run(...ask("http://10.244.2.10")),
-      "host to another's pod, IPv6": await a.run(...ask("http://[fd44:2::10]")),
+      "pod to pod": await a.pod(...curl("http://10.244.2.10")),
+      "pod to pod, IPv6": await a.pod(...curl("http://[fd44:2::10]")),
+      "pod to pod, by way of another host": await b.pod(...curl("http://10.244.3.10")),
+      "pod to the world": await a.pod(...curl("http://10.9.0.254")),
+      "pod to the world, IPv6": await a.pod(...curl("http://[fd09::fe]")),
+      "host to another's pod": await a.run(...curl("http://10.244.2.10")),
+      "host to another's pod, IPv6": await a.run(...curl("http://[fd44:2::10]")),
       "the world to a pod of the host": await outside("http://10.244.1.10"),
       "the world to a pod of the host, IPv6": await outside("http://[fd44:1::10]"),
       "the world to a pod of another": await outside("http://10.244.2.10"),

@@ -90,13 +90,13 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   /** Each network with its setup, which may still be running after a test's timeout. */
-  static readonly #made = new Map<TestNetwork, Promise<void>>();
+  static readonly #instances = new Map<TestNetwork, Promise<void>>();
 
   /** @param links the link of each host: [0, 0, 1] are two neighbours, and one behind the router */
   static async make(links: readonly number[]): Promise<TestNetwork> {
     const network = new TestNetwork(links);
     const ready = network.#setUp(links);
-    TestNetwork.#made.set(network, ready);
+    TestNetwork.#instances.set(network, ready);
     try {
       await ready;
     } catch (error) {
@@ -108,7 +108,7 @@ export class TestNetwork implements AsyncDisposable {
 
   /** Removes all networks, including partly created ones. */
   static async disposeAll(): Promise<void> {
-    for (const network of [...TestNetwork.#made.keys()]) await network[Symbol.asyncDispose]();
+    for (const network of [...TestNetwork.#instances.keys()]) await network[Symbol.asyncDispose]();
   }
 
   /** The router's namespace. */
@@ -191,8 +191,8 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await TestNetwork.#made.get(this)?.catch(() => {});
-    TestNetwork.#made.delete(this);
+    await TestNetwork.#instances.get(this)?.catch(() => {});
+    TestNetwork.#instances.delete(this);
     for (const netns of this.#namespaces) await run(["ip", "netns", "delete", netns]);
   }
 }

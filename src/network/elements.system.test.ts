@@ -158,9 +158,9 @@ describe.skipIf(lacks("root", "ip", "nft"))("set elements over netlink", () => {
       await nft.applyScripts([script]);
       return (await nft.list(id))!.split("\n").sort();
     };
-    const made = await make();
-    expect(made).toContain("\t\ttype filter hook input priority 0; policy accept;");
-    expect(await make()).toEqual(made);
+    const listing = await make();
+    expect(listing).toContain("\t\ttype filter hook input priority 0; policy accept;");
+    expect(await make()).toEqual(listing);
   });
 
   test("the nft program is used for unsupported types, and if netlink is unavailable", async () => {

@@ -5,7 +5,7 @@ import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
 import { compareQuantity } from "../api/quantity.ts";
 import { localPathOf } from "../api/rules/local-volumes.ts";
-import { volumeAnnotations as note, storageClassOf } from "../api/rules/volumes.ts";
+import { storageClassOf, volumeAnnotations } from "../api/rules/volumes.ts";
 import { PROVISIONER } from "./settings.ts";
 
 const HOSTNAME_LABEL = "kubernetes.io/hostname";
@@ -18,8 +18,8 @@ export function shouldProvision({ metadata, spec }: core.PersistentVolumeClaim, 
   return (
     !spec.volumeName &&
     !metadata.deletionTimestamp &&
-    annotations[note.provisioner] === PROVISIONER &&
-    annotations[note.selectedNode] === node
+    annotations[volumeAnnotations.provisioner] === PROVISIONER &&
+    annotations[volumeAnnotations.selectedNode] === node
   );
 }
 
@@ -51,7 +51,7 @@ export function volumeFor(
 ): core.PersistentVolume {
   const { namespace, name, uid, resourceVersion } = claim.metadata;
   return {
-    metadata: { name: volumeName(claim), annotations: { [note.provisionedBy]: PROVISIONER } },
+    metadata: { name: volumeName(claim), annotations: { [volumeAnnotations.provisionedBy]: PROVISIONER } },
     spec: {
       capacity: { storage: claim.spec.resources?.requests?.storage ?? "0" },
       accessModes: claim.spec.accessModes,
@@ -73,7 +73,11 @@ export function volumeFor(
  */
 export function isBelow(volume: core.PersistentVolume, root: string): boolean {
   const { name = "", annotations } = volume.metadata;
-  return annotations?.[note.provisionedBy] === PROVISIONER && /^pvc-[\w-]+$/.test(name) && localPathOf(volume, root) === join(root, name);
+  return (
+    annotations?.[volumeAnnotations.provisionedBy] === PROVISIONER &&
+    /^pvc-[\w-]+$/.test(name) &&
+    localPathOf(volume, root) === join(root, name)
+  );
 }
 
 /** The path is not enough: machines have the same paths, and a data directory can be moved. */

@@ -22,12 +22,12 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
   let proxy: InstanceType<typeof KubeProxy>;
 
   const sliceOf = (name: string, ips: string[]) => {
-    const made = slice(
+    const base = slice(
       name,
       ips.map((ip) => ({ ip })),
       ports,
     );
-    return { ...made, metadata: { ...made.metadata, name: `${name}-${made.addressType.toLowerCase()}` } };
+    return { ...base, metadata: { ...base.metadata, name: `${name}-${base.addressType.toLowerCase()}` } };
   };
   const both = (pod: number) => [node.podIP(pod), node.podIPv6(pod)];
   /** A Service with a slice for each family, of these pods' addresses. */
@@ -43,10 +43,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
     await api.create({ ...services, ...inDefault }, service(name, { ports: [http, echo], ...spec }));
   };
   /** Retries until the response matches, because the proxy syncs asynchronously. */
-  const until = async (answer: string, ask: () => Promise<string>) => {
+  const until = async (answer: string, request: () => Promise<string>) => {
     const end = performance.now() + 10_000;
     for (;;) {
-      const got = await ask().catch((e: Error) => e.message);
+      const got = await request().catch((e: Error) => e.message);
       if (got.includes(answer)) return;
       if (performance.now() > end) expect(got).toContain(answer);
     }

@@ -16,10 +16,10 @@ const withoutEffect: Record<string, string> = {
   "Endpoint.deprecatedTopology": "is for versions before v1",
 };
 
-const sources = packages.flatMap((room) =>
-  readdirSync(join(root, room), { recursive: true, encoding: "utf8" })
+const sources = packages.flatMap((directory) =>
+  readdirSync(join(root, directory), { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".ts") && !/test(ing)?\.ts$|^gen/.test(file))
-    .map((file) => readFileSync(join(root, room, file), "utf8").replace(/^\s*(\/\/|\*|\/\*).*$/gm, "")),
+    .map((file) => readFileSync(join(root, directory, file), "utf8").replace(/^\s*(\/\/|\*|\/\*).*$/gm, "")),
 );
 
 test("every field of Services and EndpointSlices is implemented, or listed as having no effect", () => {

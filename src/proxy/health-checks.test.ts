@@ -17,7 +17,7 @@ const balancer = (port: number): coreV1.Service =>
     healthCheckNodePort: port,
     ports: [{ port: 80, protocol: "TCP" }],
   });
-const ask = async (port: number) => {
+const probe = async (port: number) => {
   const answer = await fetch(`http://127.0.0.1:${port}/`);
   return [answer.status, answer.headers.get("X-Load-Balancing-Endpoint-Weight"), await answer.json()];
 };
@@ -35,15 +35,15 @@ test("a health check reports the number of ready local endpoints", async () => {
     serviceProxyHealthy: healthy,
   });
   set({ ip: "10.0.0.1" }, { ip: "10.0.0.2" }, { ip: "10.0.0.3", ready: false }, { ip: "10.0.0.4", node: "n2" });
-  expect(await ask(port)).toEqual([200, "2", body(2)]);
+  expect(await probe(port)).toEqual([200, "2", body(2)]);
   set({ ip: "10.0.0.4", node: "n2" });
-  expect(await ask(port)).toEqual([503, "0", body(0)]);
+  expect(await probe(port)).toEqual([503, "0", body(0)]);
   set({ ip: "10.0.0.1" });
   healthy = false;
-  expect(await ask(port)).toEqual([503, "1", body(1)]);
+  expect(await probe(port)).toEqual([503, "1", body(1)]);
   healthy = true;
   checks.set("default/web", undefined, undefined);
-  expect(await ask(port).catch(() => "refused")).toBe("refused");
+  expect(await probe(port).catch(() => "refused")).toBe("refused");
 });
 
 test("a port that is in use is reported once, and opened when it is free", async () => {
@@ -54,16 +54,16 @@ test("a port that is in use is reported once, and opened when it is free", async
   expect(failures).toEqual([`web ${port}`]);
   await other.stop(true);
   checks.retry();
-  expect((await ask(port))[0]).toBe(200);
+  expect((await probe(port))[0]).toBe(200);
 });
 
 test("only LoadBalancer Services with externalTrafficPolicy Local have a health check", () => {
-  const having = (spec: Partial<coreV1.ServiceSpec>) => {
+  const withSpec = (spec: Partial<coreV1.ServiceSpec>) => {
     const s = balancer(30_000);
     return healthCheckOf({ ...s, spec: { ...s.spec!, ...spec } }, [], "n1");
   };
-  expect(having({})).toEqual({ port: 30_000, endpoints: 0 });
-  expect([having({ type: "NodePort" }), having({ externalTrafficPolicy: "Cluster" }), having({ clusterIP: "None" })]).toEqual([
+  expect(withSpec({})).toEqual({ port: 30_000, endpoints: 0 });
+  expect([withSpec({ type: "NodePort" }), withSpec({ externalTrafficPolicy: "Cluster" }), withSpec({ clusterIP: "None" })]).toEqual([
     undefined,
     undefined,
     undefined,

@@ -21,11 +21,11 @@ export function healthCheckOf(
   if (!service || !port || type !== "LoadBalancer" || externalTrafficPolicy !== "Local" || !isProxied(service)) return undefined;
   // A dual-stack Service lists each pod once per family.
   const counts = ["IPv4", "IPv6"].map((family) => {
-    const here = slices
+    const local = slices
       .filter((s) => s.addressType === family)
       .flatMap((s) => s.endpoints ?? [])
       .filter((e) => e.nodeName === node && (e.conditions?.ready ?? true));
-    return new Set(here.map((e) => e.addresses[0])).size;
+    return new Set(local.map((e) => e.addresses[0])).size;
   });
   return { port, endpoints: Math.max(...counts) };
 }

@@ -90,11 +90,11 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
   }, 30_000);
 
   test("sends clients to endpoints that are meant for its zone, also when its node moves to another", async () => {
-    const made = sliceOf("near", 0, 1);
-    made.endpoints!.forEach((e, i) => {
+    const hinted = sliceOf("near", 0, 1);
+    hinted.endpoints!.forEach((e, i) => {
       e.hints = { forZones: [{ name: "ab"[i]! }] };
     });
-    await api.create({ ...endpointSlices, ...inDefault }, made);
+    await api.create({ ...endpointSlices, ...inDefault }, hinted);
     await api.create({ ...services, ...inDefault }, service("near", { clusterIP: "10.96.0.2", ports: [http] }));
     const who = () => Promise.all(Array.from({ length: 8 }, () => node.get(2, "10.96.0.2").then((t) => t.split(" ")[0])));
     await until(/^pod0/, 2, "10.96.0.2");
@@ -105,8 +105,8 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
   }, 30_000);
 
   test("sends an SCTP association to an endpoint", async () => {
-    const made = slice("sctp", [{ ip: node.podIP(0) }], [{ port: 9899, protocol: "SCTP" }]);
-    await api.create({ ...endpointSlices, ...inDefault }, made);
+    const hinted = slice("sctp", [{ ip: node.podIP(0) }], [{ port: 9899, protocol: "SCTP" }]);
+    await api.create({ ...endpointSlices, ...inDefault }, hinted);
     const ports = [{ port: 3868, protocol: "SCTP" } as coreV1.ServicePort];
     await api.create({ ...services, ...inDefault }, service("sctp", { clusterIP: "10.96.0.3", ports }));
     // An INIT from port 5555 to 3868 with its checksum, as it goes on the wire: the kernel need not know SCTP to pass it on.

@@ -35,9 +35,9 @@ describe.skipIf(lacks("root", "ip", "nft", "conntrack", "perl"))("Consistent has
 
   async function create(name: string, n: number, mode?: string, spec: Partial<coreV1.ServiceSpec> = {}): Promise<void> {
     const ports = protocols.map((protocol) => ({ name: protocol.toLowerCase(), protocol, port: 80, nodePort: 30000 + n }));
-    const made = service(name, { type: "NodePort", clusterIP: `10.96.0.${n}`, externalIPs: [`192.0.2.${n}`], ports, ...spec });
-    if (mode) made.metadata.annotations = { [LOAD_BALANCING_ANNOTATION]: mode };
-    await api.create({ ...services, ...inDefault }, made);
+    const base = service(name, { type: "NodePort", clusterIP: `10.96.0.${n}`, externalIPs: [`192.0.2.${n}`], ports, ...spec });
+    if (mode) base.metadata.annotations = { [LOAD_BALANCING_ANNOTATION]: mode };
+    await api.create({ ...services, ...inDefault }, base);
     const endpoints = backends.map((ip) => ({ ip }));
     await api.create({ ...endpointSlices, ...inDefault }, slice(name, endpoints, ports));
   }

@@ -11,9 +11,9 @@ const context = { family: "IPv4" as const, hasPods: true, maglev: new Maglev() }
 const addresses = (count: number) => Array.from({ length: count }, (_, i) => `10.244.${i % 10}.${2 + Math.floor(i / 10)}`);
 
 function web(annotation?: string, spec: Partial<coreV1.ServiceSpec> = {}): coreV1.Service {
-  const made = service("web", { clusterIP: "10.96.0.1", ports: [{ port: 80, nodePort: 30080 }], externalIPs: ["192.0.2.1"], ...spec });
-  if (annotation !== undefined) made.metadata.annotations = { [LOAD_BALANCING_ANNOTATION]: annotation };
-  return made;
+  const base = service("web", { clusterIP: "10.96.0.1", ports: [{ port: 80, nodePort: 30080 }], externalIPs: ["192.0.2.1"], ...spec });
+  if (annotation !== undefined) base.metadata.annotations = { [LOAD_BALANCING_ANNOTATION]: annotation };
+  return base;
 }
 
 function pieceOf(of: coreV1.Service, ips: readonly string[], fallback?: LoadBalancing) {

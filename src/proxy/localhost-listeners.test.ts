@@ -22,20 +22,20 @@ test("a TCP NodePort is forwarded while it has endpoints, as soon as its port is
   const listeners = new LocalhostListeners("IPv4", { clock: realClock, log: { error() {} } as unknown as Logger, metrics });
   const sync = (more: Partial<ServicePort>) =>
     listeners.sync([{ nodePort: holder.port, protocol: "tcp", cluster: [a], local: [b], ...more } as ServicePort]);
-  const ask = () => text(connect(holder.port, "127.0.0.1")).catch((error: NodeJS.ErrnoException) => error.code);
+  const probe = () => text(connect(holder.port, "127.0.0.1")).catch((error: NodeJS.ErrnoException) => error.code);
   try {
     await sync({});
-    expect([await ask(), failures]).toEqual(["holder", 1]);
+    expect([await probe(), failures]).toEqual(["holder", 1]);
     await holder.close();
     await sync({});
-    expect(await ask()).toBe("a");
+    expect(await probe()).toBe("a");
     await sync({ externalLocal: true });
-    expect(await ask()).toBe("b");
+    expect(await probe()).toBe("b");
     await sync({ cluster: [a, b], affinity: 600 });
-    expect(new Set(await Promise.all(Array.from({ length: 12 }, ask))).size).toBe(1);
+    expect(new Set(await Promise.all(Array.from({ length: 12 }, probe))).size).toBe(1);
     for (const unserved of [{ cluster: [] }, { protocol: "udp" as const }]) {
       await sync(unserved);
-      expect(await ask()).toBe("ECONNREFUSED");
+      expect(await probe()).toBe("ECONNREFUSED");
     }
   } finally {
     await Promise.all([listeners.sync([]), a.close(), b.close(), holder.close()]);

@@ -50,15 +50,15 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     }
   };
   const pod = (i: number, more: Partial<Backend> = {}): Backend => ({ ip: node.podIP(i), ...more });
-  const names = async (n: number, ask: () => Promise<string>) =>
-    (await Promise.all(Array.from({ length: n }, ask))).map((t) => t.split(" ")[0]!);
+  const names = async (n: number, request: () => Promise<string>) =>
+    (await Promise.all(Array.from({ length: n }, request))).map((t) => t.split(" ")[0]!);
   /**
    * Collects responders until all of `expected` have answered, in at most 300 connections. The choice is random: 20
    * connections would miss one of three pods once in a thousand runs.
    */
-  const spread = async (expected: string[], ask: () => Promise<string>) => {
+  const spread = async (expected: string[], request: () => Promise<string>) => {
     const seen = new Set<string>();
-    for (let i = 0; i < 30 && !expected.every((name) => seen.has(name)); i++) for (const name of await names(10, ask)) seen.add(name);
+    for (let i = 0; i < 30 && !expected.every((name) => seen.has(name)); i++) for (const name of await names(10, request)) seen.add(name);
     return [...seen].sort();
   };
   const ruleset = () => sh(...node.prefix("node"), "nft", "list", "table", "ip", tableName);

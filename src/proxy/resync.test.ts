@@ -66,9 +66,9 @@ const log = () => readFileSync(join(dir, "log"), "utf8").trim().split("\n");
 const metric = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, "m").exec(proxy.metrics.text())?.[1] ?? 0);
 const syncs = () => metric("kubeproxy_sync_proxy_rules_duration_seconds_count");
 const repairs = () => metric("kubun_proxy_drift_repairs_total");
-async function until(what: string, look: () => boolean): Promise<void> {
+async function until(what: string, condition: () => boolean): Promise<void> {
   const deadline = Date.now() + 60_000;
-  while (!look()) {
+  while (!condition()) {
     if (Date.now() > deadline) throw new Error(`not in time: ${what}`);
     await Bun.sleep(2);
   }
@@ -84,14 +84,14 @@ async function make(name: string, clusterIP: string): Promise<void> {
 
 test("a listing from before a sync does not become the baseline", async () => {
   hold("list");
-  const looking = proxy.resync();
+  const resyncing = proxy.resync();
   await until("the list begins", () => log().includes("list begins"));
   await make("a", "10.96.0.1");
   const before = syncs();
   clock.advance(1000);
   await until("the sync has ended", () => syncs() > before);
   release("list");
-  await looking;
+  await resyncing;
   await proxy.resync();
   await proxy.resync();
   expect(repairs()).toBe(0);
@@ -102,11 +102,11 @@ test("concurrent resyncs all wait for the repair", async () => {
   writeFileSync(join(dir, "table"), "changed by another program");
   hold("list");
   const lists = log().length;
-  const looks = [proxy.resync(), proxy.resync()];
+  const resyncs = [proxy.resync(), proxy.resync()];
   await until("both lists begin", () => log().length === lists + 2);
   hold("apply");
   release("list");
-  const seen = looks.map((look) => look.then(table));
+  const seen = resyncs.map((condition) => condition.then(table));
   await until("the repair begins", () => log().at(-1) === "apply begins");
   // Give the second resync time to return too early.
   await Promise.race([...seen, Bun.sleep(200)]);

@@ -13,7 +13,7 @@ import { service, slice } from "./testing.ts";
 
 const maglev = new Maglev();
 const options = { family: "IPv4" as const, podCidrs: ["10.244.0.0/16"], localhostNodePorts: true };
-const here = { node: "n1" };
+const onThisNode = { node: "n1" };
 const makeTable = (few?: number) =>
   new NftTable({ family: "ip", name: "t" }, proxyBase(options), {
     nonAtomic: true,
@@ -54,7 +54,10 @@ function piece(c: Change) {
   // All Services share one load balancer IP, on different ports.
   if (c.balancer) s.status = { loadBalancer: { ingress: [{ ip: "198.51.100.1" }] } };
   const backends = c.endpoints.map((n) => ({ ip: `10.244.0.${n}`, node: n >= c.remote ? "n2" : "n1" }));
-  return servicePiece(servicePorts(s, [slice(c.name, backends, [{ name: "p", port: 8080, protocol: "TCP" }])], here, "IPv4"), context);
+  return servicePiece(
+    servicePorts(s, [slice(c.name, backends, [{ name: "p", port: 8080, protocol: "TCP" }])], onThisNode, "IPv4"),
+    context,
+  );
 }
 
 describe("the table", () => {
@@ -117,7 +120,7 @@ describe("the table", () => {
       sessionAffinityConfig: { clientIP: { timeoutSeconds: 10 } },
     });
     const backends = [{ ip: "10.244.0.1" }, { ip: "10.244.0.2" }];
-    const ports = servicePorts(sticky, [slice("s", backends, [{ port: 8080 }])], here, "IPv4");
+    const ports = servicePorts(sticky, [slice("s", backends, [{ port: 8080 }])], onThisNode, "IPv4");
     const chains = [...servicePiece(ports, context).chains!];
     const rules = chains.find(([name]) => name.startsWith("service-"))![1];
     expect(rules).toHaveLength(3);
@@ -134,23 +137,25 @@ describe("servicePorts", () => {
   const slices = (...b: Parameters<typeof slice>[1]) => [slice("s", b, [{ name: "p", port: 8080, protocol: "TCP" }])];
 
   test("skips headless and ExternalName Services, and those of another proxy", () => {
-    expect(servicePorts(service("s", { clusterIP: "None", ports }), [], here, "IPv4")).toEqual([]);
-    expect(servicePorts(service("s", { type: "ExternalName", externalName: "example.com", clusterIP: "" }), [], here, "IPv4")).toEqual([]);
+    expect(servicePorts(service("s", { clusterIP: "None", ports }), [], onThisNode, "IPv4")).toEqual([]);
+    expect(
+      servicePorts(service("s", { type: "ExternalName", externalName: "example.com", clusterIP: "" }), [], onThisNode, "IPv4"),
+    ).toEqual([]);
     for (const label of ["service.kubernetes.io/service-proxy-name", "service.kubernetes.io/headless"]) {
       const labels = { [label]: "" };
       const other = service("s", { clusterIP: "10.96.0.1", ports });
       const [one] = slices({ ip: "10.0.0.1" }) as [discoveryV1.EndpointSlice];
       const left = { ...one, metadata: { ...one.metadata, labels } };
-      expect(servicePorts(other, [one, left], here, "IPv4")[0]!.cluster).toHaveLength(1);
-      expect(servicePorts(other, [left], here, "IPv4")[0]!.cluster).toEqual([]);
+      expect(servicePorts(other, [one, left], onThisNode, "IPv4")[0]!.cluster).toHaveLength(1);
+      expect(servicePorts(other, [left], onThisNode, "IPv4")[0]!.cluster).toEqual([]);
       other.metadata.labels = labels;
-      expect(servicePorts(other, [one], here, "IPv4")).toEqual([]);
+      expect(servicePorts(other, [one], onThisNode, "IPv4")).toEqual([]);
     }
   });
 
   test("takes ready endpoints, else those that serve while they terminate, never those that do neither", () => {
     const s = service("s", { clusterIP: "10.96.0.1", ports });
-    const of = (...b: Parameters<typeof slice>[1]) => servicePorts(s, slices(...b), here, "IPv4")[0]!.cluster.map((e) => e.ip);
+    const of = (...b: Parameters<typeof slice>[1]) => servicePorts(s, slices(...b), onThisNode, "IPv4")[0]!.cluster.map((e) => e.ip);
     const ending = { ready: false, serving: true, terminating: true };
     expect(of({ ip: "10.0.0.1" }, { ip: "10.0.0.2", ...ending })).toEqual(["10.0.0.1"]);
     expect(of({ ip: "10.0.0.2", ...ending }, { ip: "10.0.0.3", ready: false, serving: false })).toEqual(["10.0.0.2"]);
@@ -181,17 +186,17 @@ describe("hints of EndpointSlices", () => {
   type Hints = { nodes?: string[]; zones?: string[]; ready?: boolean };
   /** Gives endpoints 1, 2, … these hints, and returns the numbers of those that the node uses. */
   const chosen = (localNode: { node: string; zone?: string }, ...hinted: Hints[]) => {
-    const made = slice(
+    const base = slice(
       "s",
       hinted.map(({ ready = true }, i) => ({ ip: `10.244.0.${i + 1}`, ready })),
       [{ port: 80, protocol: "TCP" }],
     );
-    made.endpoints!.forEach((e, i) => {
+    base.endpoints!.forEach((e, i) => {
       const { nodes, zones } = hinted[i]!;
       const named = (names: string[]) => names.map((name) => ({ name }));
       e.hints = { ...(nodes ? { forNodes: named(nodes) } : {}), ...(zones ? { forZones: named(zones) } : {}) };
     });
-    return servicePorts(s, [made], localNode, "IPv4")[0]!.cluster.map((e) => Number(e.ip.split(".")[3]));
+    return servicePorts(s, [base], localNode, "IPv4")[0]!.cluster.map((e) => Number(e.ip.split(".")[3]));
   };
 
   test("lead to this node's endpoints, else to its zone's, else to all", () => {
@@ -260,7 +265,7 @@ describe("with an old nft", () => {
     const table = new NftTable({ family: "ip", name: "t" }, proxyBase({ ...options, chainPerService: true }));
     const web = service("web", { clusterIP: "10.96.0.7", ports: [{ port: 80, protocol: "TCP" }] });
     const slices = [slice("web", [{ ip: "10.244.0.1" }, { ip: "10.244.0.2" }], [{ port: 8080, protocol: "TCP" }])];
-    table.set("web", servicePiece(servicePorts(web, slices, here, "IPv4"), { ...context, chainPerService: true }));
+    table.set("web", servicePiece(servicePorts(web, slices, onThisNode, "IPv4"), { ...context, chainPerService: true }));
     const { text } = table.script()!;
     new FakeNft().apply(text);
     expect(text).toContain("10.96.0.7 . tcp . 80 : goto service-");

@@ -20,8 +20,8 @@ interface Hinted {
 export function filterByHints<E extends Hinted>(ready: readonly E[], { node, zone }: LocalNode): readonly E[] {
   const isFor = (list: readonly { name: string }[] | undefined, name: string | undefined) => list?.some((l) => l.name === name) ?? false;
   if (ready.every((e) => e.hints?.forNodes?.length)) {
-    const here = ready.filter((e) => isFor(e.hints?.forNodes, node));
-    if (here.length > 0) return here;
+    const forNode = ready.filter((e) => isFor(e.hints?.forNodes, node));
+    if (forNode.length > 0) return forNode;
   }
   if (ready.every((e) => e.hints?.forZones?.length)) {
     const near = ready.filter((e) => isFor(e.hints?.forZones, zone));

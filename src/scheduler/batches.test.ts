@@ -45,9 +45,12 @@ const rows = fc.array(fc.record({ zone: fc.constantFrom("a", "b", undefined), cp
   minLength: 1,
   maxLength: 9,
 });
-const existingPods = fc.array(fc.record({ at: fc.nat(8), app: fc.constantFrom("web", "db"), says: fc.constantFrom(...constraints) }), {
-  maxLength: 8,
-});
+const existingPods = fc.array(
+  fc.record({ at: fc.nat(8), app: fc.constantFrom("web", "db"), constraint: fc.constantFrom(...constraints) }),
+  {
+    maxLength: 8,
+  },
+);
 
 test("a batch of identical pods gets the same nodes as when scheduled one by one", () => {
   // Reuse one WebAssembly memory, because almost every new one triggers a garbage collection.
@@ -59,14 +62,15 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
       fc.constantFrom(...constraints),
       fc.boolean(),
       fc.integer({ min: 2, max: 12 }),
-      (nodes, pods, says, isWeb, count) => {
+      (nodes, pods, constraint, isWeb, count) => {
         const place = (together: boolean) => {
           for (const [i, { zone, cpu }] of nodes.entries()) cache.setNode(node(`n${i}`, { cpu, ...(zone ? { labels: { zone } } : {}) }));
-          const made = (name: string, app: string, spec: Partial<coreV1.PodSpec>) => {
+          const makePod = (name: string, app: string, spec: Partial<coreV1.PodSpec>) => {
             const one = pod(name, { requests: { cpu: "300m" }, spec });
             return { ...one, metadata: { ...one.metadata, labels: { app } } };
           };
-          for (const [i, p] of pods.entries()) cache.setPod(made(`p${i}`, p.app, { ...p.says, nodeName: `n${p.at % nodes.length}` }));
+          for (const [i, p] of pods.entries())
+            cache.setPod(makePod(`p${i}`, p.app, { ...p.constraint, nodeName: `n${p.at % nodes.length}` }));
           let next = 7;
           const random = () => {
             next = (Math.imul(next, 1664525) + 1013904223) >>> 0;
@@ -74,7 +78,9 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
           };
           const empty = { services: new Store(), replicationControllers: new Store(), replicaSets: new Store(), statefulSets: new Store() };
           const cycle = new Cycle(cache, random, undefined, new Topology(cache, { groups: empty as never }));
-          const batch = Array.from({ length: count }, (_, i) => podInfo(made(`new${i}`, isWeb ? "web" : "db", says), cache.columns));
+          const batch = Array.from({ length: count }, (_, i) =>
+            podInfo(makePod(`new${i}`, isWeb ? "web" : "db", constraint), cache.columns),
+          );
           let found: (string | undefined)[];
           if (together) {
             const groups = batch.map((info) => cycle.batchKey(info, cycle.batchKey(batch[0]!)));

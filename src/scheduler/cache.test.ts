@@ -7,7 +7,7 @@ test("assumed pods expire if their binding is never confirmed", () => {
   const cache = new Cache();
   cache.setNode(node("a"));
   const [one, two, three, four] = ["one", "two", "three", "four"].map((name) => pod(name));
-  for (const made of [one, two, three, four]) cache.assumePod(podInfo(made!, cache.columns), "a");
+  for (const assumed of [one, two, three, four]) cache.assumePod(podInfo(assumed!, cache.columns), "a");
   cache.finishBinding("default/two", 100);
   cache.finishBinding("default/one", 200);
   cache.finishBinding("default/three", 300);

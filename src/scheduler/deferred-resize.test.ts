@@ -28,12 +28,12 @@ function deferred(name: string, cpu: string, priority: number, spec: Partial<cor
   return { ...running(name, cpu, priority, spec), status: { phase: "Running", conditions, containerStatuses: [container] } };
 }
 
-async function clusterOf(kubernetesVersion: "1.37" | "1.38", n: coreV1.Node, ...there: coreV1.Pod[]): Promise<Cluster> {
+async function clusterOf(kubernetesVersion: "1.37" | "1.38", n: coreV1.Node, ...existing: coreV1.Pod[]): Promise<Cluster> {
   const c = await clusterWith({ kubernetesVersion }, n, node("other", { cpu: "1" }));
-  for (const p of there) {
+  for (const p of existing) {
     // A resized pod is past its first generation.
-    const made = await c.create({ ...p, spec: { ...p.spec, activeDeadlineSeconds: 600 } });
-    await c.api.patch({ ...pods, namespace: "default", name: made.metadata.name! }, "merge", { spec: { activeDeadlineSeconds: 500 } });
+    const created = await c.create({ ...p, spec: { ...p.spec, activeDeadlineSeconds: 600 } });
+    await c.api.patch({ ...pods, namespace: "default", name: created.metadata.name! }, "merge", { spec: { activeDeadlineSeconds: 500 } });
   }
   return c;
 }

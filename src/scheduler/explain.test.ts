@@ -40,9 +40,14 @@ test("the plugins' scores add up to the kernel's total", async () => {
     { minLength: 1, maxLength: 12 },
   );
   const pods = fc.array(fc.record({ at: fc.nat(11), cpu: fc.constantFrom("100m", "900m"), blue: fc.boolean() }), { maxLength: 20 });
-  const wishes = fc.record({ cpu: fc.constantFrom("100m", "1"), picky: fc.boolean(), apart: fc.boolean(), spread: fc.boolean() });
+  const arbitraryPod = fc.record({
+    cpu: fc.constantFrom("100m", "1"),
+    hasNodeAffinity: fc.boolean(),
+    hasAntiAffinity: fc.boolean(),
+    spread: fc.boolean(),
+  });
   await fc.assert(
-    fc.asyncProperty(nodes, pods, wishes, async (rows, there, wish) => {
+    fc.asyncProperty(nodes, pods, arbitraryPod, async (rows, existing, traits) => {
       const all = rows.map(({ cpu, memory, zone, soft, image }, i) =>
         node(`n${i}`, {
           cpu,
@@ -54,21 +59,23 @@ test("the plugins' scores add up to the kernel's total", async () => {
       );
       const blue = { color: "blue" };
       const term = { topologyKey: "zone", labelSelector: { matchLabels: blue } };
-      const placed = there.map(({ at, cpu, blue: isBlue }, i) => {
-        const made = pod(`p${i}`, { requests: { cpu }, spec: { nodeName: `n${at % rows.length}` } });
-        return { ...made, metadata: { ...made.metadata, labels: isBlue ? blue : {} } };
+      const placed = existing.map(({ at, cpu, blue: isBlue }, i) => {
+        const bound = pod(`p${i}`, { requests: { cpu }, spec: { nodeName: `n${at % rows.length}` } });
+        return { ...bound, metadata: { ...bound.metadata, labels: isBlue ? blue : {} } };
       });
       const preference = { matchExpressions: [{ key: "zone", operator: "In" as const, values: ["a"] }] };
       const incoming = pod("incoming", {
-        requests: { cpu: wish.cpu },
+        requests: { cpu: traits.cpu },
         spec: {
           affinity: {
-            ...(wish.picky ? { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 3, preference }] } } : {}),
-            ...(wish.apart
+            ...(traits.hasNodeAffinity
+              ? { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 3, preference }] } }
+              : {}),
+            ...(traits.hasAntiAffinity
               ? { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 7, podAffinityTerm: term }] } }
               : {}),
           },
-          ...(wish.spread ? { topologySpreadConstraints: [{ ...term, maxSkew: 1, whenUnsatisfiable: "ScheduleAnyway" as const }] } : {}),
+          ...(traits.spread ? { topologySpreadConstraints: [{ ...term, maxSkew: 1, whenUnsatisfiable: "ScheduleAnyway" as const }] } : {}),
         },
       });
       const state = contextFor(all, placed);

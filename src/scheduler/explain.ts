@@ -94,7 +94,7 @@ function scoreByPlugin(
 
 /** A bound pod is evaluated as if it were pending. */
 export async function explain(pod: core.Pod, profile: Profile, { cache, topology, volumes }: ExplainContext): Promise<Explanation> {
-  const here = pod.spec.nodeName;
+  const currentNode = pod.spec.nodeName;
   cache.removePod(podKey(pod));
   const { nodeName: _, ...spec } = pod.spec;
   const info = podInfo({ ...pod, spec }, cache.columns, profile);
@@ -124,7 +124,7 @@ export async function explain(pod: core.Pod, profile: Profile, { cache, topology
     const scores = index < 0 ? [] : pluginScores.map(({ plugin, scores: all }) => [plugin, all[index]!] as const);
     return {
       name: nodeInfo.name,
-      current: nodeInfo.name === here,
+      current: nodeInfo.name === currentNode,
       refused: refused.get(nodeInfo)!.flatMap(({ plugin, reasons }) => reasons.map((reason) => ({ plugin, reason }))),
       scores: Object.fromEntries(scores),
       total: index < 0 ? undefined : scores.reduce((sum, [plugin, score]) => sum + score * profile.weight(plugin), 0),

@@ -7,23 +7,23 @@ test("pop returns the smallest item after any pushes and deletes", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const heap = new Heap<{ order: number }>((a, b) => a.order < b.order);
-      const there: { order: number }[] = [];
-      const without = (item: { order: number }) => there.splice(there.indexOf(item), 1);
+      const reference: { order: number }[] = [];
+      const without = (item: { order: number }) => reference.splice(reference.indexOf(item), 1);
       for (const s of steps) {
         if ("push" in s) {
           const item = { order: s.push };
-          there.push(item);
+          reference.push(item);
           heap.push(item);
         } else if ("remove" in s) {
-          const item = there[s.remove % Math.max(1, there.length)];
+          const item = reference[s.remove % Math.max(1, reference.length)];
           if (item) expect(heap.delete(item)).toBe(true);
           if (item) without(item);
         } else {
           const first = heap.pop();
-          expect(first?.order).toBe(there.length > 0 ? Math.min(...there.map((item) => item.order)) : undefined);
+          expect(first?.order).toBe(reference.length > 0 ? Math.min(...reference.map((item) => item.order)) : undefined);
           if (first) without(first);
         }
-        expect(heap.size).toBe(there.length);
+        expect(heap.size).toBe(reference.length);
       }
     }),
     { numRuns: 100 },

@@ -23,14 +23,14 @@ class Oracle {
   readonly #pod: coreV1.Pod;
   readonly #namespaces: Record<string, Labels>;
 
-  constructor(all: readonly coreV1.Node[], there: readonly coreV1.Pod[], incoming: coreV1.Pod, labels: Record<string, Labels>) {
+  constructor(all: readonly coreV1.Node[], existing: readonly coreV1.Pod[], incoming: coreV1.Pod, labels: Record<string, Labels>) {
     this.#nodes = all;
-    this.#pods = there;
+    this.#pods = existing;
     this.#pod = incoming;
     this.#namespaces = labels;
   }
 
-  #means(owner: coreV1.Pod, term: Term, other: coreV1.Pod): boolean {
+  #termMatches(owner: coreV1.Pod, term: Term, other: coreV1.Pod): boolean {
     const { namespace, labels } = other.metadata;
     const named = term.namespaces ?? [];
     const inside =
@@ -48,18 +48,18 @@ class Oracle {
     const { podAffinity, podAntiAffinity } = this.#pod.spec.affinity ?? {};
     const near = podAffinity?.[REQUIRED] ?? [];
     if (near.some((t) => at.metadata.labels?.[t.topologyKey] === undefined)) return "node(s) didn't match pod affinity rules";
-    const liked = this.#pods.filter((p) => near.every((t) => this.#means(this.#pod, t, p)));
-    if (!near.every((t) => liked.some((p) => this.#together(t.topologyKey, at, p)))) {
-      const anywhere = near.some((t) => liked.some((p) => this.#nodes.some((n) => this.#together(t.topologyKey, n, p))));
-      const first = !anywhere && near.every((t) => this.#means(this.#pod, t, this.#pod));
+    const matching = this.#pods.filter((p) => near.every((t) => this.#termMatches(this.#pod, t, p)));
+    if (!near.every((t) => matching.some((p) => this.#together(t.topologyKey, at, p)))) {
+      const anywhere = near.some((t) => matching.some((p) => this.#nodes.some((n) => this.#together(t.topologyKey, n, p))));
+      const first = !anywhere && near.every((t) => this.#termMatches(this.#pod, t, this.#pod));
       if (!first) return "node(s) didn't match pod affinity rules";
     }
-    const apart = podAntiAffinity?.[REQUIRED] ?? [];
-    if (apart.some((t) => this.#pods.some((p) => this.#means(this.#pod, t, p) && this.#together(t.topologyKey, at, p))))
+    const antiAffinityTerms = podAntiAffinity?.[REQUIRED] ?? [];
+    if (antiAffinityTerms.some((t) => this.#pods.some((p) => this.#termMatches(this.#pod, t, p) && this.#together(t.topologyKey, at, p))))
       return "node(s) didn't match pod anti-affinity rules";
     const forbids = (p: coreV1.Pod) =>
       (p.spec.affinity?.podAntiAffinity?.[REQUIRED] ?? []).some(
-        (t) => this.#means(p, t, this.#pod) && this.#together(t.topologyKey, at, p),
+        (t) => this.#termMatches(p, t, this.#pod) && this.#together(t.topologyKey, at, p),
       );
     return this.#pods.some(forbids) ? "node(s) didn't satisfy existing pods anti-affinity rules" : undefined;
   }
@@ -67,9 +67,9 @@ class Oracle {
   scores(): number[] {
     const raw = this.#nodes.map((at) => {
       let sum = 0;
-      const add = (owner: coreV1.Pod, other: coreV1.Pod, there: coreV1.Pod, terms: readonly Term[], weight: (i: number) => number) =>
+      const add = (owner: coreV1.Pod, other: coreV1.Pod, existing: coreV1.Pod, terms: readonly Term[], weight: (i: number) => number) =>
         terms.forEach((t, i) => {
-          if (this.#means(owner, t, other) && this.#together(t.topologyKey, at, there)) sum += weight(i);
+          if (this.#termMatches(owner, t, other) && this.#together(t.topologyKey, at, existing)) sum += weight(i);
         });
       for (const p of this.#pods) {
         for (const [owner, other] of [
@@ -77,17 +77,17 @@ class Oracle {
           [p, this.#pod],
         ] as const) {
           const { podAffinity, podAntiAffinity } = owner.spec.affinity ?? {};
-          const [likes, dislikes] = [podAffinity?.[PREFERRED] ?? [], podAntiAffinity?.[PREFERRED] ?? []];
+          const [preferredAffinity, preferredAntiAffinity] = [podAffinity?.[PREFERRED] ?? [], podAntiAffinity?.[PREFERRED] ?? []];
           const terms = (of: readonly coreV1.WeightedPodAffinityTerm[]) => of.map((w) => w.podAffinityTerm);
-          add(owner, other, p, terms(likes), (i) => likes[i]!.weight);
-          add(owner, other, p, terms(dislikes), (i) => -dislikes[i]!.weight);
+          add(owner, other, p, terms(preferredAffinity), (i) => preferredAffinity[i]!.weight);
+          add(owner, other, p, terms(preferredAntiAffinity), (i) => -preferredAntiAffinity[i]!.weight);
           if (owner === p) add(owner, other, p, podAffinity?.[REQUIRED] ?? [], () => 1);
         }
       }
       return sum;
     });
-    const [least, most] = [Math.min(...raw), Math.max(...raw)];
-    return raw.map((score) => (most > least ? Math.floor(100 * ((score - least) / (most - least))) : 0));
+    const [min, max] = [Math.min(...raw), Math.max(...raw)];
+    return raw.map((score) => (max > min ? Math.floor(100 * ((score - min) / (max - min))) : 0));
   }
 }
 
@@ -131,23 +131,23 @@ describe("InterPodAffinity", () => {
           const topology = new Topology(cache, { namespaces: known });
           const all = zones.map((zone, i) => node(`n${i}`, zone ? { labels: { zone } } : {}));
           for (const n of all) cache.setNode(n);
-          const made = (name: string, { affinity, labels, namespace }: typeof own, nodeName?: string) => {
+          const makePod = (name: string, { affinity, labels, namespace }: typeof own, nodeName?: string) => {
             const p = pod(name, { spec: { ...(affinity ? { affinity } : {}), ...(nodeName ? { nodeName } : {}) } });
             return { ...p, metadata: { name, namespace, ...(labels ? { labels } : {}) } };
           };
-          const incoming = made("incoming", own);
+          const incoming = makePod("incoming", own);
           const info = podInfo(incoming, cache.columns);
           known.set({ metadata: { name: "other", labels: { team: "b" } } });
           topology.rules(info);
           known.set({ metadata: { name: "other", labels: { team } } });
-          const there = others.flatMap((p, i) => {
-            const other = made(`p${i}`, p, `n${p.at % zones.length}`);
+          const existing = others.flatMap((p, i) => {
+            const other = makePod(`p${i}`, p, `n${p.at % zones.length}`);
             cache.setPod(other);
             if (p.gone) cache.removePod(`${p.namespace}/p${i}`);
             return p.gone ? [] : [other];
           });
           const found = topology.rules(info);
-          const oracle = new Oracle(all, there, incoming, { other: { team } });
+          const oracle = new Oracle(all, existing, incoming, { other: { team } });
           const at = all.map((n) => cache.node(n.metadata.name!)!);
           expect(at.map((a) => topologyRejection(found, a)?.reason)).toEqual(all.map((n) => oracle.refusal(n)));
           expect(found?.scores ? [...found.scores(Int32Array.from(at, (a) => a.row))] : zones.map(() => 0)).toEqual(
@@ -161,20 +161,20 @@ describe("InterPodAffinity", () => {
 
   const app = (name: string) => ({ labelSelector: { matchLabels: { app: name } }, topologyKey: "zone" });
   const labelled = (name: string, labels: Record<string, string>, spec: Partial<coreV1.PodSpec>): coreV1.Pod => {
-    const made = pod(name, { spec });
-    return { ...made, metadata: { ...made.metadata, labels } };
+    const makePod = pod(name, { spec });
+    return { ...makePod, metadata: { ...makePod.metadata, labels } };
   };
   const near = (name: string, more: Partial<Term> = {}): Partial<coreV1.PodSpec> => ({
     affinity: { podAffinity: { [REQUIRED]: [{ ...app(name), ...more }] } },
   });
-  const apart = (name: string): Partial<coreV1.PodSpec> => ({ affinity: { podAntiAffinity: { [REQUIRED]: [app(name)] } } });
+  const antiAffinityTerms = (name: string): Partial<coreV1.PodSpec> => ({ affinity: { podAntiAffinity: { [REQUIRED]: [app(name)] } } });
   const zones = () => [node("a", { labels: { zone: "a" } }), node("b", { labels: { zone: "b" } }), node("without")];
 
   test("applies anti-affinity within a batch, and reports why the next pod is pending", async () => {
     await using c = await cluster(...zones().slice(0, 2));
-    for (const name of ["db-0", "db-1"]) await c.create(labelled(name, { app: "db" }, apart("db")));
+    for (const name of ["db-0", "db-1"]) await c.create(labelled(name, { app: "db" }, antiAffinityTerms("db")));
     expect([await c.bound("db-0"), await c.bound("db-1")].sort()).toEqual(["a", "b"]);
-    await c.create(labelled("db-2", { app: "db" }, apart("db")));
+    await c.create(labelled("db-2", { app: "db" }, antiAffinityTerms("db")));
     expect((await c.refused("db-2")).message).toBe(
       "0/2 nodes are available: 2 node(s) didn't match pod anti-affinity rules. " +
         "no new claims to deallocate, preemption: 0/2 nodes are available: 2 No preemption victims found for incoming pod.",
@@ -202,7 +202,7 @@ describe("InterPodAffinity", () => {
 
   test("respects the anti-affinity of existing pods until they are deleted", async () => {
     await using c = await cluster(...zones().slice(0, 1));
-    await c.create(pod("loner", { spec: apart("web") }));
+    await c.create(pod("loner", { spec: antiAffinityTerms("web") }));
     await c.bound("loner");
     await c.create(labelled("web", { app: "web" }, {}));
     expect((await c.refused("web")).message).toStartWith(
@@ -227,7 +227,7 @@ describe("InterPodAffinity", () => {
     await c.create(labelled("web", { app: "web" }, { nodeName: "a" }));
     await c.create(labelled("bystander", { app: "other" }, { nodeName: "a" }));
     await until("both to be seen", () => c.api.drained);
-    await c.create(pod("important", { spec: { ...apart("web"), priority: 10 } }));
+    await c.create(pod("important", { spec: { ...antiAffinityTerms("web"), priority: 10 } }));
     await until("a victim", async () => (await c.get("web")).metadata.deletionTimestamp);
     expect((await c.get("bystander")).metadata.deletionTimestamp).toBeUndefined();
   });

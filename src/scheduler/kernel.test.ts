@@ -49,7 +49,11 @@ const SCRATCH = 5 * 65_536 - 2048;
 const newMemory = () => new WebAssembly.Memory({ initial: 5 });
 
 /** Lays the rows and pods out in a memory, as columns.ts does. */
-function lay(rows: Row[], pods: Pod[], memory = newMemory()): { memory: WebAssembly.Memory; header: number; pods: number; used: number } {
+function writeInputs(
+  rows: Row[],
+  pods: Pod[],
+  memory = newMemory(),
+): { memory: WebAssembly.Memory; header: number; pods: number; used: number } {
   new Uint8Array(memory.buffer).fill(0);
   const f64 = new Float64Array(memory.buffer);
   const i32 = new Int32Array(memory.buffer);
@@ -101,7 +105,7 @@ function lay(rows: Row[], pods: Pod[], memory = newMemory()): { memory: WebAssem
     i32.set(values, at / 4);
     return at;
   };
-  const layTopology = ({ terms, mayBeFirst, needsAll, weights }: Topology) => {
+  const writeTopology = ({ terms, mayBeFirst, needsAll, weights }: Topology) => {
     const logarithms = take((capacity + 4) * 8);
     for (let n = 0; n < capacity + 4; n++) f64[logarithms / 8 + n] = Math.log(n + 2);
     const words = terms.flatMap((t) => {
@@ -133,7 +137,7 @@ function lay(rows: Row[], pods: Pod[], memory = newMemory()): { memory: WebAssem
     else if (topology)
       set(
         L.POD_TOPOLOGY,
-        once(topology, () => layTopology(topology)),
+        once(topology, () => writeTopology(topology)),
       );
     if (pod.masked) set(L.POD_MASK, at.mask);
     if (pod.preferring) set(L.POD_PREFERRED, at.preferred);
@@ -210,8 +214,8 @@ describe.each([
     const [kernel, reference] = [loadKernel(ours, module), twin(theirs)];
     fc.assert(
       fc.property(fc.array(row, { minLength: 0, maxLength: 40 }), batch, fc.boolean(), (rows, pods, commit) => {
-        const a = lay(rows, pods, ours);
-        const b = lay(rows, pods, theirs);
+        const a = writeInputs(rows, pods, ours);
+        const b = writeInputs(rows, pods, theirs);
         kernel(a.header, a.pods, pods.length, commit);
         reference(b.header, b.pods, pods.length, commit);
         if (a.used > SCRATCH) throw new Error("the tables reach into the scratch");
@@ -249,7 +253,7 @@ describe.each([
       weights: [1, 1, 3, 2],
       topology: undefined,
     }));
-    const m = lay([same, same, same], pods);
+    const m = writeInputs([same, same, same], pods);
     loadKernel(m.memory, module)(m.header, m.pods, pods.length, false);
     const i32 = new Int32Array(m.memory.buffer);
     expect(pods.map((_, p) => i32[(m.pods + p * L.POD_BYTES) / 4 + L.POD_ROW])).toEqual([0, 1, 2, 0]);

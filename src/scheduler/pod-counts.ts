@@ -139,8 +139,8 @@ export class PodCounts {
     const { selector, namespace } = counted.matcher;
     const labels = requiredLabels(selector);
     if (labels.length > 0) return this.#byLabel.subscribe(labels, counted);
-    const beside = this.#byNamespace.get(namespace);
-    if (beside) beside.push(counted);
+    const inNamespace = this.#byNamespace.get(namespace);
+    if (inNamespace) inNamespace.push(counted);
     else this.#byNamespace.set(namespace, [counted]);
     return this.#nodes();
   }

@@ -178,7 +178,7 @@ export class Preemptions {
   }
 
   /** Until then, another attempt could choose additional victims. */
-  isUnderWay(key: string): boolean {
+  isInProgress(key: string): boolean {
     const candidate = this.#byPod.get(key);
     const stays = candidate?.victims.some((v) => {
       const present = candidate.nodeInfo.pods.get(v.key)?.pod.metadata;

@@ -120,8 +120,8 @@ describe("a profile", () => {
         { schedulerName: "blind", ...args("NodeResourcesFit", { ignoredResourceGroups: ["example.com"] }) },
       ],
     };
-    const unminded = { disabled: [{ name: "NodeAffinity" }] };
-    configuration.profiles!.push({ schedulerName: "anywhere", plugins: { preFilter: unminded, filter: unminded } });
+    const withoutNodeAffinity = { disabled: [{ name: "NodeAffinity" }] };
+    configuration.profiles!.push({ schedulerName: "anywhere", plugins: { preFilter: withoutNodeAffinity, filter: withoutNodeAffinity } });
     const taints = [{ key: "gpu", effect: "NoSchedule" as const }];
     await using c = await clusterWith({ configuration }, node("a", { taints }), node("b", { cpu: "1" }));
     await c.create(pod("big", { requests: { cpu: "2" }, spec: { schedulerName: "bold" } }));
@@ -162,8 +162,8 @@ describe("a profile", () => {
       { metadata: { name: "web", namespace: "default" }, spec: { selector: { app: "web" } } },
     );
     const web = (name: string): coreV1.Pod => {
-      const made = pod(name, { requests: { cpu: "1" } });
-      return { ...made, metadata: { ...made.metadata, labels: { app: "web" } } };
+      const base = pod(name, { requests: { cpu: "1" } });
+      return { ...base, metadata: { ...base.metadata, labels: { app: "web" } } };
     };
     for (const name of ["p0", "p1", "p2"]) await c.create(web(name));
     expect((await Promise.all(["p0", "p1", "p2"].map((name) => c.bound(name)))).filter((n) => n === "b")).toHaveLength(1);
@@ -186,8 +186,8 @@ describe("a custom plugin", () => {
     const calls: string[] = [];
     const record =
       (what: string) =>
-      (...about: unknown[]): undefined => {
-        const at = about.find((a) => typeof a === "string");
+      (...args: unknown[]): undefined => {
+        const at = args.find((a) => typeof a === "string");
         calls.push(at === undefined ? what : `${what} ${at}`);
       };
     const plugin: SchedulerPlugin = {

@@ -7,7 +7,7 @@ import { node, pod } from "./testing.ts";
 
 const columns = new Columns();
 const info = (name: string, priority = 0) => podInfo(pod(name, { requests: { cpu: "2" }, spec: { priority } }), columns);
-const because = (...plugins: Plugin[]) => new Set(plugins);
+const rejectedBy = (...plugins: Plugin[]) => new Set(plugins);
 
 describe("SchedulingQueue", () => {
   test("gives pods by priority, then by age", () => {
@@ -41,7 +41,7 @@ describe("SchedulingQueue", () => {
   test("wakes an unschedulable pod only for events that may help it", () => {
     const q = new SchedulingQueue({ maxUnschedulable: 300_000 });
     q.add(info("p"), 0);
-    q.reject(q.pop(0)!.key, because("NodeResourcesFit"), 0);
+    q.reject(q.pop(0)!.key, rejectedBy("NodeResourcesFit"), 0);
     expect(q.event({ resource: "node", change: "added", node: node("small", { cpu: "1" }) }, 1)).toBe(false);
     expect(q.event({ resource: "node", change: "taints", node: node("a"), before: node("a") }, 1)).toBe(false);
     expect(q.event({ resource: "node", change: "added", node: node("big", { cpu: "4" }) }, 1)).toBe(true);
@@ -53,14 +53,14 @@ describe("SchedulingQueue", () => {
     q.add(info("p"), 0);
     const p = q.pop(0)!;
     q.event({ resource: "pod", change: "removed", pod: pod("gone") }, 1);
-    q.reject(p.key, because("NodeResourcesFit"), 1);
+    q.reject(p.key, rejectedBy("NodeResourcesFit"), 1);
     expect(q.counts).toEqual({ active: 0, backoff: 1, unschedulable: 0, gated: 0 });
   });
 
   test("tries an unschedulable pod again after five minutes in any case", () => {
     const q = new SchedulingQueue({ maxUnschedulable: 300_000 });
     q.add(info("p"), 0);
-    q.reject(q.pop(0)!.key, because("NodeAffinity"), 0);
+    q.reject(q.pop(0)!.key, rejectedBy("NodeAffinity"), 0);
     expect(q.due()).toBe(300_000);
     expect(q.pop(299_999)).toBeUndefined();
     expect(q.pop(300_000)?.key).toBe("default/p");
@@ -70,7 +70,7 @@ describe("SchedulingQueue", () => {
     const q = new SchedulingQueue({ maxUnschedulable: 300_000 });
     for (const name of ["a", "b", "c", "d"]) q.add(info(name), 0);
     q.fail(q.pop(0)!.key, 0);
-    q.reject(q.pop(0)!.key, because("NodeAffinity"), 0);
+    q.reject(q.pop(0)!.key, rejectedBy("NodeAffinity"), 0);
     q.pop(0);
     for (const name of ["a", "b", "c", "d"]) q.remove(`default/${name}`);
     expect(q.due()).toBeUndefined();

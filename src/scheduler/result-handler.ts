@@ -74,7 +74,7 @@ export class ResultHandler {
     const { info } = queued;
     const { why } = failure;
     const candidate = failure.found?.length ? pickOneNodeForPreemption(failure.found) : undefined;
-    if (failure.underWay) {
+    if (failure.inProgress) {
       // The deletion of its victims will requeue the pod.
       this.#options.queue.reject(info.key, failure.plugins, this.#options.clock.elapsed());
       return;
@@ -101,7 +101,7 @@ export class ResultHandler {
   }
 
   /** The pod keeps its PodScheduled condition, and needs no nomination: the cache counts it with what it asks for. */
-  handleResizeFailure({ info }: QueuedPodInfo, { plugins, message, why, found, underWay }: SchedulingFailure): void {
+  handleResizeFailure({ info }: QueuedPodInfo, { plugins, message, why, found, inProgress: underWay }: SchedulingFailure): void {
     const { queue, clock, metrics } = this.#options;
     queue.reject(info.key, plugins, clock.elapsed());
     if (underWay) return;

@@ -28,7 +28,7 @@ export interface SchedulingFailure extends Diagnosis {
   why?: string;
   /** Whether the pod keeps its nominated node. */
   keep?: boolean;
-  underWay?: boolean;
+  inProgress?: boolean;
 }
 
 export interface AlgorithmOptions {
@@ -145,7 +145,7 @@ export class SchedulingAlgorithm {
     otherFilters: (nodeInfo: NodeInfo) => string | undefined,
   ): Partial<SchedulingFailure> {
     if (nodes === 0 || !info.profile.on.postFilter.has("DefaultPreemption")) return {};
-    if (this.#options.preemptions.isUnderWay(info.key)) return { underWay: true };
+    if (this.#options.preemptions.isInProgress(info.key)) return { inProgress: true };
     const why = ineligibleToPreempt(info, candidates);
     if (why) return { why, keep: true };
     const found = findCandidates(info, candidates, this.#options.cache, this.#options.budgets.list(), otherFilters, this.#options.random);

@@ -71,9 +71,9 @@ class Oracle {
       const domain = at.metadata.labels?.[c.topologyKey];
       if (domain === undefined) return `${SKEWED} (missing required label)`;
       const counts = this.#perDomain(c, all);
-      const least = counts.size < (c.minDomains ?? 1) ? 0 : Math.min(...counts.values());
+      const min = counts.size < (c.minDomains ?? 1) ? 0 : Math.min(...counts.values());
       const itself = this.#selects(c, this.#pod.metadata.labels) ? 1 : 0;
-      if ((counts.get(domain) ?? 0) + itself - least > c.maxSkew) return SKEWED;
+      if ((counts.get(domain) ?? 0) + itself - min > c.maxSkew) return SKEWED;
     }
     return undefined;
   }
@@ -91,11 +91,11 @@ class Oracle {
       }
       return Math.round(sum);
     });
-    const [least, most] = [Math.min(...raw), Math.max(...raw)];
+    const [min, max] = [Math.min(...raw), Math.max(...raw)];
     return feasible.map((n) => {
       const i = complete.indexOf(n);
       if (i < 0) return 0;
-      return most === 0 ? 100 : Math.floor((100 * (most + least - raw[i]!)) / most);
+      return max === 0 ? 100 : Math.floor((100 * (max + min - raw[i]!)) / max);
     });
   }
 }
@@ -140,7 +140,7 @@ describe("PodTopologySpread", () => {
         labels,
         fc.boolean(),
         fc.boolean(),
-        (rows, pods, topologySpreadConstraints, own, tolerates, picky) => {
+        (rows, pods, topologySpreadConstraints, own, tolerates, hasSelector) => {
           const cache = new Cache();
           const topology = new Topology(cache);
           const all = rows.map(({ zone, tainted }, i) =>
@@ -151,23 +151,23 @@ describe("PodTopologySpread", () => {
             spec: {
               topologySpreadConstraints,
               ...(tolerates ? { tolerations: [{ key: "dedicated", operator: "Exists" }] } : {}),
-              ...(picky ? { nodeSelector: { zone: "a" } } : {}),
+              ...(hasSelector ? { nodeSelector: { zone: "a" } } : {}),
             },
           });
           incoming.metadata.labels = own;
           const info = podInfo(incoming, cache.columns);
           // This starts the incremental counting.
           topology.rules(info);
-          const there = pods.flatMap((p, i) => {
-            const made = pod(`p${i}`, { spec: { nodeName: `n${p.at % rows.length}` } });
-            Object.assign(made.metadata, { labels: p.labels, namespace: p.namespace });
-            if (p.leaves) made.metadata.deletionTimestamp = "2026-01-01T00:00:00Z";
-            cache.setPod(made);
+          const existing = pods.flatMap((p, i) => {
+            const bound = pod(`p${i}`, { spec: { nodeName: `n${p.at % rows.length}` } });
+            Object.assign(bound.metadata, { labels: p.labels, namespace: p.namespace });
+            if (p.leaves) bound.metadata.deletionTimestamp = "2026-01-01T00:00:00Z";
+            cache.setPod(bound);
             if (p.gone) cache.removePod(`${p.namespace}/p${i}`);
-            return p.gone ? [] : [made];
+            return p.gone ? [] : [bound];
           });
           const rules = topology.rules(info)!;
-          const oracle = new Oracle(all, there, incoming);
+          const oracle = new Oracle(all, existing, incoming);
           const at = all.map((n) => cache.node(n.metadata.name!)!);
           expect(at.map((a) => topologyRejection(rules, a)?.reason)).toEqual(all.map((n) => oracle.refusal(n)));
           if (topologySpreadConstraints.some((c) => c.whenUnsatisfiable === "ScheduleAnyway"))
@@ -184,8 +184,8 @@ describe("PodTopologySpread", () => {
     ],
   });
   const web = (name: string, spec: Partial<coreV1.PodSpec>, requests?: Record<string, string>): coreV1.Pod => {
-    const made = pod(name, { spec, ...(requests ? { requests } : {}) });
-    return { ...made, metadata: { ...made.metadata, labels: { app: "web" } } };
+    const bound = pod(name, { spec, ...(requests ? { requests } : {}) });
+    return { ...bound, metadata: { ...bound.metadata, labels: { app: "web" } } };
   };
   const zones = () => [
     node("a1", { labels: { zone: "a" } }),
@@ -233,8 +233,8 @@ describe("PodTopologySpread", () => {
   test("spreads the pods of a Service or controller by default", async () => {
     await using c = await cluster(node("a", { cpu: "64", memory: "64Gi" }), node("b"));
     const placed = async (name: string, metadata: object) => {
-      const made = pod(name, { requests: { cpu: "10m", memory: "10Mi" } });
-      await c.create({ ...made, metadata: { ...made.metadata, ...metadata } });
+      const bound = pod(name, { requests: { cpu: "10m", memory: "10Mi" } });
+      await c.create({ ...bound, metadata: { ...bound.metadata, ...metadata } });
       return c.bound(name);
     };
     // The larger node is the better one for pods that have nothing to do with each other.

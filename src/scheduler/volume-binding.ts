@@ -55,7 +55,7 @@ export class VolumeBinding {
   #waitUntilBound(claim: core.PersistentVolumeClaim, requested: string | undefined, timeout: number): Promise<void> {
     const key = keyOf(claim);
     const done = Promise.withResolvers<void>();
-    let begun = false;
+    let started = false;
     const check = (now: core.PersistentVolumeClaim) => {
       if (keyOf(now) !== key) return;
       if (now.metadata.uid !== claim.metadata.uid || now.metadata.deletionTimestamp)
@@ -63,8 +63,8 @@ export class VolumeBinding {
       if (now.status?.phase === "Bound" && now.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) return done.resolve();
       const selected = now.metadata.annotations?.[volumeAnnotations.selectedNode];
       // The cache may still show the PVC without the annotation.
-      if (selected === requested) begun = true;
-      else if (begun) done.reject(new Error(`selectedNode annotation reset for PVC ${JSON.stringify(claim.metadata.name)}`));
+      if (selected === requested) started = true;
+      else if (started) done.reject(new Error(`selectedNode annotation reset for PVC ${JSON.stringify(claim.metadata.name)}`));
     };
     const unsubscribe = this.#claims.on({
       add: check,

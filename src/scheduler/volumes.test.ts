@@ -112,11 +112,11 @@ test("a provisioner learns the node, and the pod is bound once the volume is the
   await c.storageClass("made", "example.com/disk", { allowedTopologies });
   await c.claim("data", "made");
   await c.pod("db", "data");
-  const asked = await until("the provisioner to be asked", async () => {
+  const annotated = await until("the provisioner to be asked", async () => {
     const { annotations = {} } = (await c.getClaim("data")).metadata;
     return annotations["volume.kubernetes.io/storage-provisioner"] ? annotations : undefined;
   });
-  expect(asked["volume.kubernetes.io/selected-node"]).toBe("b");
+  expect(annotated["volume.kubernetes.io/selected-node"]).toBe("b");
   // Others are placed while it works.
   await c.pod("other");
   await c.nodeOf("other");
@@ -129,17 +129,17 @@ test("a volume is provisioned where its driver reports enough capacity", async (
   await using c = await cluster();
   await c.api.create(csiDrivers, { metadata: { name: "disk.example.com" }, spec: { storageCapacity: true } });
   await c.storageClass("made", "disk.example.com");
-  const room = (name: string, on: string, sizes: object, storageClassName = "made") =>
+  const createCapacity = (name: string, on: string, sizes: object, storageClassName = "made") =>
     c.api.create(
       { ...csiStorageCapacities, namespace: "default" },
       { metadata: { name }, storageClassName, nodeTopology: { matchLabels: { "kubernetes.io/hostname": on } }, ...sizes },
     );
-  await room("in-pieces", "a", { capacity: "1Ti", maximumVolumeSize: "1Gi" });
-  await room("of-another-class", "a", { capacity: "1Ti" }, "other");
+  await createCapacity("in-pieces", "a", { capacity: "1Ti", maximumVolumeSize: "1Gi" });
+  await createCapacity("of-another-class", "a", { capacity: "1Ti" }, "other");
   await c.claim("data", "made", "5Gi");
   await c.pod("db", "data");
   expect(await c.why("db")).toStartWith("0/2 nodes are available: 2 node(s) did not have enough free storage.");
-  await room("enough", "b", { capacity: "5Gi" });
+  await createCapacity("enough", "b", { capacity: "5Gi" });
   const selected = async () => (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
   expect(await until("a node for the claim", selected)).toBe("b");
   const nominated = async () => (await c.api.get<coreV1.Pod>({ ...pods, namespace: "default", name: "db" })).status?.nominatedNodeName;
@@ -202,7 +202,7 @@ test("a volume with the label of a zone keeps its pod to the nodes there", () =>
   const volume = (labels: Record<string, string>) => ({ metadata: { name: "v", labels } }) as coreV1.PersistentVolume;
   const [a, nowhere] = [node("a", { labels: { [ZONE]: "a" } }), node("nowhere")];
   const old = "failure-domain.beta.kubernetes.io/zone";
-  const asked = [
+  const annotated = [
     { [ZONE]: "a" },
     { [ZONE]: "b" },
     { [ZONE]: "b__a" },
@@ -211,7 +211,7 @@ test("a volume with the label of a zone keeps its pod to the nodes there", () =>
     { "topology.kubernetes.io/region": "r" },
     {},
   ];
-  expect(asked.map((labels) => inZoneOf(volume(labels as Record<string, string>), a))).toEqual([
+  expect(annotated.map((labels) => inZoneOf(volume(labels as Record<string, string>), a))).toEqual([
     true,
     false,
     true,

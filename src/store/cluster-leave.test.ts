@@ -10,7 +10,7 @@ const bytes = (s: string) => new TextEncoder().encode(s);
 const put = (store: Store, key: string) => store.client().txn([], [{ type: "put", key: bytes(key), value: bytes(key) }]);
 
 /** Starts a cluster that member a leads without an election, and waits until the others have caught up. */
-async function ledByA(names: readonly string[], electionTimeout: number): Promise<Members> {
+async function startWithLeaderA(names: readonly string[], electionTimeout: number): Promise<Members> {
   const members = await Members.start(["a"], { electionTimeout });
   const a = members.get("a");
   for (const name of names) {
@@ -42,7 +42,7 @@ function silence({ member: { transport } }: Store): () => void {
 
 test("a leader that removes itself transfers leadership, and stops once it is no longer needed", async () => {
   // The election timeout exceeds the test's, so a new leader can only come from a transfer.
-  await using members = await ledByA(["b", "c"], 50_000);
+  await using members = await startWithLeaderA(["b", "c"], 50_000);
   const [a, b, c] = ["a", "b", "c"].map((name) => members.get(name)) as [Store, Store, Store];
   await removeA(members);
   await until("another leads", () => b.member.consensus.isLeader || c.member.consensus.isLeader);
@@ -54,7 +54,7 @@ test("a leader that removes itself transfers leadership, and stops once it is no
 test.each([false, true])(
   "a removed leader stays until the remaining member knows of the removal (restart: %p)",
   async (again) => {
-    await using members = await ledByA(["b"], 1000);
+    await using members = await startWithLeaderA(["b"], 1000);
     const [a, b] = [members.get("a"), members.get("b")];
     const heal = silence(a);
     await removeA(members);

@@ -50,10 +50,10 @@ test("a member follows the leader after installing a snapshot from before the le
 }, 60_000);
 
 test("a caller's peer URLs must be valid", () => {
-  const saying = (urls?: string) =>
+  const urlsFromHeader = (urls?: string) =>
     callerUrls({ requestHeaders: new Headers(urls === undefined ? {} : { "kubun-peer-urls": urls }) } as never);
-  expect(saying()).toEqual([]);
-  expect(saying("https://10.0.0.1:2380,http://10.0.0.2:2380")).toEqual(["https://10.0.0.1:2380", "http://10.0.0.2:2380"]);
-  expect(() => saying("unix:/somewhere")).toThrow("invalid peer URL unix:/somewhere");
-  expect(() => saying("http://")).toThrow("invalid peer URL http://");
+  expect(urlsFromHeader()).toEqual([]);
+  expect(urlsFromHeader("https://10.0.0.1:2380,http://10.0.0.2:2380")).toEqual(["https://10.0.0.1:2380", "http://10.0.0.2:2380"]);
+  expect(() => urlsFromHeader("unix:/somewhere")).toThrow("invalid peer URL unix:/somewhere");
+  expect(() => urlsFromHeader("http://")).toThrow("invalid peer URL http://");
 });

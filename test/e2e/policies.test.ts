@@ -9,8 +9,14 @@ import type * as coreV1 from "../../src/api/gen/core/v1.ts";
 import type { KubeObject } from "../../src/api/object.ts";
 import { arbitraryPolicy } from "../../src/calico/felix/testing/random.ts";
 import { arbitraryCalicoPolicy } from "../../src/calico/felix/testing/random-calico.ts";
-import { type Attempt, mayConnect, type PlainPod, type World } from "../../src/calico/felix/testing/reference.ts";
-import { type CalicoWorld, decide, type PlainEnd, type PlainTier, resourceOf } from "../../src/calico/felix/testing/reference-calico.ts";
+import { type Attempt, type ModelPod, mayConnect, type World } from "../../src/calico/felix/testing/reference.ts";
+import {
+  type CalicoWorld,
+  decide,
+  type ModelEndpoint,
+  type ModelTier,
+  resourceOf,
+} from "../../src/calico/felix/testing/reference-calico.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { defaultConfig } from "../../src/client/kubeconfig.ts";
 import { type Collection, collection, configMaps, namespaces, networkPolicies, pods } from "../../src/client/resources.ts";
@@ -57,7 +63,7 @@ interface Round {
   may(attempt: Attempt): boolean;
 }
 
-function kubernetesRounds(all: readonly PlainPod[], podCidr: string, seed: number): Round[] {
+function kubernetesRounds(all: readonly ModelPod[], podCidr: string, seed: number): Round[] {
   const policy = arbitraryPolicy({
     namespaces: Object.keys(teams),
     teams: ["red", "blue"],
@@ -83,13 +89,19 @@ function kubernetesRounds(all: readonly PlainPod[], podCidr: string, seed: numbe
 
 const ofCalico = (plural: string, kind: string, scope: "Cluster" | "Namespaced") =>
   collection<KubeObject>("projectcalico.org", "v3", plural, kind, scope);
-const tiers: PlainTier[] = [
+const tiers: ModelTier[] = [
   { name: "security", order: 10, defaultAction: "Pass" },
   { name: "default", order: 1_000_000, defaultAction: "Deny" },
 ];
 
-function calicoRounds(all: readonly PlainPod[], podCidr: string, seed: number): Round[] {
-  const endOf = ({ namespace, labels, ip, ports }: PlainPod): PlainEnd => ({ namespace, labels, account: "default", nets: [ip], ports });
+function calicoRounds(all: readonly ModelPod[], podCidr: string, seed: number): Round[] {
+  const endOf = ({ namespace, labels, ip, ports }: ModelPod): ModelEndpoint => ({
+    namespace,
+    labels,
+    account: "default",
+    nets: [ip],
+    ports,
+  });
   const policy = arbitraryCalicoPolicy({
     ...{ namespaces: Object.keys(teams), tiers: tiers.map(({ name }) => name), teams: ["red", "blue"], apps: ["a", "b"] },
     ...{
@@ -110,9 +122,9 @@ function calicoRounds(all: readonly PlainPod[], podCidr: string, seed: number): 
         object: resourceOf(plan),
       })),
       may: ({ from, to, protocol, port }) => {
-        const [source, destination] = [from, to] as [PlainPod, PlainPod];
+        const [source, destination] = [from, to] as [ModelPod, ModelPod];
         const packet = { source: source.ip, destination: destination.ip, protocol, sourcePort: 40_000, destinationPort: port };
-        const says = (direction: "ingress" | "egress", end: PlainPod) =>
+        const says = (direction: "ingress" | "egress", end: ModelPod) =>
           decide(direction, endOf(end), packet, world, () => true) !== "Deny";
         return source === destination || (says("egress", source) && says("ingress", destination));
       },
@@ -141,7 +153,7 @@ test.each(rows)(
         await api.create(namespaces, { metadata: { name: namespace, labels } });
         await api.create({ ...configMaps, namespace }, { metadata: { name: "app" }, data: { "pod.ts": script } });
         return Promise.all(
-          ["a", "b"].map(async (name, j): Promise<PlainPod> => {
+          ["a", "b"].map(async (name, j): Promise<ModelPod> => {
             const node = nodes[(i + j) % 2]!;
             await until("the namespace's account", () =>
               api.create({ ...pods, namespace }, podObject(namespace, name, node, folder)).then(() => true),
@@ -160,20 +172,20 @@ test.each(rows)(
     }
 
     /** What each pod reaches, in the order of `attemptsOf`. */
-    const attemptsOf = (from: PlainPod): Attempt[] =>
+    const attemptsOf = (from: ModelPod): Attempt[] =>
       all.flatMap((to) => (["TCP", "UDP", "SCTP"] as const).flatMap((protocol) => [80, 81].map((port) => ({ from, to, protocol, port }))));
-    const connect = async (from: PlainPod, targets: readonly Target[], patience: number): Promise<boolean[]> => {
+    const connect = async (from: ModelPod, targets: readonly Target[], patience: number): Promise<boolean[]> => {
       const unix = join(folder, `${from.namespace}-${from.name}.sock`);
       return (
         await fetch("http://pod/", { unix, method: "POST", body: JSON.stringify({ targets, patience } satisfies Asked) })
       ).json() as Promise<boolean[]>;
     };
-    const ask = (from: PlainPod, patience: number): Promise<boolean[]> => {
-      const targets = attemptsOf(from).map(({ to, protocol, port }): Target => ({ ip: (to as PlainPod).ip, protocol, port }));
+    const ask = (from: ModelPod, patience: number): Promise<boolean[]> => {
+      const targets = attemptsOf(from).map(({ to, protocol, port }): Target => ({ ip: (to as ModelPod).ip, protocol, port }));
       return connect(from, targets, patience);
     };
     const wordsOf = ({ from, to, protocol, port }: Attempt, says: boolean) =>
-      `${(from as PlainPod).namespace}/${(from as PlainPod).name} ${says ? "→" : "✗"} ${(to as PlainPod).namespace}/${(to as PlainPod).name} ${protocol}/${port}`;
+      `${(from as ModelPod).namespace}/${(from as ModelPod).name} ${says ? "→" : "✗"} ${(to as ModelPod).namespace}/${(to as ModelPod).name} ${protocol}/${port}`;
 
     await checkFlowLogs(cluster, api, all, connect, network);
 

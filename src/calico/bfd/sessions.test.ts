@@ -14,7 +14,7 @@ class Link {
   /** The number of packets sent. Tests reset it. */
   sent = 0;
   readonly #random = seeded(Number(process.env.KUBUN_SEED ?? 1));
-  #flying: { at: number; to: string; from: string; bytes: Uint8Array }[] = [];
+  #inFlight: { at: number; to: string; from: string; bytes: Uint8Array }[] = [];
   readonly hosts = new Map<string, BfdSessions>();
 
   start(name: string): BfdSessions {
@@ -22,7 +22,7 @@ class Link {
       random: this.#random,
       send: ({ address }, bytes) => {
         this.sent++;
-        if (!this.isCut) this.#flying.push({ at: this.now + 1, to: address, from: name, bytes });
+        if (!this.isCut) this.#inFlight.push({ at: this.now + 1, to: address, from: name, bytes });
       },
       changed: (address, state, why) => this.log.push(`${this.now} ${name}: ${address} ${stateNames[state]}${why ? ` ${why}` : ""}`),
       agreed: () => undefined,
@@ -38,8 +38,8 @@ class Link {
 
   run(ms: number): void {
     for (const end = this.now + ms; this.now < end; this.now++) {
-      const due = this.#flying.filter(({ at }) => at <= this.now);
-      this.#flying = this.#flying.filter(({ at }) => at > this.now);
+      const due = this.#inFlight.filter(({ at }) => at <= this.now);
+      this.#inFlight = this.#inFlight.filter(({ at }) => at > this.now);
       for (const { to, from, bytes } of due) this.hosts.get(to)?.received(from, bytes, this.now);
       for (const host of this.hosts.values()) host.tick(this.now);
     }

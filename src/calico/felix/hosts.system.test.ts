@@ -29,10 +29,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
     while ((await reaches(from, to, port)) !== expected)
       if (performance.now() > end) throw new Error(`${from} still ${expected ? "can't reach" : "reaches"} ${to}`);
   };
-  let made = 0;
+  let policyCount = 0;
   /** Creates a policy that is deleted on disposal. */
   const policy = async (spec: object): Promise<AsyncDisposable> => {
-    const name = `p${made++}`;
+    const name = `p${policyCount++}`;
     await api.create(policies, { metadata: { name }, spec: { selector: "role == 'edge'", ...spec } });
     return { [Symbol.asyncDispose]: async () => void (await api.delete({ ...policies, name })) };
   };

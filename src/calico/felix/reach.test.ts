@@ -22,7 +22,7 @@ const objects = (...networkPolicies: networkingV1.NetworkPolicy[]): PolicyObject
   endpointSlices: [],
   networkPolicies,
 });
-const ask = (from: coreV1.Pod, to: coreV1.Pod | string, port: number, o: PolicyObjects) => reach({ from, to, protocol: 6, port }, o);
+const explain = (from: coreV1.Pod, to: coreV1.Pod | string, port: number, o: PolicyObjects) => reach({ from, to, protocol: 6, port }, o);
 
 test("the answer names the rule that decided, or the policies that have none for it", () => {
   const some = objects(
@@ -32,17 +32,17 @@ test("the answer names the rule that decided, or the policies that have none for
       ingress: [{ ports: [{ port: 443 }] }, { from: [{ podSelector: { matchLabels: { app: "client" } } }], ports: [{ port: 80 }] }],
     }),
   );
-  expect(ask(client, web, 80, some)).toEqual({
+  expect(explain(client, web, 80, some)).toEqual({
     allowed: true,
     egress: "no policy selects it",
     ingress: "NetworkPolicy x/web, spec.ingress[1] allows it",
   });
-  expect(ask(client, web, 81, some)).toEqual({
+  expect(explain(client, web, 81, some)).toEqual({
     allowed: false,
     egress: "no policy selects it",
     ingress: "no rule of NetworkPolicy x/web allows it",
   });
-  expect(ask(web, "192.0.2.7", 443, some)).toEqual({
+  expect(explain(web, "192.0.2.7", 443, some)).toEqual({
     allowed: true,
     egress: "no policy selects it",
     ingress: "policies do not apply to it",
@@ -52,18 +52,18 @@ test("the answer names the rule that decided, or the policies that have none for
 test("host-network pods have no policies, and a node reaches its pods", () => {
   const closed = objects(policy("none", { policyTypes: ["Ingress", "Egress"] }));
   const agent = pod("agent", "192.0.2.1", { hostNetwork: true });
-  expect(ask(agent, web, 80, closed)).toEqual({
+  expect(explain(agent, web, 80, closed)).toEqual({
     allowed: true,
     egress: "policies do not apply to it",
     ingress: "a node always reaches its own pods",
   });
-  expect(ask({ ...agent, spec: { ...agent.spec, nodeName: "n2" } }, web, 80, closed).allowed).toBe(false);
-  expect(ask(web, web, 80, closed).allowed).toBe(true);
-  expect(() => ask(pod("new", ""), web, 80, closed)).toThrow("pod x/new has no address: it is Running");
+  expect(explain({ ...agent, spec: { ...agent.spec, nodeName: "n2" } }, web, 80, closed).allowed).toBe(false);
+  expect(explain(web, web, 80, closed).allowed).toBe(true);
+  expect(() => explain(pod("new", ""), web, 80, closed)).toThrow("pod x/new has no address: it is Running");
 });
 
 test("Calico's policies and Pass rules are named in the answer", () => {
-  const answer = ask(client, web, 80, {
+  const answer = explain(client, web, 80, {
     ...objects(),
     tiers: [{ metadata: { name: "security" }, spec: { order: 1 } }],
     policies: [{ metadata: { name: "gate" }, spec: { tier: "security", selector: "app == 'web'", ingress: [{ action: "Pass" }] } }],

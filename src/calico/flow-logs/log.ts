@@ -12,12 +12,12 @@ const keyOf = ({ source, destination, protocol, port, verdict, staged }: Flow): 
   JSON.stringify([source!.ip, source!.name, destination!.ip, destination!.name, protocol, port, verdict, staged]);
 
 function matches(flow: Flow, { namespace, name, port, verdict, since }: ListFlowsRequest): boolean {
-  const isMeant = (end: FlowEnd) =>
+  const matchesFilter = (end: FlowEnd) =>
     (!namespace || end.namespace === namespace) && (!name || [end.name, end.workload, end.ip].includes(name));
   const { allowed } = flow.verdict!;
   if (verdict === Filter.STAGED && (flow.staged?.allowed ?? allowed) === allowed) return false;
   if (verdict === (allowed ? Filter.DENIED : Filter.ALLOWED)) return false;
-  return (isMeant(flow.source!) || isMeant(flow.destination!)) && (!port || flow.port === port) && flow.lastSeen >= since;
+  return (matchesFilter(flow.source!) || matchesFilter(flow.destination!)) && (!port || flow.port === port) && flow.lastSeen >= since;
 }
 
 export class FlowLog {

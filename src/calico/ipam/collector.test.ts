@@ -11,7 +11,7 @@ test("addresses of deleted or readdressed pods and of deleted nodes are released
   await api.create(ipPools, { metadata: { name: "p" }, spec: { cidr: "10.1.0.0/16" } });
   for (const name of ["n1", "n2"]) await api.create(nodes, { metadata: { name } });
   const ipam = new Ipam(api);
-  const give = async (node: string, pod: string) =>
+  const assign = async (node: string, pod: string) =>
     formatAddress(await ipam.assign({ family: "IPv4", node, handle: pod, attributes: { namespace: "default", pod } }));
   const inDefault = { ...pods, namespace: "default" };
   const start = (name: string, ip?: string) =>
@@ -20,13 +20,13 @@ test("addresses of deleted or readdressed pods and of deleted nodes are released
       spec: { nodeName: "n1" },
       ...(ip ? { status: { podIPs: [{ ip }] } } : {}),
     });
-  await start("runs", await give("n1", "runs"));
-  await give("n1", "starts");
+  await start("runs", await assign("n1", "runs"));
+  await assign("n1", "starts");
   await start("starts");
-  await give("n1", "renewed");
+  await assign("n1", "renewed");
   await start("renewed", "10.1.255.1");
-  await give("n1", "gone");
-  await give("n2", "elsewhere");
+  await assign("n1", "gone");
+  await assign("n2", "elsewhere");
   await ipam.assign({ family: "IPv4", node: "n1", handle: "tunnel", use: "Tunnel" });
   await api.delete({ ...nodes, name: "n2" });
 

@@ -149,9 +149,9 @@ export class Ipam {
   }
 
   #serialized<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#last.then(work);
-    this.#last = turn.catch(() => {});
-    return turn;
+    const result = this.#last.then(work);
+    this.#last = result.catch(() => {});
+    return result;
   }
 
   async #cluster(owner: Owner): Promise<Cluster> {

@@ -36,7 +36,7 @@ function outcome({ annotations = {}, spec, held = [], ingress = held, ...more }:
   return [
     ...(isManaged ? [] : ["unmanaged"]),
     ...keep.map((address) => `keep ${formatAddress(address)}`),
-    ...assign.map((wish) => `assign ${"address" in wish ? formatAddress(wish.address) : wish.pools}`),
+    ...assign.map((request) => `assign ${"address" in request ? formatAddress(request.address) : request.pools}`),
     ...(problem ? ["problem"] : []),
   ].join("; ");
 }

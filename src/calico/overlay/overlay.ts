@@ -158,9 +158,9 @@ export class Overlay {
   }
 
   /** Returns the MTU of a family's VXLAN device, or of the IPIP device. */
-  #mtuOf(way: keyof typeof overhead): number {
+  #mtuOf(encapsulation: keyof typeof overhead): number {
     const { vxlanMTU, vxlanMTUV6, ipipMTU } = this.#felix;
-    return { IPv4: vxlanMTU, IPv6: vxlanMTUV6, ipip: ipipMTU }[way] ?? this.#o.uplinkMtu - overhead[way];
+    return { IPv4: vxlanMTU, IPv6: vxlanMTUV6, ipip: ipipMTU }[encapsulation] ?? this.#o.uplinkMtu - overhead[encapsulation];
   }
 
   async #sync(): Promise<void> {
@@ -236,7 +236,7 @@ export class Overlay {
     if (usesVxlan && me) done.push(...(await this.#vxlan(family, me, own)));
     const ipip = family === "IPv4" && own.some((pool) => isOn(pool.ipip)) ? await this.#ipip(me, problems) : undefined;
     const nodeNetworks = all.filter(({ network }) => network.family === family);
-    const way = self
+    const encapsulation = self
       ? overlayRoutes({
           family,
           self: { name: nodeName, within: self },
@@ -246,7 +246,7 @@ export class Overlay {
           links: { uplink, vxlan: links[family], ...(ipip ? { ipip } : {}) },
         })
       : { routes: [], vteps: [], problems: [] };
-    problems.push(...way.problems);
+    problems.push(...encapsulation.problems);
     const devices = [links[family], links.ipip];
     const [routes, neighbors] = await this.#ip.list("ip", ["route show table all", `neighbour show dev ${links[family]}`]);
     const [forwarding] = await this.#ip.list<ListedForwarding>("bridge", [`fdb show dev ${links[family]}`]);
@@ -255,11 +255,13 @@ export class Overlay {
     const scope = { protocol: PROTOCOL, networks: [{ family, base: 0n, prefix: 0 }], devices };
     // Add routes last, or the kernel would send ARP requests for the gateway that nothing answers.
     if (usesVxlan) {
-      done.push(...(await runCommands(this.#ip, "bridge", forwardingChanges(links[family], way.vteps, forwarding!.rows), problems)));
+      done.push(
+        ...(await runCommands(this.#ip, "bridge", forwardingChanges(links[family], encapsulation.vteps, forwarding!.rows), problems)),
+      );
       const found = neighbors!.rows as ListedNeighbor[];
-      done.push(...(await runCommands(this.#ip, "ip", neighborChanges(links[family], way.vteps, found), problems)));
+      done.push(...(await runCommands(this.#ip, "ip", neighborChanges(links[family], encapsulation.vteps, found), problems)));
     }
-    done.push(...(await runCommands(this.#ip, "ip", routeChanges(way.routes, listed, scope), problems)));
+    done.push(...(await runCommands(this.#ip, "ip", routeChanges(encapsulation.routes, listed, scope), problems)));
     // Delete the device after its routes.
     if (!usesVxlan && neighbors!.failed === undefined) {
       done.push(...(await runCommands(this.#ip, "ip", [`link delete ${links[family]}`], problems)));
@@ -321,13 +323,13 @@ export class Overlay {
       if (found!.rows[0]?.mtu !== this.#mtuOf("ipip")) await this.#ip.must("ip", [`link set ${name} mtu ${this.#mtuOf("ipip")}`]);
       return name;
     }
-    const [made] = await this.#ip.apply("ip", [
+    const [created] = await this.#ip.apply("ip", [
       `link add ${name} mtu ${this.#mtuOf("ipip")} type ipip local ${formatAddress(me.address)}`,
       `link set ${name} up`,
     ]);
-    if (made!.failed === undefined) return name;
+    if (created!.failed === undefined) return name;
     problems.push(
-      `the kernel has no IPIP devices (${made!.failed}), so packets to pools with ipipMode are not encapsulated: try 'modprobe ipip'`,
+      `the kernel has no IPIP devices (${created!.failed}), so packets to pools with ipipMode are not encapsulated: try 'modprobe ipip'`,
     );
     return undefined;
   }

@@ -20,7 +20,7 @@ test("the API server accepts the CRDs and supported policies, and rejects unsupp
     return code === 201 ? "" : (body.message as string);
   };
   const rule = (more: object) => ({ selector: "all()", ingress: [{ action: "Allow", ...more }] });
-  const fine: [plural: string, spec: object][] = [
+  const valid: [plural: string, spec: object][] = [
     [
       "globalnetworkpolicies",
       rule({
@@ -37,7 +37,7 @@ test("the API server accepts the CRDs and supported policies, and rejects unsupp
     ["tiers", { order: 5, defaultAction: "Pass" }],
     ["globalnetworksets", { nets: ["10.0.0.0/8", "192.0.2.7", "fd00::1", "::/0", "2001:db8::/32"] }],
   ];
-  for (const [plural, spec] of fine) expect([spec, await make(plural, spec)]).toEqual([spec, ""]);
+  for (const [plural, spec] of valid) expect([spec, await make(plural, spec)]).toEqual([spec, ""]);
   const refused: [plural: string, spec: object, why: string][] = [
     ["globalnetworkpolicies", { selector: "app = 'a'" }, "spec.selector"],
     ["globalnetworkpolicies", { selector: "global()" }, "global() can only be used in an EntityRule namespaceSelector"],

@@ -1,6 +1,6 @@
 // `kubun calicoctl ipam show`: how full pools are, or who has an address.
 import { formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
-import { boxed } from "../../calico/ctl/box.ts";
+import { boxed } from "../../calico/ctl/table.ts";
 import { allocationsOf } from "../../calico/ipam/block.ts";
 import { type IpamBlock, ipamBlocks, ipPools, ipReservations } from "../../calico/ipam/model/resources.ts";
 import { type Use, utilization } from "../../calico/ipam/report.ts";

@@ -36,8 +36,8 @@ describe("a signer validates a CSR", () => {
     ["kubernetes.io/kube-apiserver-client", {}, ["digital signature"], "missing required usage for client certificate: client auth"],
     ["kubernetes.io/legacy-unknown", {}, ["any"], undefined],
   ];
-  test.each(rows)("%s %j %j: %s", (signer, asked, usages, fault) => {
-    expect(signers[signer]({ ...node, ...asked }, usages)).toBe(fault);
+  test.each(rows)("%s %j %j: %s", (signer, overrides, usages, fault) => {
+    expect(signers[signer]({ ...node, ...overrides }, usages)).toBe(fault);
   });
 });
 

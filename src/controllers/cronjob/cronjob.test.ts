@@ -203,13 +203,13 @@ describe("the controller", () => {
       if (verb === "update" && target.resource === "cronjobs") throw new Error("the connection is gone");
     };
     await start(api, clock);
-    const made = async () => (await resource(api, jobs, "default").list()).items;
-    await until("a Job", async () => (await made()).length === 1);
+    const listJobs = async () => (await resource(api, jobs, "default").list()).items;
+    await until("a Job", async () => (await listJobs()).length === 1);
     await running.pop()!.stop();
     api.refuse = undefined;
     await start(api, clock);
     await until("its place in the status", async () => (await crons.get("c")).status?.active?.length === 1);
-    const [only, ...others] = await made();
+    const [only, ...others] = await listJobs();
     expect(others).toEqual([]);
     expect((await crons.get("c")).status).toMatchObject({
       lastScheduleTime: "2026-01-01T01:00:00Z",

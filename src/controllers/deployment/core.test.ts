@@ -168,7 +168,7 @@ test("a rollout stays within its bounds and completes, in whatever order pods be
         w.reconcile();
         w.finish();
         const d = w.deployment;
-        const [most, least] = [replicas + maxSurge(d), replicas - maxUnavailable(d)];
+        const [maxTotal, minAvailable] = [replicas + maxSurge(d), replicas - maxUnavailable(d)];
         for (let e = 0; e <= edits; e++) {
           w.edit((s) => ({ ...s, template: template(`v${e + 2}`) }));
           for (const { what, which, n } of steps) {
@@ -181,9 +181,9 @@ test("a rollout stays within its bounds and completes, in whatever order pods be
               w.reconcile();
               const after = [...w.sets.values()].reduce((x, r) => x + Math.min(replicasOf(r), r.status?.availableReplicas ?? 0), 0);
               // The controller's own scale-down never goes below the minimum availability.
-              if (after < before) expect(after).toBeGreaterThanOrEqual(least);
+              if (after < before) expect(after).toBeGreaterThanOrEqual(minAvailable);
             }
-            expect(w.total).toBeLessThanOrEqual(most);
+            expect(w.total).toBeLessThanOrEqual(maxTotal);
           }
         }
         w.finish();

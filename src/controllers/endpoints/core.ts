@@ -144,11 +144,11 @@ function truncate(subsets: coreV1.EndpointSubset[]): { subsets: coreV1.EndpointS
   const [ready, unready] = [count("addresses"), count("notReadyAddresses")];
   if (ready + unready <= MAX_CAPACITY) return { subsets, cut: false };
   const short = ready > MAX_CAPACITY ? "addresses" : "notReadyAddresses";
-  const [room, total] = short === "addresses" ? [MAX_CAPACITY, ready] : [MAX_CAPACITY - ready, unready];
-  let left = room;
+  const [capacity, total] = short === "addresses" ? [MAX_CAPACITY, ready] : [MAX_CAPACITY - ready, unready];
+  let left = capacity;
   const kept = subsets.map((subset) => {
     const all = subset[short] ?? [];
-    const part = all.slice(0, Math.min(left, Math.ceil((all.length / total) * room)));
+    const part = all.slice(0, Math.min(left, Math.ceil((all.length / total) * capacity)));
     left -= part.length;
     return short === "addresses" ? { ...subset, addresses: part, notReadyAddresses: [] } : { ...subset, notReadyAddresses: part };
   });

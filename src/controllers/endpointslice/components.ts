@@ -43,7 +43,7 @@ const table: Record<MonitoredComponent, { labels: Record<string, string>; addres
 };
 
 /** The pod has no name or UID, because no object exists that an endpoint could refer to. */
-const standIn = (component: MonitoredComponent, podIP: string): coreV1.Pod => ({
+const placeholderPod = (component: MonitoredComponent, podIP: string): coreV1.Pod => ({
   metadata: { namespace: NAMESPACE },
   spec: { containers: [{ name: component, ports: [{ name: "metrics", containerPort: metricsPorts[component] }] }] },
   status: { phase: "Running", podIP, conditions: [{ type: "Ready", status: "True" }] },
@@ -52,14 +52,14 @@ const standIn = (component: MonitoredComponent, podIP: string): coreV1.Pod => ({
 /** A Service that has other ports too is for real pods, such as those of another DNS server, and gets only them. */
 function selects({ metadata, spec }: coreV1.Service, component: MonitoredComponent): boolean {
   if (metadata.namespace !== NAMESPACE || !spec?.ports?.length || !matchesLabels(spec.selector, table[component].labels)) return false;
-  return spec.ports.every((port) => findPort(standIn(component, ""), port) === metricsPorts[component]);
+  return spec.ports.every((port) => findPort(placeholderPod(component, ""), port) === metricsPorts[component]);
 }
 
 /** Pods that stand in for the components that a Service selects. */
 export function componentPods(service: coreV1.Service, components: readonly MonitoredComponent[], hosts: () => Hosts): coreV1.Pod[] {
   return components
     .filter((component) => selects(service, component))
-    .flatMap((component) => table[component].addresses(hosts()).map((address) => standIn(component, address)));
+    .flatMap((component) => table[component].addresses(hosts()).map((address) => placeholderPod(component, address)));
 }
 
 export interface Components {

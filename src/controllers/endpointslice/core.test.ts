@@ -188,32 +188,35 @@ test("after any pod changes, slices hold each pod once and stay within their lim
 test("Endpoints separate ready from unready addresses, and omit terminating pods", () => {
   const pods = [pod("2"), pod("1"), pod("3", { ready: false }), pod("4", { terminating: true })];
   const write = reconcileEndpoints(service(), pods, undefined);
-  const made = (write as { object: coreV1.Endpoints }).object;
-  expect(made.metadata).toMatchObject({ name: "web", labels: { team: "a", "endpoints.kubernetes.io/managed-by": "endpoint-controller" } });
-  expect(made.subsets).toMatchObject([
+  const written = (write as { object: coreV1.Endpoints }).object;
+  expect(written.metadata).toMatchObject({
+    name: "web",
+    labels: { team: "a", "endpoints.kubernetes.io/managed-by": "endpoint-controller" },
+  });
+  expect(written.subsets).toMatchObject([
     {
       addresses: [{ ip: "10.0.0.1", nodeName: "node-1", targetRef: { kind: "Pod", name: "1" } }, { ip: "10.0.0.2" }],
       notReadyAddresses: [{ ip: "10.0.0.3" }],
       ports: [{ name: "http", port: 8080, protocol: "TCP" }],
     },
   ]);
-  expect(reconcileEndpoints(service(), pods.reverse(), made)).toBeUndefined();
-  const empty = reconcileEndpoints(service(), [], made) as { op: string; object: coreV1.Endpoints };
+  expect(reconcileEndpoints(service(), pods.reverse(), written)).toBeUndefined();
+  const empty = reconcileEndpoints(service(), [], written) as { op: string; object: coreV1.Endpoints };
   expect([empty.op, empty.object.subsets]).toEqual(["update", []]);
 });
 
 test("more than 1000 addresses are truncated, with an annotation", () => {
   const many = Array.from({ length: 1100 }, (_, i) => pod(String(i), { ip: `10.0.${i >> 8}.${i & 255}`, ready: i < 500 }));
-  const made = (reconcileEndpoints(service(), many, undefined) as { object: coreV1.Endpoints }).object;
-  expect(made.metadata.annotations).toEqual({ "endpoints.kubernetes.io/over-capacity": "truncated" });
-  expect(made.subsets!.map((s) => [s.addresses?.length, s.notReadyAddresses?.length])).toEqual([[500, 500]]);
+  const written = (reconcileEndpoints(service(), many, undefined) as { object: coreV1.Endpoints }).object;
+  expect(written.metadata.annotations).toEqual({ "endpoints.kubernetes.io/over-capacity": "truncated" });
+  expect(written.subsets!.map((s) => [s.addresses?.length, s.notReadyAddresses?.length])).toEqual([[500, 500]]);
 });
 
 test("more than a thousand addresses are cut off in proportion, so that no port loses all of them", () => {
   const at = (i: number) => ({ ip: `10.0.${i >> 8}.${i & 255}` });
   const many = Array.from({ length: 1100 }, (_, i) => pod(String(i), { ...at(i), port: i < 1000 ? 8080 : 9090 }));
-  const made = (reconcileEndpoints(service(), many, undefined) as { object: coreV1.Endpoints }).object;
-  expect(made.subsets!.map((s) => [s.ports![0]!.port, s.addresses!.length])).toEqual([
+  const written = (reconcileEndpoints(service(), many, undefined) as { object: coreV1.Endpoints }).object;
+  expect(written.subsets!.map((s) => [s.ports![0]!.port, s.addresses!.length])).toEqual([
     [8080, 910],
     [9090, 90],
   ]);
@@ -229,10 +232,10 @@ test("each write replaces the last-change-trigger-time annotation", () => {
   };
   const sync = (pods: coreV1.Pod[], present?: coreV1.Endpoints) => {
     const changedAt = times.next(created, pods);
-    const made = (reconcileEndpoints(created, pods, present, changedAt) as { object: coreV1.Endpoints }).object;
+    const written = (reconcileEndpoints(created, pods, present, changedAt) as { object: coreV1.Endpoints }).object;
     const [write] = reconcileSlices({ service: created, pods, slices: [], node, changedAt });
-    expect(sliceOf(write).metadata.annotations?.[key]).toBe(made.metadata.annotations?.[key]);
-    return made;
+    expect(sliceOf(write).metadata.annotations?.[key]).toBe(written.metadata.annotations?.[key]);
+    return written;
   };
   const first = sync([readyAt("2026-01-01T00:00:05Z")]);
   const second = sync([{ ...readyAt("2026-01-01T00:00:09Z"), spec: { ...pod("1").spec, nodeName: "node-2" } }], first);

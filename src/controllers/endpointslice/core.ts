@@ -12,7 +12,7 @@ import {
   endpointPorts,
   isEligible,
   isHeadless,
-  isStandIn,
+  isPlaceholderPod,
   labels,
   podAddresses,
   portsKey,
@@ -62,7 +62,7 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
     if (!isEligible(pod, true) || podAddresses(pod, type).length === 0) continue;
     const node = input.node(pod.spec.nodeName ?? "");
     // A pod on a missing node is not running, and no kubelet will update its status.
-    if (!node && !isStandIn(pod) && !service.spec?.publishNotReadyAddresses) continue;
+    if (!node && !isPlaceholderPod(pod) && !service.spec?.publishNotReadyAddresses) continue;
     const ports = endpointPorts(service, pod);
     const key = portsKey(ports);
     let group = groups.get(key);

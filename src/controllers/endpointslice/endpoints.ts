@@ -78,11 +78,11 @@ export function hostnameOf(pod: coreV1.Pod, service: coreV1.Service): string | u
 }
 
 /** Whether it stands in for a component that is not a pod (components.ts). */
-export const isStandIn = (pod: coreV1.Pod): boolean => pod.metadata.name === undefined;
+export const isPlaceholderPod = (pod: coreV1.Pod): boolean => pod.metadata.name === undefined;
 
 export function targetOf(pod: coreV1.Pod): { targetRef?: coreV1.ObjectReference } {
   const { namespace, name, uid } = pod.metadata;
-  return isStandIn(pod) ? {} : { targetRef: { kind: "Pod", namespace, name, uid } };
+  return isPlaceholderPod(pod) ? {} : { targetRef: { kind: "Pod", namespace, name, uid } };
 }
 
 export function sliceEndpoint(

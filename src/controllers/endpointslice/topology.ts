@@ -50,17 +50,18 @@ export function allocateZones(
   shares: ReadonlyMap<string, number> | undefined,
 ): ReadonlyMap<string, string> | string {
   if (!shares) return "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
-  const about = `(${ready.length} endpoints, ${shares.size} zones)`;
-  if (shares.size > ready.length) return `Insufficient number of endpoints ${about}`;
+  const detail = `(${ready.length} endpoints, ${shares.size} zones)`;
+  if (shares.size > ready.length) return `Insufficient number of endpoints ${detail}`;
   const minimum = new Map([...shares].map(([zone, share]) => [zone, Math.ceil((share * ready.length) / (1 + OVERLOAD_THRESHOLD))]));
   const spare = ready.length - sum(minimum.values());
-  if (spare < 0) return `Unable to allocate minimum required endpoints to each zone without exceeding overload threshold ${about}`;
+  if (spare < 0) return `Unable to allocate minimum required endpoints to each zone without exceeding overload threshold ${detail}`;
   if (ready.some((e) => !e.zone)) return "One or more endpoints do not have a zone specified";
 
   // Keep the current hints unless a zone is overloaded: each change costs a write and moves connections.
   const before = new Map(ready.map((e) => [e.key, e.hint && shares.has(e.hint) ? e.hint : e.zone!]));
-  const had = count(before.values());
-  if ([...minimum].every(([zone, n]) => (had.get(zone) ?? 0) >= n && (had.get(zone) ?? 0) <= n + spare)) return before;
+  const previousCounts = count(before.values());
+  if ([...minimum].every(([zone, n]) => (previousCounts.get(zone) ?? 0) >= n && (previousCounts.get(zone) ?? 0) <= n + spare))
+    return before;
 
   const allotted = new Map(ready.map((e) => [e.key, e.zone!]));
   const { giving, receiving } = getGivingAndReceivingZones(

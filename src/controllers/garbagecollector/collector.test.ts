@@ -256,17 +256,17 @@ describe("garbage collection", () => {
     await make(api, "widget g/w");
     await make(api, "cm g/child", ["widget g/w"]);
     await until("all to be seen", () => api.drained);
-    const looks = async (n: number) => {
+    const runResyncs = async (n: number) => {
       for (let i = 0; i < n; i++) {
         clock.advance(30_000);
         await new Promise((resolve) => setTimeout(resolve, 5));
       }
     };
     const gone = api.resources.splice(2);
-    await looks(3);
+    await runResyncs(3);
     expect(await find(api, "cm g/child")).toBeDefined();
     api.resources.push(...gone);
-    await looks(2);
+    await runResyncs(2);
     expect(await find(api, "cm g/child")).toBeDefined();
     await api.delete(targetOf("widget g/w"), { propagationPolicy: "Background" });
     await until("the end of what it owned", async () => !(await find(api, "cm g/child")));

@@ -13,7 +13,7 @@ class Cluster {
   job: batchV1.Job;
   pods: coreV1.Pod[] = [];
   /** Names of all pods ever made. */
-  readonly made: string[] = [];
+  readonly created: string[] = [];
   readonly events: string[] = [];
   now = Date.parse("2026-01-01T00:00:00Z");
   #backoff: BackoffRecord = noBackoff;
@@ -30,12 +30,12 @@ class Cluster {
     for (let round = 0; ; round++) {
       if (round > 50) throw new Error("it never comes to rest");
       const before = JSON.stringify([this.job, this.pods]);
-      this.#look();
+      this.#syncOnce();
       if (JSON.stringify([this.job, this.pods]) === before) return this;
     }
   }
 
-  #look(): void {
+  #syncOnce(): void {
     if (finishedCondition(this.job)) {
       for (const p of this.pods.filter(hasTrackingFinalizer)) this.#free(p);
       return;
@@ -45,8 +45,8 @@ class Cluster {
     for (const p of [...plan.release, ...plan.removeUncounted]) this.#free(p);
     for (const p of [...plan.remove, ...plan.removeUncounted]) this.delete(p.metadata.name!);
     for (const p of plan.create) {
-      const name = `${p.metadata.generateName}${this.made.length}`;
-      this.made.push(name);
+      const name = `${p.metadata.generateName}${this.created.length}`;
+      this.created.push(name);
       const metadata = { ...p.metadata, name, uid: name, creationTimestamp: timestamp(this.now) };
       this.pods.push({ ...p, metadata, spec: { ...p.spec, nodeName: "n1" }, status: { phase: "Running" } });
     }
@@ -132,8 +132,8 @@ describe("counting terminated pods", () => {
       c.delete(c.running[0]!);
       c.settle();
       expect(c.status).toEqual({ succeeded: 0, failed: 1, active: 0, end: undefined });
-      c.end(c.made[0]!, phase).wait(11);
-      expect(c.running).toEqual([c.made[1]!]);
+      c.end(c.created[0]!, phase).wait(11);
+      expect(c.running).toEqual([c.created[1]!]);
       expect(c.endAll("Succeeded").status).toEqual({ succeeded: 1, failed: 1, active: 0, end: "CompletionsReached" });
     }
   });
@@ -151,8 +151,8 @@ describe("counting terminated pods", () => {
     const c = new Cluster({ podReplacementPolicy: "Failed", completions: 2 });
     c.delete(c.running[0]!);
     c.wait(60);
-    expect(c.made.length).toBe(1);
-    expect(c.end(c.made[0]!, "Succeeded").status).toMatchObject({ succeeded: 1, failed: 0, active: 1 });
+    expect(c.created.length).toBe(1);
+    expect(c.end(c.created[0]!, "Succeeded").status).toMatchObject({ succeeded: 1, failed: 0, active: 1 });
   });
 
   test("past the deadline all pods count as failed, even if they exit with 0", () => {
@@ -174,7 +174,7 @@ describe("counting terminated pods", () => {
     const c = new Cluster({ parallelism: 2, completions: 4 });
     c.job = { ...c.job, metadata: { ...c.job.metadata, deletionTimestamp: timestamp(c.now) } };
     c.settle();
-    expect([c.pods.filter(hasTrackingFinalizer).length, c.made.length]).toEqual([0, 2]);
+    expect([c.pods.filter(hasTrackingFinalizer).length, c.created.length]).toEqual([0, 2]);
   });
 });
 
@@ -183,7 +183,7 @@ describe("an Indexed Job", () => {
 
   test("replaces a pod that is being deleted before it is gone", () => {
     const c = indexed({});
-    c.delete(c.made[0]!);
+    c.delete(c.created[0]!);
     expect(c.wait(31).running).toEqual(["j-1-1", "j-0-2"]);
     expect(c.end("j-0-0", "Succeeded").end("j-1-1", "Succeeded").end("j-0-2", "Succeeded").status).toMatchObject({
       succeeded: 2,
@@ -268,15 +268,15 @@ describe("failures", () => {
     const c = new Cluster({ completions: 3 });
     const pauses: number[] = [];
     for (let i = 0; i < 3; i++) {
-      c.end(c.made.at(-1)!, "Failed");
+      c.end(c.created.at(-1)!, "Failed");
       c.pods = [];
-      const { length } = c.made;
+      const { length } = c.created;
       const began = c.now;
-      while (c.made.length === length) c.wait(1);
+      while (c.created.length === length) c.wait(1);
       pauses.push((c.now - began) / 1000);
     }
     expect(pauses).toEqual([10, 20, 40]);
-    c.end(c.made.at(-1)!, "Succeeded");
+    c.end(c.created.at(-1)!, "Succeeded");
     expect(c.running.length).toBe(1);
   });
 
@@ -289,6 +289,6 @@ describe("failures", () => {
 test("a Job completes after the clock was set back to before its start", () => {
   const c = new Cluster({});
   c.now -= 3_600_000;
-  c.end(c.made[0]!, "Succeeded").settle();
+  c.end(c.created[0]!, "Succeeded").settle();
   expect(c.job.status).toMatchObject({ succeeded: 1, startTime: "2026-01-01T00:00:00Z", completionTime: "2026-01-01T00:00:00Z" });
 });

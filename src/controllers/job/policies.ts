@@ -67,11 +67,11 @@ export function pastBackoffLimitOnFailure(job: batchV1.Job, pods: readonly coreV
 export function matchSuccessPolicy(job: batchV1.Job, succeeded: ReadonlySet<number>): string | undefined {
   if (succeeded.size === 0) return undefined;
   const met = (rule: batchV1.SuccessPolicyRule) => {
-    const among = rule.succeededIndexes === undefined ? undefined : parseRanges(rule.succeededIndexes, job.spec.completions);
-    if (among?.length === 0) return false;
-    const counts = (index: number) => !among || among.some(([first, last]) => first <= index && index <= last);
+    const ruleIndexes = rule.succeededIndexes === undefined ? undefined : parseRanges(rule.succeededIndexes, job.spec.completions);
+    if (ruleIndexes?.length === 0) return false;
+    const counts = (index: number) => !ruleIndexes || ruleIndexes.some(([first, last]) => first <= index && index <= last);
     const count = [...succeeded].filter(counts).length;
-    const all = among?.reduce((sum, [first, last]) => sum + last - first + 1, 0);
+    const all = ruleIndexes?.reduce((sum, [first, last]) => sum + last - first + 1, 0);
     return count === all || (rule.succeededCount !== undefined && count >= rule.succeededCount);
   };
   const index = (job.spec.successPolicy?.rules ?? []).findIndex(met);

@@ -74,9 +74,9 @@ test("allocated addresses are unique and valid, and an exhausted CIDR is reporte
         }
         for (const ip of next.free) holders.delete(ip);
         ingresses.set(name, next.ingress?.map((i) => i.ip!) ?? (s ? (ingresses.get(name) ?? []) : []));
-        const mine = [...holders].filter(([, holder]) => holder === name).map(([ip]) => ip);
-        expect(mine).toEqual(ingresses.get(name)!);
-        expect(mine).toHaveLength(wanted ? 1 : 0);
+        const assigned = [...holders].filter(([, holder]) => holder === name).map(([ip]) => ip);
+        expect(assigned).toEqual(ingresses.get(name)!);
+        expect(assigned).toHaveLength(wanted ? 1 : 0);
       }
     }),
     { numRuns: 100 },

@@ -180,6 +180,6 @@ test("a generic ephemeral volume has a claim that its pod owns", async () => {
     metadata: { name: "p", namespace: "default" },
     spec: { containers: [], volumes: [{ name: "scratch", ephemeral: { volumeClaimTemplate: template as never } }] },
   });
-  const made = await until("the claim", async () => (await claims.list()).items[0]);
-  expect(made.metadata).toMatchObject({ name: "p-scratch", labels: { app: "cache" }, ownerReferences: [{ uid: pod.metadata.uid! }] });
+  const created = await until("the claim", async () => (await claims.list()).items[0]);
+  expect(created.metadata).toMatchObject({ name: "p-scratch", labels: { app: "cache" }, ownerReferences: [{ uid: pod.metadata.uid! }] });
 });

@@ -2,7 +2,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
-import { bindsLate, findVolume, isFor, mismatch, volumeAnnotations as note, storageClassOf } from "../../api/rules/volumes.ts";
+import { bindsLate, findVolume, isFor, mismatch, storageClassOf, volumeAnnotations } from "../../api/rules/volumes.ts";
 import type { EventType } from "../../client/events.ts";
 import { persistentVolumeClaims, persistentVolumes } from "../../client/resources.ts";
 import { event, update, updateStatus, type Write } from "../framework/write.ts";
@@ -30,7 +30,7 @@ export const defaultStorageClass = (classes: readonly storage.StorageClass[]): s
 export function syncClaim(input: ClaimInput): Write[] {
   const { claim, volumes } = input;
   const named = volumes.find((v) => v.metadata.name === claim.spec.volumeName);
-  if (claim.metadata.annotations?.[note.bindCompleted] !== undefined) return syncBoundClaim(claim, named);
+  if (claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) return syncBoundClaim(claim, named);
   if (!claim.spec.volumeName) return syncUnboundClaim(input);
   if (!named) return pending(claim);
   if (!named.spec.claimRef) {
@@ -63,7 +63,7 @@ function syncUnboundClaim({ claim, volumes, classes, pods }: ClaimInput): Write[
     if (defaultClass)
       return [update(persistentVolumeClaims, { ...claim, spec: { ...claim.spec, storageClassName: defaultClass.metadata.name! } })];
   }
-  if (delayBinding && !claim.metadata.annotations?.[note.selectedNode])
+  if (delayBinding && !claim.metadata.annotations?.[volumeAnnotations.selectedNode])
     return pods.length === 0
       ? pending(claim, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding")
       : pending(
@@ -83,7 +83,11 @@ function syncUnboundClaim({ claim, volumes, classes, pods }: ClaimInput): Write[
 function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string): Write[] {
   // This StorageClass has only manually created PVs.
   if (provisioner === "kubernetes.io/no-provisioner") return pending(claim);
-  const annotations = { ...claim.metadata.annotations, [note.provisioner]: provisioner, [note.betaProvisioner]: provisioner };
+  const annotations = {
+    ...claim.metadata.annotations,
+    [volumeAnnotations.provisioner]: provisioner,
+    [volumeAnnotations.betaProvisioner]: provisioner,
+  };
   if (!deepEqual(annotations, claim.metadata.annotations))
     return [update(persistentVolumeClaims, { ...claim, metadata: { ...claim.metadata, annotations } })];
   const message =
@@ -96,7 +100,7 @@ function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string):
 function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): Write[] {
   const { metadata } = claim;
   if (volume.spec.claimRef?.uid !== metadata.uid) {
-    const chosen: Record<string, string> = isFor(volume, claim) ? {} : { [note.boundByController]: "yes" };
+    const chosen: Record<string, string> = isFor(volume, claim) ? {} : { [volumeAnnotations.boundByController]: "yes" };
     const claimRef: core.ObjectReference = {
       kind: "PersistentVolumeClaim",
       namespace: metadata.namespace,
@@ -110,8 +114,8 @@ function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume):
   }
   const annotations = {
     ...metadata.annotations,
-    ...(claim.spec.volumeName ? {} : { [note.boundByController]: "yes" }),
-    [note.bindCompleted]: "yes",
+    ...(claim.spec.volumeName ? {} : { [volumeAnnotations.boundByController]: "yes" }),
+    [volumeAnnotations.bindCompleted]: "yes",
   };
   if (claim.spec.volumeName !== volume.metadata.name || !deepEqual(annotations, metadata.annotations)) {
     const spec = { ...claim.spec, volumeName: volume.metadata.name! };

@@ -1,6 +1,6 @@
 // Computes a PV's phase, and reclaims it (k8s.io/kubernetes/pkg/controller/volume/persistentvolume, syncVolume).
 import type * as core from "../../api/gen/core/v1.ts";
-import { volumeAnnotations as note } from "../../api/rules/volumes.ts";
+import { volumeAnnotations } from "../../api/rules/volumes.ts";
 import { persistentVolumes } from "../../client/resources.ts";
 import { event, update, updateStatus, type Write } from "../framework/write.ts";
 
@@ -15,7 +15,7 @@ export function syncVolume(volume: Volume, claim: core.PersistentVolumeClaim | u
   if (!claim.spec.volumeName) return [];
   if (claim.spec.volumeName === volume.metadata.name) return updateVolumePhase(volume, "Bound");
   // The PVC is bound to another PV.
-  const { provisionedBy, boundByController } = note;
+  const { provisionedBy, boundByController } = volumeAnnotations;
   const { annotations = {} } = volume.metadata;
   if (annotations[provisionedBy] !== undefined && volume.spec.persistentVolumeReclaimPolicy === "Delete") return reclaimVolume(volume);
   if (annotations[boundByController] !== undefined) {
@@ -39,7 +39,8 @@ const DELETABLE_HOST_PATH = /^\/tmp\/./;
 const wasReleased = ({ status }: Volume) => status?.phase === "Released" || status?.phase === "Failed";
 
 /** Whether an external provisioner deletes the PV once it is released. */
-const hasDeleter = ({ metadata, spec }: Volume) => spec.csi !== undefined || metadata.annotations?.[note.provisionedBy] !== undefined;
+const hasDeleter = ({ metadata, spec }: Volume) =>
+  spec.csi !== undefined || metadata.annotations?.[volumeAnnotations.provisionedBy] !== undefined;
 
 /** The directory to remove on this machine before a released hostPath PV is deleted. Undefined for all other PVs. */
 export function hostPathToDelete(volume: Volume, claim: core.PersistentVolumeClaim | undefined): string | undefined {

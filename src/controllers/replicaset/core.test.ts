@@ -62,8 +62,8 @@ describe("of two pods the first to be deleted is the one", () => {
   test("whose node has more related pods", () => {
     const alone = pod("a", { readyFor: 10, node: "n2" });
     const crowded = pod("b", { readyFor: 10, node: "n1" });
-    const cousin = pod("c", { readyFor: 10, node: "n1" });
-    expect(podsToDelete([alone, crowded], [alone, crowded, cousin], 1, now)).toEqual([crowded]);
+    const relatedPod = pod("c", { readyFor: 10, node: "n1" });
+    expect(podsToDelete([alone, crowded], [alone, crowded, relatedPod], 1, now)).toEqual([crowded]);
   });
 });
 
@@ -107,7 +107,7 @@ test("whatever order events come in, the pods end at the wanted number and never
       const real = new Map<string, coreV1.Pod>();
       const cache = new Map<string, coreV1.Pod>();
       const events: (() => void)[] = [];
-      let [made, expectedCreations, wanted, most] = [0, 0, 3, 3];
+      let [createdCount, expectedCreations, wanted, maxReplicas] = [0, 0, 3, 3];
       const expectedDeletions = new Set<string>();
       const drop = (name: string) => {
         real.delete(name);
@@ -122,7 +122,7 @@ test("whatever order events come in, the pods end at the wanted number and never
         if (todo && "create" in todo) {
           expectedCreations = todo.create;
           for (let i = 0; i < todo.create; i++) {
-            const p = pod(`p${made++}`);
+            const p = pod(`p${createdCount++}`);
             real.set(p.metadata.name!, p);
             events.push(() => {
               cache.set(p.metadata.name!, p);
@@ -144,9 +144,9 @@ test("whatever order events come in, the pods end at the wanted number and never
           if (name) drop(name);
         } else {
           wanted = numbers.next().value;
-          most = Math.max(most, wanted);
+          maxReplicas = Math.max(maxReplicas, wanted);
         }
-        expect([...real.values()].filter(isActive).length).toBeLessThanOrEqual(most);
+        expect([...real.values()].filter(isActive).length).toBeLessThanOrEqual(maxReplicas);
       }
       for (let i = 0; i < 100; i++) {
         while (events.length > 0) events.shift()!();

@@ -17,8 +17,8 @@ const MAX_BASE_LENGTH = 57;
 /** The name of the ResourceClaim: undefined if it has not been created yet, and null if none is needed. */
 export function claimName(pod: core.Pod, claim: core.PodResourceClaim): string | null | undefined {
   if (claim.resourceClaimName !== undefined) return claim.resourceClaimName;
-  const made = pod.status?.resourceClaimStatuses?.find((s) => s.name === claim.name);
-  return made && (made.resourceClaimName ?? null);
+  const claimStatus = pod.status?.resourceClaimStatuses?.find((s) => s.name === claim.name);
+  return claimStatus && (claimStatus.resourceClaimName ?? null);
 }
 
 /** Whether the pod has finished, or was deleted before it was scheduled. */

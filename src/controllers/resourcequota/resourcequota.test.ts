@@ -119,7 +119,7 @@ test("concurrent creates and deletes through two API servers never exceed a quot
   const small = async (): Promise<string | undefined> =>
     (await call("GET", `${at}/resourcequotas/small`)).body.status?.used?.["count/pods"];
   await until("the second quota is counted", async () => (await small()) === "0");
-  const there = async () => {
+  const existingPods = async () => {
     const items = (await call("GET", `${at}/pods`)).body.items as core.Pod[];
     const cpu = items.reduce((sum, { spec }) => sum + toMilli(spec.containers[0]!.resources!.requests!.cpu!), 0);
     return { pods: items.length, cpu };
@@ -143,7 +143,7 @@ test("concurrent creates and deletes through two API servers never exceed a quot
         codes.set(code, (codes.get(code) ?? 0) + 1);
         if (code === 201) own.push(name);
       }
-      const { pods, cpu } = await there();
+      const { pods, cpu } = await existingPods();
       expect(pods).toBeLessThanOrEqual(6);
       expect(cpu).toBeLessThanOrEqual(2000);
     }
@@ -151,7 +151,7 @@ test("concurrent creates and deletes through two API servers never exceed a quot
   await Promise.all(Array.from({ length: 8 }, (_, id) => worker(id)));
   expect([...codes.keys()].filter((code) => ![201, 403, 409].includes(code))).toEqual([]);
   expect(codes.get(201)).toBeGreaterThan(6);
-  const { pods, cpu } = await there();
+  const { pods, cpu } = await existingPods();
   await uses({ pods: String(pods), "requests.cpu": fromMilli(cpu) });
   await until("the second quota says the same", async () => (await small()) === String(pods));
   expect((await status()).hard).toEqual({ pods: "7", "requests.cpu": "2" });

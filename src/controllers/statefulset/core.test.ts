@@ -41,8 +41,8 @@ function sync(s: appsV1.StatefulSet, pods: string, gates = new FeatureGates(), [
     now: Date.parse("2026-01-01T00:00:00Z"),
     gates,
   });
-  const made = plan.create.map(({ pod: p }) => `+${p.metadata.name!.slice(3)}:${p.spec.containers[0]!.image}`);
-  return { todo: [...made, ...plan.remove.map((p) => `-${p.metadata.name!.slice(3)}`)].join(" "), status: plan.status };
+  const creations = plan.create.map(({ pod: p }) => `+${p.metadata.name!.slice(3)}:${p.spec.containers[0]!.image}`);
+  return { todo: [...creations, ...plan.remove.map((p) => `-${p.metadata.name!.slice(3)}`)].join(" "), status: plan.status };
 }
 
 const from = (start: number, partition = 0) => ({
@@ -126,8 +126,8 @@ describe("a StatefulSet", () => {
 
 test("a parallel StatefulSet makes no more pods at once than other controllers do", () => {
   const { todo } = sync(set({ replicas: 2 ** 31 - 1, podManagementPolicy: "Parallel" }), "1:v2");
-  const made = todo.split(" ");
-  expect([made.length, made[0], made[1], made.at(-1)]).toEqual([500, "+0:v2", "+2:v2", "+500:v2"]);
+  const creations = todo.split(" ");
+  expect([creations.length, creations[0], creations[1], creations.at(-1)]).toEqual([500, "+0:v2", "+2:v2", "+500:v2"]);
 });
 
 test("from 1.38, maxUnavailable applies only to the pods from the partition up", () => {

@@ -9,7 +9,7 @@ test("a claim that is deleted stays until no pod uses it", async () => {
   const manager = new ControllerManager({ transport: api, controllers: ["persistentvolumeclaim-protection-controller"] });
   const claims = resource(api, persistentVolumeClaims, "default");
   const all = resource(api, pods, "default");
-  const there = async () => (await claims.list()).items.length === 1;
+  const claimExists = async () => (await claims.list()).items.length === 1;
   await claims.create({ metadata: { name: "data", namespace: "default" }, spec: {} });
   const volumes = [{ name: "v", persistentVolumeClaim: { claimName: "data" } }];
   await all.create({
@@ -20,9 +20,9 @@ test("a claim that is deleted stays until no pod uses it", async () => {
   try {
     await untilTrue(async () => (await claims.get("data")).metadata.finalizers?.length === 1);
     await claims.delete("data");
-    expect(await there()).toBe(true);
+    expect(await claimExists()).toBe(true);
     await all.delete("p", { gracePeriodSeconds: 0 });
-    await untilTrue(async () => !(await there()));
+    await untilTrue(async () => !(await claimExists()));
   } finally {
     await manager.stop();
   }

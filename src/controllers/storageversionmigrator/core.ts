@@ -71,7 +71,7 @@ export function crdStatus(
   const own = all.find(({ type, message }) => type === MIGRATING && message === running);
   if (!own) return undefined;
   if (state === "Failed") return { conditions: conditions("MigrationFailed", "The migration has failed") };
-  const succeeded = (how: string) => conditions("MigrationSucceeded", `The migration has succeeded ${how}`);
+  const succeeded = (detail: string) => conditions("MigrationSucceeded", `The migration has succeeded ${detail}`);
   if (own.observedGeneration !== generation)
     return { conditions: succeeded("but the stored versions have not been updated due to a generation mismatch") };
   const storedVersions = spec.versions.filter(({ storage }) => storage).map(({ name }) => name);

@@ -34,7 +34,7 @@ interface Datagram {
 
 interface CachedResponse {
   answers: readonly Uint8Array[];
-  turn: number;
+  rotation: number;
   count: number;
 }
 
@@ -82,7 +82,7 @@ export class MainThreadUdp implements UdpServer {
     if (data.length < 12) return;
     const cached = this.#lookUp(data);
     if (cached) {
-      const bytes = cached.answers[cached.turn++ % cached.answers.length]!;
+      const bytes = cached.answers[cached.rotation++ % cached.answers.length]!;
       bytes[0] = data[0]!;
       bytes[1] = data[1]!;
       countAnswer(this.#options.counts, cached.count, data.length, bytes.length);
@@ -115,7 +115,7 @@ export class MainThreadUdp implements UdpServer {
   #store(data: Buffer, answer: Answer): void {
     const { bytes, rotations = [bytes], generation } = answer;
     if (generation === this.#generation && this.#options.isCacheable(data))
-      this.#cache.set(data.toString("latin1", 2), { answers: rotations, turn: 1, count: this.#options.kindOf(data, answer) });
+      this.#cache.set(data.toString("latin1", 2), { answers: rotations, rotation: 1, count: this.#options.kindOf(data, answer) });
   }
 
   /** Queues the datagram if the socket is full, and drops it if the queue is. */

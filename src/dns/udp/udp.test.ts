@@ -20,14 +20,14 @@ async function connectClient(port: number) {
   let next = Promise.withResolvers<Buffer>();
   const socket = await connectUdp({ host: "127.0.0.1", port }, { data: (_, data) => next.resolve(Buffer.from(data)), error: () => {} });
   let id = 0;
-  const ask = async (question: string): Promise<string> => {
+  const sendQuery = async (question: string): Promise<string> => {
     next = Promise.withResolvers();
     socket.send(Buffer.concat([Buffer.of(0, ++id), Buffer.from(question)]));
     const answer = await next.promise;
     expect(answer.readUInt16BE(0)).toBe(id);
     return answer.toString("latin1", 2);
   };
-  return { ask, [Symbol.dispose]: () => socket.close() };
+  return { sendQuery, [Symbol.dispose]: () => socket.close() };
 }
 
 for (const [name, open] of Object.entries(servers))
@@ -48,15 +48,15 @@ for (const [name, open] of Object.entries(servers))
     try {
       const found: string[] = [];
       // The worker caches a response shortly after it is sent.
-      while (!found.includes("second 1")) found.push(await client.ask("a question"));
+      while (!found.includes("second 1")) found.push(await client.sendQuery("a question"));
       const before = queries.length;
-      expect([await client.ask("a question"), await client.ask("a question")]).toEqual(["first 1", "second 1"]);
+      expect([await client.sendQuery("a question"), await client.sendQuery("a question")]).toEqual(["first 1", "second 1"]);
       expect(queries.length).toBe(before);
       expect(takeCounts(counts, 1).answers).toBe(found.length + 2 - before);
       Atomics.store(generation, 0, 2);
-      expect(await client.ask("a question")).toBe("first 2");
-      expect(await client.ask("elsewhere ..")).toBe("there");
-      expect(await client.ask("elsewhere ..")).toBe("there");
+      expect(await client.sendQuery("a question")).toBe("first 2");
+      expect(await client.sendQuery("elsewhere ..")).toBe("there");
+      expect(await client.sendQuery("elsewhere ..")).toBe("there");
       expect(queries.filter((q) => q === "elsewhere .. from 127.0.0.1")).toHaveLength(2);
     } finally {
       await udp.close();

@@ -52,7 +52,7 @@ declare const self: Worker;
 class UdpWorker {
   readonly #task: WorkerTask;
   readonly #batch = new DatagramBatch(BATCH, MAX_DATAGRAM_SIZE);
-  readonly #cache = new Map<string, CachedResponse & { turn: number }>();
+  readonly #cache = new Map<string, CachedResponse & { rotation: number }>();
   readonly #misses = new FairQueue<Question>();
   #isMainReady = true;
   #generation = 0;
@@ -71,7 +71,7 @@ class UdpWorker {
       this.#refresh();
       // A query that missed twice is reported twice, which must not restart its rotation.
       if (message.generation === this.#generation && !this.#cache.has(message.question))
-        this.#cache.set(message.question, { ...message, turn: 1 });
+        this.#cache.set(message.question, { ...message, rotation: 1 });
     }
   }
 
@@ -108,7 +108,7 @@ class UdpWorker {
       const data = batch.datagram(i);
       const cached = this.#cache.get(data.toString("latin1", 2));
       if (cached) {
-        const answer = batch.answer(i, cached.answers[cached.turn++ % cached.answers.length]!);
+        const answer = batch.answer(i, cached.answers[cached.rotation++ % cached.answers.length]!);
         answer[0] = data[0]!;
         answer[1] = data[1]!;
         countAnswer(counts, cached.count, data.length, answer.length);

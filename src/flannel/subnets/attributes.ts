@@ -27,24 +27,24 @@ export function encodeAttributes(a: LeaseAttributes): string {
 }
 
 /** `publicIP` identifies the owner even if the backend is unsupported. */
-export type Decoded = { publicIP?: string } & ({ attributes: LeaseAttributes } | { attributes?: undefined; trouble: string });
+export type Decoded = { publicIP?: string } & ({ attributes: LeaseAttributes } | { attributes?: undefined; problem: string });
 
 export function decodeAttributes(text: string): Decoded {
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch {
-    return { trouble: "its value is not JSON" };
+    return { problem: "its value is not JSON" };
   }
-  if (typeof value !== "object" || value === null) return { trouble: "its value is not a JSON object" };
+  if (typeof value !== "object" || value === null) return { problem: "its value is not a JSON object" };
   const fields = Object.fromEntries(Object.entries(value).map(([name, v]) => [name.toLowerCase(), v as unknown]));
   const publicIP = publicAddress(fields.publicip, "IPv4");
   const publicIPv6 = publicAddress(fields.publicipv6, "IPv6");
-  if (!publicIP && !publicIPv6) return { trouble: "it has no public IP address" };
+  if (!publicIP && !publicIPv6) return { problem: "it has no public IP address" };
   const host = publicIP ? { publicIP } : {};
   const written = fields.backendtype ?? "";
   const backendType = typeof written === "string" ? decodeBackendType(written) : undefined;
-  if (!backendType) return { ...host, trouble: `its backend is ${JSON.stringify(written)}, which is not supported` };
+  if (!backendType) return { ...host, problem: `its backend is ${JSON.stringify(written)}, which is not supported` };
   const attributes: LeaseAttributes = {
     backendType,
     ...host,

@@ -77,11 +77,11 @@ test("free subnets never overlap a leased one", () => {
     .record({ at: fc.bigInt(0x0a04ff00n, 0x0a0510ffn), prefix: fc.integer({ min: 20, max: 32 }) })
     .map(({ at, prefix }) => parseNetwork(`${formatAddress({ family: "IPv4", value: at })}/${prefix}`));
   fc.assert(
-    fc.property(fc.array(block, { maxLength: 12 }), fc.integer({ min: 1, max: 80 }), (taken, most) => {
+    fc.property(fc.array(block, { maxLength: 12 }), fc.integer({ min: 1, max: 80 }), (taken, limit) => {
       const every: bigint[] = [];
       for (let base = range.subnetMin; base <= range.subnetMax; base += 64n)
         if (!taken.some((t) => overlaps(t, { family: "IPv4", base, prefix: 26 }))) every.push(base);
-      expect(freeSubnets(range, taken, most)).toEqual(every.slice(0, most));
+      expect(freeSubnets(range, taken, limit)).toEqual(every.slice(0, limit));
     }),
   );
 });

@@ -38,7 +38,7 @@ async function settle(): Promise<void> {
   for (let i = 0; i < 10; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-async function pass(ms: number, step = HOUR / 2): Promise<void> {
+async function advance(ms: number, step = HOUR / 2): Promise<void> {
   for (let left = ms; left > 0; left -= step) {
     clock.advance(Math.min(step, left));
     await settle();
@@ -95,15 +95,15 @@ test("a lease lasts while its host runs, and expires a day after its last renewa
     renewals.push((clock.now() - began) / HOUR);
     return renew(id);
   };
-  await pass(22.5 * HOUR);
+  await advance(22.5 * HOUR);
   expect(renewals).toEqual([]);
-  await pass(50 * HOUR);
+  await advance(50 * HOUR);
   // Each renewal is an hour before the expiry.
   expect(renewals).toEqual([23, 23, 46, 46, 69, 69]);
   b.stop();
-  await pass(20 * HOUR);
+  await advance(20 * HOUR);
   expect(a.updates.at(-1)).toEqual(["10.5.2.0/24"]);
-  await pass(4 * HOUR);
+  await advance(4 * HOUR);
   expect(a.updates.at(-1)).toEqual([]);
   expect(await subnets(store)).toEqual({ "10.5.1.0-24": leaseOfHost(1) });
 });
@@ -117,7 +117,7 @@ test("a lease is renewed soon after the machine has slept", async () => {
     renewed = true;
     return renew(id);
   };
-  await pass(6 * 60_000, 60_000);
+  await advance(6 * 60_000, 60_000);
   expect(renewed).toBe(true);
   a.stop();
 });
@@ -159,7 +159,7 @@ test("a reservation is kept for its host, and never expires", async () => {
   await put(store, `${PREFIX}/subnets/10.5.77.0-24`, '{"PublicIP":"192.0.0.1"}');
   const a = await run(1);
   expect([a.subnet, a.own.expires]).toEqual(["10.5.77.0/24", undefined]);
-  await pass(100 * HOUR);
+  await advance(100 * HOUR);
   expect(await subnets(store)).toEqual({ "10.5.77.0-24": leaseOfHost(1) });
 });
 
@@ -172,7 +172,7 @@ test("a lease becomes a reservation when its key is written without a lease", as
   const a = await run(1);
   await put(store, `${PREFIX}/subnets/10.5.1.0-24`, leaseOfHost(1));
   a.stop();
-  await pass(100 * HOUR);
+  await advance(100 * HOUR);
   expect(await subnets(store)).toEqual({ "10.5.1.0-24": leaseOfHost(1) });
 });
 
@@ -207,36 +207,36 @@ test("a host that loses its subnet reports the new owner", async () => {
 });
 
 test("the last leases stay in effect while etcd is down, and an expired own lease is reacquired", async () => {
-  let away = false;
-  const reach = <A extends unknown[], R>(call: (...args: A) => Promise<R>) => {
+  let isDown = false;
+  const unlessDown = <A extends unknown[], R>(call: (...args: A) => Promise<R>) => {
     return async (...args: A): Promise<R> => {
-      if (away) throw new StoreError("unavailable", "connection refused");
+      if (isDown) throw new StoreError("unavailable", "connection refused");
       return call(...args);
     };
   };
   const client: StoreClient = Object.assign(Object.create(store) as StoreClient, {
-    range: reach(store.range.bind(store)),
-    txn: reach(store.txn.bind(store)),
-    leaseGrant: reach(store.leaseGrant.bind(store)),
-    leaseKeepAlive: reach(store.leaseKeepAlive.bind(store)),
+    range: unlessDown(store.range.bind(store)),
+    txn: unlessDown(store.txn.bind(store)),
+    leaseGrant: unlessDown(store.leaseGrant.bind(store)),
+    leaseKeepAlive: unlessDown(store.leaseKeepAlive.bind(store)),
     // A broken connection delivers no watch events.
     watch: ((key, options, handler) =>
       store.watch(key, options, {
         closed: (reason) => handler.closed(reason),
-        events: (events, revision) => void (away || handler.events(events, revision)),
+        events: (events, revision) => void (isDown || handler.events(events, revision)),
       })) satisfies StoreClient["watch"],
   });
   const [a, b] = [await run(1, { store: client }), await run(2)];
   expect(a.updates).toEqual([[], ["10.5.2.0/24"]]);
-  away = true;
+  isDown = true;
   b.stop();
   await remove(store, `${PREFIX}/subnets/10.5.1.0-24`);
   await put(store, `${PREFIX}/subnets/10.5.3.0-24`, leaseOfHost(3));
-  await pass(HOUR, 60_000);
+  await advance(HOUR, 60_000);
   expect(a.updates.length).toBe(2);
   expect(a.manager.notReady()).toBeUndefined();
-  away = false;
-  await pass(60_000, 1000);
+  isDown = false;
+  await advance(60_000, 1000);
   expect(a.updates.at(-1)).toEqual(["10.5.2.0/24", "10.5.3.0/24"]);
   expect(Object.keys(await subnets(store))).toEqual(["10.5.1.0-24", "10.5.2.0-24", "10.5.3.0-24"]);
 });
@@ -252,7 +252,7 @@ test("leases are relisted after etcd is restored from a backup, although the wat
   await put(backup, `${PREFIX}/config`, CONFIG);
   await put(backup, `${PREFIX}/subnets/10.5.3.0-24`, leaseOfHost(3));
   current = backup;
-  await pass(6 * 60_000, 60_000);
+  await advance(6 * 60_000, 60_000);
   expect(a.updates.at(-1)).toEqual(["10.5.3.0/24"]);
   expect(await subnets(backup)).toEqual({ "10.5.1.0-24": leaseOfHost(1), "10.5.3.0-24": leaseOfHost(3) });
   await backup.close();
@@ -271,10 +271,10 @@ test("an invalid lease is skipped, and logged once", async () => {
     "10.5.25.0-24": leaseOfHost(9),
   };
   for (const [name, value] of Object.entries(entries)) await put(store, `${PREFIX}/subnets/${name}`, value);
-  await pass(HOUR, 60_000);
+  await advance(HOUR, 60_000);
   expect(a.updates).toEqual([[], ["10.5.25.0/24"]]);
-  const troubles = logged.filter((line) => line.includes("Ignoring invalid subnet lease"));
-  expect(troubles.map((line) => /lease="([^"]*)-2[45]: (.*)"/.exec(line)?.slice(1).join(" "))).toEqual([
+  const warnings = logged.filter((line) => line.includes("Ignoring invalid subnet lease"));
+  expect(warnings.map((line) => /lease="([^"]*)-2[45]: (.*)"/.exec(line)?.slice(1).join(" "))).toEqual([
     "10.5.20.0 its value is not JSON",
     '10.5.21.0 its backend is \\"ipsec\\", which is not supported',
     "10.5.22.0 it has no public IP address",
@@ -293,7 +293,7 @@ test("a missing configuration is waited for with a message, and an invalid one i
       `etcdctl put /coreos.com/network/config '{"Network": "10.5.0.0/16"}'`,
   );
   await put(store, `${PREFIX}/config`, CONFIG);
-  await pass(5000, 1000);
+  await advance(5000, 1000);
   expect((await config).backend).toEqual({ type: "host-gw" });
   expect(manager.notReady()).toBeUndefined();
 

@@ -56,7 +56,7 @@ class BreakableConnection {
     this.#broken.abort();
   }
 
-  mend(): void {
+  restore(): void {
     this.#broken = new AbortController();
   }
 }
@@ -135,16 +135,16 @@ test("while waiting for the node, API server errors are reported until they clea
   const manager = new NodeSubnetManager({ transport: line.transport, nodeName: "late", netConf, clock });
   const stopping = new AbortController();
   const waiting = manager.acquireLease(await manager.networkConfig(), vxlan(1), stopping.signal);
-  const says = (words: string) =>
+  const waitForStatus = (words: string) =>
     until(words, () => {
       clock.advance(1000);
       return manager.notReady()?.includes(words) ?? false;
     });
-  await says("pod cidr not assigned");
+  await waitForStatus("pod cidr not assigned");
   line.break();
-  await says("the API server: watch of nodes: connection refused");
-  line.mend();
-  await says("pod cidr not assigned");
+  await waitForStatus("the API server: watch of nodes: connection refused");
+  line.restore();
+  await waitForStatus("pod cidr not assigned");
   stopping.abort(new Error("enough"));
   await expect(waiting).rejects.toThrow("enough");
 });

@@ -97,16 +97,16 @@ export class NodeSubnetManager implements SubnetManager {
   async #waitForPodCidr(config: NetworkConfig, signal: AbortSignal): Promise<{ node: coreV1.Node; subnets: NodeSubnets }> {
     const { transport, nodeName } = this.#options;
     /** What the node lacks, as far as it is known. */
-    let lacking: string | undefined;
+    let missing: string | undefined;
     const lacks = (what: string) => {
-      lacking = what;
+      missing = what;
       this.#retrier.waitingFor = what;
     };
     await using informer = new Informer(transport, nodes, {
       clock: this.#clock,
       fieldSelector: `metadata.name=${nodeName}`,
-      onTrouble: (trouble) => {
-        this.#retrier.waitingFor = trouble === undefined ? lacking : `the API server: ${trouble}`;
+      onTrouble: (problem) => {
+        this.#retrier.waitingFor = problem === undefined ? missing : `the API server: ${problem}`;
       },
     });
     const found = Promise.withResolvers<{ node: coreV1.Node; subnets: NodeSubnets }>();

@@ -45,13 +45,13 @@ async function acquireAll(seed: number, config: string, hosts: number): Promise<
   const store = new MemoryStore(clock);
   await put(store, `${PREFIX}/config`, config);
   let waiting = hosts;
-  const asking = Array.from({ length: hosts }, async (_, n) => {
+  const acquisitions = Array.from({ length: hosts }, async (_, n) => {
     const manager = new EtcdSubnetManager({ store: unreliable(store, random.next), clock, random: random.next });
     const lease = await manager.acquireLease(await manager.networkConfig(never), host(n), never);
     waiting--;
     return lease;
   });
-  const failed = Promise.all(asking).then(
+  const failed = Promise.all(acquisitions).then(
     () => {},
     () => {
       waiting = 0;
@@ -63,7 +63,7 @@ async function acquireAll(seed: number, config: string, hosts: number): Promise<
     clock.advance(Math.min(clock.next ?? 0, 10_000));
   }
   await failed;
-  const leases = await Promise.all(asking);
+  const leases = await Promise.all(acquisitions);
   const owners = Object.values(await subnets(store)).map((value) => (JSON.parse(value) as { PublicIP: string }).PublicIP);
   expect([seed, owners.sort()]).toEqual([seed, leases.map((lease) => lease.attributes.publicIP!).sort()]);
   return leases;

@@ -41,19 +41,19 @@ class Connection {
         let current: Watch | undefined;
         const open = () => {
           current?.cancel();
-          const mine = store.watch(
+          const inner = store.watch(
             key,
             { ...options, startRevision: next },
             {
               events: (events, revision) => {
-                if (this.#broken || current !== mine) return;
+                if (this.#broken || current !== inner) return;
                 next = revision + 1;
                 handler.events(events, revision);
               },
-              closed: (reason) => reason.compacted !== undefined && current === mine && handler.closed(reason),
+              closed: (reason) => reason.compacted !== undefined && current === inner && handler.closed(reason),
             },
           );
-          current = mine;
+          current = inner;
         };
         open();
         this.#resume.add(open);

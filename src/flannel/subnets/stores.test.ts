@@ -41,9 +41,9 @@ async function ourStore(dataDir: string, port = 0): Promise<Store> {
 }
 
 const client = (endpoint: string) => {
-  const made = new EtcdClient({ endpoints: [endpoint] });
-  open.push(() => made.close());
-  return made;
+  const client = new EtcdClient({ endpoints: [endpoint] });
+  open.push(() => client.close());
+  return client;
 };
 
 interface Served {
@@ -131,7 +131,7 @@ for (const [name, start] of Object.entries(stores)) {
       const { client: store } = await start();
       await put(store, `${PREFIX}/config`, CONFIG);
       await put(store, `${PREFIX}/subnets/10.5.8.0-24`, leaseOfHost(8));
-      let meanwhile: Promise<unknown> | undefined;
+      let concurrentWrite: Promise<unknown> | undefined;
       const listed = Promise.withResolvers<void>();
       const late: StoreClient = {
         range: (...args) => store.range(...args),
@@ -143,10 +143,10 @@ for (const [name, start] of Object.entries(stores)) {
         status: () => store.status(),
         close: () => store.close(),
         watch(key, options, handler) {
-          if (meanwhile) return store.watch(key, options, handler);
+          if (concurrentWrite) return store.watch(key, options, handler);
           // Between the list and the first watch, leases change and the history is compacted.
           let watch: ReturnType<StoreClient["watch"]> | undefined;
-          meanwhile = (async () => {
+          concurrentWrite = (async () => {
             await listed.promise;
             await put(store, `${PREFIX}/subnets/10.5.9.0-24`, leaseOfHost(9));
             const { revision } = await remove(store, `${PREFIX}/subnets/10.5.8.0-24`);

@@ -12,7 +12,7 @@ export interface Row extends StoredLease {
   name: string;
   /** Undefined if the value is invalid. */
   attributes?: LeaseAttributes;
-  trouble?: string;
+  problem?: string;
   /** The key's etcd lease, or 0n for a reservation. */
   lease: bigint;
   modRevision: number;
@@ -24,7 +24,7 @@ export function readRow(name: string, kv: KeyValue): Row | undefined {
   if (!subnets) return undefined;
   const row = { ...subnets, name, lease: kv.lease, createRevision: kv.createRevision, modRevision: kv.modRevision };
   // A manual reservation such as 10.5.1.1-24 is not canonical, so no host would find it.
-  if (subnetKey(subnets) !== name) return { ...row, trouble: `its key must be ${subnetKey(subnets)}` };
+  if (subnetKey(subnets) !== name) return { ...row, problem: `its key must be ${subnetKey(subnets)}` };
   return { ...row, ...decodeAttributes(new TextDecoder().decode(kv.value)) };
 }
 
@@ -38,7 +38,7 @@ export type OwnLeaseState =
 interface Entry {
   row: Row;
   lease?: Lease;
-  trouble?: string;
+  problem?: string;
 }
 
 export class LeaseTable {
@@ -77,7 +77,7 @@ export class LeaseTable {
     const before = this.#entries.get(row.name);
     this.#entries.set(row.name, entry);
     if (!deepEqual(before?.lease, entry.lease)) this.#changed = true;
-    if (entry.trouble !== undefined && entry.trouble !== before?.trouble) this.#warnings.push(`${row.name}: ${entry.trouble}`);
+    if (entry.problem !== undefined && entry.problem !== before?.problem) this.#warnings.push(`${row.name}: ${entry.problem}`);
   }
 
   #delete(name: string): void {
@@ -85,11 +85,11 @@ export class LeaseTable {
     this.#entries.delete(name);
   }
 
-  #validate({ name, ipv4, ipv6, attributes, trouble, publicIP }: Row): Omit<Entry, "row"> {
+  #validate({ name, ipv4, ipv6, attributes, problem, publicIP }: Row): Omit<Entry, "row"> {
     // The host's own current or previous lease must not become a route.
     if (name === this.#name || publicIP === this.#attributes?.publicIP) return {};
-    if (!attributes) return { trouble };
-    if (collide({ ipv4, ipv6 }, this.#own)) return { trouble: `it overlaps this host's ${this.#name}` };
+    if (!attributes) return { problem };
+    if (collide({ ipv4, ipv6 }, this.#own)) return { problem: `it overlaps this host's ${this.#name}` };
     return { lease: { ipv4, ...(ipv6 ? { ipv6 } : {}), attributes } };
   }
 
@@ -102,8 +102,8 @@ export class LeaseTable {
         is: "lost",
         why: `another flannel with public IP ${row.publicIP} has taken over the lease of ${subnet}: run one flannel per host, each with its own address`,
       };
-    const taker = row ?? [...this.#entries.values()].find((other) => collide(other.row, this.#own))?.row;
-    return taker ? { is: "lost", why: `the lease of ${subnet} was lost to ${taker.publicIP ?? "another host"}` } : { is: "gone" };
+    const newOwner = row ?? [...this.#entries.values()].find((other) => collide(other.row, this.#own))?.row;
+    return newOwner ? { is: "lost", why: `the lease of ${subnet} was lost to ${newOwner.publicIP ?? "another host"}` } : { is: "gone" };
   }
 
   /** Returns all other hosts' leases if they have changed since the last call. */

@@ -30,7 +30,7 @@ export const leaseOfHost = (n: number) => `{"PublicIP":"${host(n).publicIP}","Pu
 /** Wraps a store so that calls are reordered, and some requests or responses are lost. */
 export function unreliable(store: StoreClient, random: () => number): StoreClient {
   const over = async <T>(call: () => Promise<T>): Promise<T> => {
-    for (let turns = Math.floor(random() * 8); turns > 0; turns--) await null;
+    for (let ticks = Math.floor(random() * 8); ticks > 0; ticks--) await null;
     if (random() < 0.05) throw new StoreError("unavailable", "connection refused");
     const answer = await call();
     if (random() < 0.05) throw new StoreError("deadline", "no answer in time");

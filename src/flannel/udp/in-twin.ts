@@ -12,10 +12,10 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
     if (!v6 && (v.getUint8(at) !== 0x45 || (v.getUint16(at + 6) & 0xbfff) !== 0)) return undefined;
     const transport = v6 ? 40 : 20;
     const protocol = v.getUint8(at + (v6 ? 6 : 9));
-    const least = protocol === TCP ? 20 : protocol === UDP ? 8 : Number.POSITIVE_INFINITY;
-    if (total < transport + least) return undefined;
+    const minHeader = protocol === TCP ? 20 : protocol === UDP ? 8 : Number.POSITIVE_INFINITY;
+    if (total < transport + minHeader) return undefined;
     const headerLength = transport + (protocol === TCP ? (v.getUint8(at + transport + 12) >> 4) * 4 : 8);
-    if (headerLength < transport + least || headerLength > total) return undefined;
+    if (headerLength < transport + minHeader || headerLength > total) return undefined;
     const inner = at + transport;
     const plain = protocol === TCP ? (v.getUint8(inner + 13) & ~(FIN_PSH | 0x40)) === 0x10 : has(L.OFFLOAD_DATAGRAMS);
     const measured = protocol === TCP || (v.getUint16(inner + 6) !== 0 && v.getUint16(inner + 4) === total - transport);

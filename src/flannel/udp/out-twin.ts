@@ -32,7 +32,7 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
   /** Whether the last message is held back for datagrams that can be read immediately. */
   let kept = false;
 
-  function layMessages(again: boolean): number {
+  function buildMessages(again: boolean): number {
     const last = messages.at(-1);
     const sizes = last?.datagrams.map(([, length]) => length) ?? [];
     const short = sizes.length < 64 && sizes.at(-1) === sizes[0] && (last?.bytes ?? 0) <= L.KEPT_MAX;
@@ -183,7 +183,7 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
 
   return {
     takeOut,
-    messagesOut: (again) => layMessages(again !== 0),
+    messagesOut: (again) => buildMessages(again !== 0),
     moreOut() {
       if (kept) keep();
       else {

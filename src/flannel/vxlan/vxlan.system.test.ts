@@ -21,12 +21,12 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
   const vxlan = (options = config()) => connect(hosts, (h) => Vxlan.make({ config: options, external: h.external, ip: h.ip }));
   const pairs = () => hosts.flatMap((a) => hosts.filter((b) => a !== b).map((b) => [a, b] as const));
   const reached = () => Promise.all(pairs().flatMap(([a, b]) => [a.reaches(b), a.reaches(b, 6)]));
-  const everybody = Array(12).fill(true);
+  const allReachable = Array(12).fill(true);
 
   test("pods of three hosts reach each other over both families, and a second sync changes nothing", async () => {
     const { apply } = await vxlan();
     await apply();
-    expect(await reached()).toEqual(everybody);
+    expect(await reached()).toEqual(allReachable);
     expect(await apply()).toEqual([[], [], []]);
   });
 
@@ -78,15 +78,15 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
   test("with DirectRouting packets to hosts on the same link go without the vxlan", async () => {
     const { apply } = await vxlan(config({ directRouting: true }));
     await apply();
-    expect(await reached()).toEqual(everybody);
+    expect(await reached()).toEqual(allReachable);
     expect(await apply()).toEqual([[], [], []]);
     const [host] = hosts as [TestHost];
-    const way = async (to: string) =>
+    const routeTo = async (to: string) =>
       (await host.run("ip", "-o", "route", "get", to))
         .split(" uid")[0]!
         .trim()
         .replace(/ src .*/, "");
-    expect(await Promise.all(["10.244.2.10", "10.244.3.10", "fd44:2::10", "fd44:3::10"].map(way))).toEqual([
+    expect(await Promise.all(["10.244.2.10", "10.244.3.10", "fd44:2::10", "fd44:3::10"].map(routeTo))).toEqual([
       "10.244.2.10 via 10.9.0.2 dev eth0",
       "10.244.3.10 via 10.244.3.0 dev flannel.1",
       "fd44:2::10 from :: via fd09::2 dev eth0 proto 107",
@@ -95,8 +95,8 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
     // Turn DirectRouting off again.
     const { apply: again } = await vxlan();
     await again();
-    expect(await way("10.244.2.10")).toBe("10.244.2.10 via 10.244.2.0 dev flannel.1");
-    expect(await reached()).toEqual(everybody);
+    expect(await routeTo("10.244.2.10")).toBe("10.244.2.10 via 10.244.2.0 dev flannel.1");
+    expect(await reached()).toEqual(allReachable);
   });
 
   test("a host with an invalid lease is reported, and the others are still reached", async () => {

@@ -141,11 +141,11 @@ function sourceOf(peer: string): string {
 
 /** The advice for a table that only its owner may change (nft(8), flags owner), such as firewalld's. */
 function ownedTableMessage({ family, table }: TableId, peers: readonly string[]): string {
-  const how =
+  const advice =
     table === "firewalld"
       ? `run 'firewall-cmd --permanent --zone=trusted ${peers.map((p) => `--add-${isNetwork(p) ? "source" : "interface"}=${p}`).join(" ")} && firewall-cmd --reload'`
       : `let ${peers.join(" and ")} through there`;
-  return `firewall table ${family} ${table} blocks cluster traffic and is owned by another program: ${how}`;
+  return `firewall table ${family} ${table} blocks cluster traffic and is owned by another program: ${advice}`;
 }
 
 const nameOf = ({ family, table }: TableId, chain: FirewallChain) => `${family} ${table} ${chain.name}`;

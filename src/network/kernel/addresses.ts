@@ -1,7 +1,7 @@
 // Computes the address changes for a tunnel device.
 import { formatAddress, type Network, widthOf } from "../../api/rules/ip.ts";
 
-/** What matters of a row of `ip -json address show dev DEVICE`. */
+/** The relevant fields of a row of `ip -json address show dev DEVICE`. */
 export interface ListedAddresses {
   addr_info: { family: string; local: string; prefixlen: number; scope: string }[];
 }

@@ -4,7 +4,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { compareQuantity, fromValue, toValue } from "../../api/quantity.ts";
-import { volumeAnnotations as note, storageClassOf } from "../../api/rules/volumes.ts";
+import { storageClassOf, volumeAnnotations } from "../../api/rules/volumes.ts";
 import {
   type CreateVolumeRequestSchema,
   VolumeCapability_AccessMode_Mode as Mode,
@@ -31,8 +31,8 @@ export function shouldProvision(
 ): boolean {
   const { annotations = {}, deletionTimestamp } = metadata;
   if (spec.volumeName || deletionTimestamp) return false;
-  if ((annotations[note.provisioner] ?? annotations[note.betaProvisioner]) !== driver) return false;
-  return storageClass?.volumeBindingMode !== "WaitForFirstConsumer" || annotations[note.selectedNode] !== undefined;
+  if ((annotations[volumeAnnotations.provisioner] ?? annotations[volumeAnnotations.betaProvisioner]) !== driver) return false;
+  return storageClass?.volumeBindingMode !== "WaitForFirstConsumer" || annotations[volumeAnnotations.selectedNode] !== undefined;
 }
 
 const modes: Record<string, Mode> = {
@@ -101,7 +101,7 @@ export function volumeFor(driver: string, { claim, storageClass, parameters }: P
     metadata: {
       name: volumeName(claim),
       annotations: {
-        [note.provisionedBy]: driver,
+        [volumeAnnotations.provisionedBy]: driver,
         ...(secrets.provisioner
           ? { [deletionSecretAnnotations[0]]: secrets.provisioner.name, [deletionSecretAnnotations[1]]: secrets.provisioner.namespace }
           : {}),
@@ -135,7 +135,9 @@ export function volumeFor(driver: string, { claim, storageClass, parameters }: P
 }
 
 export const shouldDelete = ({ metadata, spec, status }: core.PersistentVolume, driver: string): boolean =>
-  metadata.annotations?.[note.provisionedBy] === driver && status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
+  metadata.annotations?.[volumeAnnotations.provisionedBy] === driver &&
+  status?.phase === "Released" &&
+  spec.persistentVolumeReclaimPolicy === "Delete";
 
 /** The Secret for DeleteVolume. */
 export function deletionSecret({ metadata }: core.PersistentVolume): core.SecretReference | undefined {

@@ -11,7 +11,7 @@ import { Pools } from "./pools.ts";
 import { Selectors } from "./selectors.ts";
 
 const DRIVER = "gpu.example.com";
-const here = { metadata: { name: "n", labels: { zone: "a" } } } as unknown as core.Node;
+const testNode = { metadata: { name: "n", labels: { zone: "a" } } } as unknown as core.Node;
 const everything = { partitionable: true, taints: true, shared: true };
 
 interface Cluster {
@@ -34,7 +34,7 @@ const contextFor = ({ slices, taken = [], classes = { any: {} }, features = ever
 
 function run(cluster: Cluster, ...devices: dra.DeviceClaim[]): dra.AllocationResult[] | undefined {
   const claims = devices.map((d, i) => ({ metadata: { name: `c${i}`, namespace: "ns" }, spec: { devices: d } }));
-  const search = allocate(cluster.node ?? here, claims, contextFor(cluster));
+  const search = allocate(cluster.node ?? testNode, claims, contextFor(cluster));
   for (;;) {
     const { done, value } = search.next();
     if (done) return value;
@@ -47,9 +47,9 @@ const slice = (devices: dra.Device[], more: Partial<dra.ResourceSliceSpec> = {},
   metadata: { name },
   spec: { driver: DRIVER, nodeName: "n", pool: { name: "p", generation: 1, resourceSliceCount: 1 }, devices, ...more },
 });
-const exactly = (name: string, ask: Partial<dra.ExactDeviceRequest> = {}): dra.DeviceRequest => ({
+const exactly = (name: string, overrides: Partial<dra.ExactDeviceRequest> = {}): dra.DeviceRequest => ({
   name,
-  exactly: { deviceClassName: "any", allocationMode: "ExactCount", count: 1, ...ask },
+  exactly: { deviceClassName: "any", allocationMode: "ExactCount", count: 1, ...overrides },
 });
 const wants = (expression: string) => ({ selectors: [{ cel: { expression } }] });
 
@@ -201,7 +201,7 @@ test("a very long search can be abandoned", () => {
     metadata: { name: "c", namespace: "ns" },
     spec: { devices: { requests, constraints: [...constraints, { requests: ["r11"], matchAttribute: `${DRIVER}/numa` }] } },
   };
-  const search = allocate(here, [claim], contextFor({ slices: [slice(many)] }));
+  const search = allocate(testNode, [claim], contextFor({ slices: [slice(many)] }));
   for (let i = 0; i < 100; i++) expect(search.next().done).toBe(false);
 });
 
@@ -213,7 +213,7 @@ test("an attribute without a domain is one of the driver's", () => {
 
 test("a device that skips node operations needs the gate and a node that declares it, and its result lists them", () => {
   const slices = [slice([{ name: "d" }], { skipNodeOperations: ["*"] })];
-  const node = { ...here, status: { declaredFeatures: ["DRAOptionalNodeOperations"] } };
+  const node = { ...testNode, status: { declaredFeatures: ["DRAOptionalNodeOperations"] } };
   const features = { ...everything, optionalNodeOperations: true };
   const claim = { requests: [exactly("r")] };
   expect([run({ slices, node }, claim), run({ slices, features }, claim)]).toEqual([undefined, undefined]);

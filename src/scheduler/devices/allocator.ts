@@ -236,13 +236,13 @@ class Allocator {
       return "refused";
     }
     const before = this.#allocatingCapacity.get(candidate.id);
-    const takers = this.#allocatingDevices.get(candidate.id) ?? new Set();
+    const consumers = this.#allocatingDevices.get(candidate.id) ?? new Set();
     if (isShared) this.#allocatingCapacity.set(candidate.id, sum(before, consumed));
-    else this.#allocatingDevices.set(candidate.id, takers.add(current));
+    else this.#allocatingDevices.set(candidate.id, consumers.add(current));
     current.chosen.push({ wanted, candidate, ...(isShared ? { shareID: newId(), consumedCapacity: formatCapacities(consumed) } : {}) });
     return () => {
       current.chosen.pop();
-      if (!isShared) takers.delete(current);
+      if (!isShared) consumers.delete(current);
       else if (before) this.#allocatingCapacity.set(candidate.id, before);
       else this.#allocatingCapacity.delete(candidate.id);
       for (const c of current.constraints) c.remove(wanted.name);

@@ -30,11 +30,11 @@ async function withDevices(...at: core.Node[]) {
     ...c,
     claims,
     offer: (s: dra.ResourceSlice) => resource(c.api, resourceSlices).create(s),
-    claim: (name: string, ask: Partial<dra.ExactDeviceRequest> = {}) =>
+    claim: (name: string, overrides: Partial<dra.ExactDeviceRequest> = {}) =>
       claims.create({
         metadata: { name, namespace: "default" },
         spec: {
-          devices: { requests: [{ name: "r", exactly: { deviceClassName: "gpu", allocationMode: "ExactCount", count: 1, ...ask } }] },
+          devices: { requests: [{ name: "r", exactly: { deviceClassName: "gpu", allocationMode: "ExactCount", count: 1, ...overrides } }] },
         },
       }),
     [Symbol.asyncDispose]: c[Symbol.asyncDispose],
@@ -48,7 +48,7 @@ test("a pod is scheduled to the node with a matching device, which is allocated 
   await c.offer(slice("a", "1Gi"));
   await c.offer(slice("b", "1Gi", "8Gi"));
   await c.claim("big", { selectors: [{ cel: { expression: `device.capacity['${DRIVER}'].memory.compareTo(quantity('4Gi')) >= 0` } }] });
-  const made = await c.create(user("web", "big"));
+  const created = await c.create(user("web", "big"));
   expect(await c.bound("web")).toBe("b");
   const { metadata, status } = await c.claims.get("big");
   expect(metadata.finalizers).toEqual(["resource.kubernetes.io/delete-protection"]);
@@ -57,7 +57,7 @@ test("a pod is scheduled to the node with a matching device, which is allocated 
       devices: { results: [{ request: "r", driver: DRIVER, pool: "b", device: "gpu-1" }] },
       nodeSelector: { nodeSelectorTerms: [{ matchFields: [{ key: "metadata.name", operator: "In", values: ["b"] }] }] },
     },
-    reservedFor: [{ resource: "pods", name: "web", uid: made.metadata.uid! }],
+    reservedFor: [{ resource: "pods", name: "web", uid: created.metadata.uid! }],
   });
 });
 
@@ -94,13 +94,13 @@ test("a pod waits for its claim, for the class, and for a device that is free", 
   );
   await c.offer(slice("a", "1Gi"));
   const names = ["first", "second"];
-  const lucky = await until("one of them to have the device", async () => {
+  const winner = await until("one of them to have the device", async () => {
     for (const name of names) if ((await c.get(name)).spec.nodeName) return name;
     return undefined;
   });
-  const [other] = names.filter((name) => name !== lucky);
+  const [other] = names.filter((name) => name !== winner);
   // What the controller does when the pod has ended.
-  const [held, free] = lucky === "first" ? ["one", "two"] : ["two", "one"];
+  const [held, free] = winner === "first" ? ["one", "two"] : ["two", "one"];
   expect((await c.claims.get(free!)).status?.allocation).toBeUndefined();
   const { status: _, ...rest } = await c.claims.get(held!);
   await c.claims.updateStatus({ ...rest, status: {} });

@@ -14,17 +14,17 @@ export function explainAllocationFailure(node: core.Node, claims: readonly resou
   const pools = context.pools.for(node);
   const all = pools.flatMap((p) => p.candidates);
   const unusable = pools.filter((p) => p.unusable).map((p) => `pool ${p.id} is ${p.unusable}`);
-  const here = `${all.length === 0 ? "no devices are" : all.length === 1 ? "1 device is" : `${all.length} devices are`} here`;
+  const available = `${all.length === 0 ? "no devices are" : all.length === 1 ? "1 device is" : `${all.length} devices are`} here`;
   for (const claim of claims)
     for (const { name, exactly, firstAvailable = [] } of claim.spec.devices?.requests ?? []) {
       const choices = exactly ? [exactly] : firstAvailable;
       const reasons = choices.map((c) => explainRequest(c, all, `${claim.metadata.name}`, context));
       if (reasons.includes(undefined)) continue;
       const why = [...new Set(reasons)].join("; or ");
-      return `request ${name} of claim ${claim.metadata.name} ${why} (${[here, ...unusable].join(", ")})`;
+      return `request ${name} of claim ${claim.metadata.name} ${why} (${[available, ...unusable].join(", ")})`;
     }
   const together = claims.some((c) => c.spec.devices?.constraints?.length) ? ", or not with what their constraints want" : "";
-  return `each request could be fulfilled, but not all of them at once${together} (${here})`;
+  return `each request could be fulfilled, but not all of them at once${together} (${available})`;
 }
 
 /** Returns undefined if there are enough devices for this request alone. */

@@ -156,10 +156,10 @@ export class DynamicResources implements SchedulerPlugin {
   #toAllocateOn(pod: core.Pod, own: readonly Claim[], provided: Provided): State["toAllocateOn"] {
     const byResources = new Map<string, ClaimsToAllocate>();
     return (node) => {
-      const here = fromDevicesOn(node, provided);
-      const key = [...here.keys()].join();
+      const onNode = fromDevicesOn(node, provided);
+      const key = [...onNode.keys()].join();
       if (!byResources.has(key)) {
-        const extended = here.size > 0 ? extendedClaim(pod, here) : undefined;
+        const extended = onNode.size > 0 ? extendedClaim(pod, onNode) : undefined;
         const claims = extended ? [...own, extended.claim] : own;
         byResources.set(key, { claims, extended, cache: this.#inventory.cachedAllocations(claims) });
       }

@@ -74,15 +74,15 @@ export class Pools {
     if (all.some((s) => s.spec.pool.generation > generation)) return undefined;
     const current = (s: Slice) => s.spec.pool.generation === generation;
     const slices = all.filter(current);
-    const here = found.filter(current);
-    const { driver, pool: spec } = here[0]!.spec;
+    const currentSlices = found.filter(current);
+    const { driver, pool: spec } = currentSlices[0]!.spec;
     const pool = { id, driver, name: spec.name, slices };
     if (slices.length !== spec.resourceSliceCount) return { ...pool, unusable: "incomplete", candidates: [] };
-    if (!isValid(here, slices, this.#features)) return { ...pool, unusable: "invalid", candidates: [] };
+    if (!isValid(currentSlices, slices, this.#features)) return { ...pool, unusable: "invalid", candidates: [] };
     const candidates: Candidate[] = [];
     const result: Pool = { ...pool, unusable: undefined, candidates };
     const needsBinding = (slice: Slice) => (slice.spec.devices ?? []).some(hasBindingConditions);
-    for (const slice of [...here.filter((s) => !needsBinding(s)), ...here.filter(needsBinding)])
+    for (const slice of [...currentSlices.filter((s) => !needsBinding(s)), ...currentSlices.filter(needsBinding)])
       for (const device of slice.spec.devices ?? [])
         if (!slice.spec.perDeviceNodeSelection || nodeMatches(device, node))
           candidates.push({ id: deviceId({ driver, pool: spec.name, device: device.name }), driver, pool: result, device, slice });
@@ -91,8 +91,8 @@ export class Pools {
 }
 
 /** Checks that names are unique, and that every consumed counter is defined. */
-function isValid(here: readonly Slice[], all: readonly Slice[], { partitionable }: Features): boolean {
-  const names = here.flatMap((s) => (s.spec.devices ?? []).map((d) => d.name));
+function isValid(currentSlices: readonly Slice[], all: readonly Slice[], { partitionable }: Features): boolean {
+  const names = currentSlices.flatMap((s) => (s.spec.devices ?? []).map((d) => d.name));
   if (new Set(names).size !== names.length) return false;
   if (!partitionable) return true;
   const sets = all.flatMap((s) => s.spec.sharedCounters ?? []);

@@ -122,7 +122,7 @@ test("no pod is preempted for a pod that was recreated during an extender call",
   await c.remove("high");
   await c.create(pod("high"));
   // MemoryApi delivers watch events in later turns of the event loop, and the extender must not overtake them.
-  for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
+  for (let tick = 0; tick < 20; tick++) await new Promise(setImmediate);
   answered.resolve();
   expect(await c.bound("high")).toBe("a");
   expect((await c.get("low")).metadata.deletionTimestamp).toBeUndefined();

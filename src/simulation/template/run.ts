@@ -6,10 +6,10 @@ import { type Node, type Pipe, parse, type Template, type Value } from "./parse.
 type Scope = { name: string; value: unknown }[];
 
 class LoopControl extends Error {
-  readonly how: "break" | "continue";
-  constructor(how: "break" | "continue") {
-    super(`{{${how}}} outside of a range`);
-    this.how = how;
+  readonly keyword: "break" | "continue";
+  constructor(keyword: "break" | "continue") {
+    super(`{{${keyword}}} outside of a range`);
+    this.keyword = keyword;
   }
 }
 
@@ -85,7 +85,7 @@ class Run {
         this.#nodes(node.body, value, scope);
       } catch (error) {
         if (!(error instanceof LoopControl)) throw error;
-        if (error.how === "break") break;
+        if (error.keyword === "break") break;
       }
     }
     scope.length = depth;

@@ -71,16 +71,16 @@ export async function createStore(dataDir: string, state: StateMachine, cluster:
   // As if the log had begun with an entry for each member.
   state.advance(cluster.membership.members.length, 1);
   mkdirSync(dirname(dataDir), { recursive: true, mode: 0o700 });
-  const aside = mkdtempSync(`${dataDir}.restoring-`);
+  const tempDir = mkdtempSync(`${dataDir}.restoring-`);
   try {
-    await writeStateSnapshot(aside, state);
-    writeEmptyLog(join(aside, "wal"), state, cluster);
-    syncDirectory(aside);
+    await writeStateSnapshot(tempDir, state);
+    writeEmptyLog(join(tempDir, "wal"), state, cluster);
+    syncDirectory(tempDir);
     if (existsSync(dataDir)) rmdirSync(dataDir);
-    renameSync(aside, dataDir);
+    renameSync(tempDir, dataDir);
     syncDirectory(dirname(dataDir));
   } catch (error) {
-    rmSync(aside, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
     throw error;
   }
 }

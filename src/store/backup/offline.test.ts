@@ -34,7 +34,7 @@ test("a stopped cluster's data directory gives the same snapshot as its running 
   await store.stop();
 
   expect(await save(file, `--data-dir=${cluster}`)).toEqual({ code: 0, err: "" });
-  const made = {
+  const options = {
     dataDir: join(dir, "restored"),
     name: "a",
     initialCluster: "a=http://127.0.0.1:1",
@@ -42,8 +42,8 @@ test("a stopped cluster's data directory gives the same snapshot as its running 
     initialAdvertisePeerUrls: ["http://127.0.0.1:1"],
     skipHashCheck: false,
   };
-  expect(await restoreSnapshot(file, made)).toMatchObject({ revision: before.revision, keys: 30 });
-  const restored = new Store({ dataDir: made.dataDir, name: "a" });
+  expect(await restoreSnapshot(file, options)).toMatchObject({ revision: before.revision, keys: 30 });
+  const restored = new Store({ dataDir: options.dataDir, name: "a" });
   await restored.start();
   expect(await restored.client().range(all.key, { end: all.end })).toEqual(before);
   await restored.stop();

@@ -16,7 +16,7 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 type Pair = [key: Uint8Array, value: Uint8Array];
 const bytes = (s: string) => new TextEncoder().encode(s);
 
-function laidOut(buckets: readonly BucketSource[]): BoltFile {
+function buildFile(buckets: readonly BucketSource[]): BoltFile {
   const steps = boltFile(buckets);
   for (;;) {
     const step = steps.next();
@@ -26,7 +26,7 @@ function laidOut(buckets: readonly BucketSource[]): BoltFile {
 
 const whole = (file: BoltFile): Uint8Array => Buffer.concat(Array.from(file.chunks(), (chunk) => chunk.slice()));
 const write = (buckets: Record<string, Pair[]>): Uint8Array =>
-  whole(laidOut(Object.entries(buckets).map(([name, pairs]) => ({ name, pairs: new ArrayPairs(pairs) }))));
+  whole(buildFile(Object.entries(buckets).map(([name, pairs]) => ({ name, pairs: new ArrayPairs(pairs) }))));
 
 const open = (file: Uint8Array) =>
   new BoltReader({ name: "file", size: file.length, read: (at, length) => file.subarray(at, at + length) });
@@ -66,7 +66,7 @@ test("any pairs round-trip", () => {
 
 test("trees of several levels have the precomputed size", () => {
   const many = Array.from({ length: 40_000 }, (_, i): Pair => [bytes(`key${String(i).padStart(8, "0")}`), bytes(`value ${i}`)]);
-  const file = laidOut([{ name: "key", pairs: new ArrayPairs(many) }]);
+  const file = buildFile([{ name: "key", pairs: new ArrayPairs(many) }]);
   const written = whole(file);
   expect(written.length).toBe(file.size);
   const found = [...open(written).pairs("key")];

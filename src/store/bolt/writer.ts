@@ -118,8 +118,8 @@ function* layOut(pairs: Pairs, flags: number, firstPage: number): Generator<void
     const sizes: number[] = [];
     for (let i = 0; i < count; i++) {
       const size = elementSize(i);
-      const begun = i - starts.at(-1)!;
-      if (begun > 0 && (used + size > PAGE_SIZE || begun === MAX_ELEMENTS)) {
+      const inPage = i - starts.at(-1)!;
+      if (inPage > 0 && (used + size > PAGE_SIZE || inPage === MAX_ELEMENTS)) {
         starts.push(i);
         sizes.push(used);
         used = PAGE_HEADER;

@@ -4,7 +4,7 @@ import { bootstrap } from "../raft/configuration.ts";
 import { confChange, core, write } from "../testing/cores.ts";
 import { WalError } from "../wal/wal.ts";
 
-async function lone() {
+async function singleMember() {
   let error: WalError | undefined;
   const member = core(1n, bootstrap([1n]), {
     append: async () => {
@@ -20,7 +20,7 @@ async function lone() {
 }
 
 test("a full disk fails a conf change and the one queued behind it, and a later entry at its index does not count as the change", async () => {
-  const { member, raft, consensus, fail, change } = await lone();
+  const { member, raft, consensus, fail, change } = await singleMember();
   fail("ENOSPC");
   const changes = [change(2n), change(3n)];
   expect(await Promise.all(changes)).toEqual(Array(2).fill("etcdserver: mvcc: database space exceeded"));
@@ -33,7 +33,7 @@ test("a full disk fails a conf change and the one queued behind it, and a later 
 });
 
 test("a broken disk fails a conf change", async () => {
-  const { consensus, fail, change } = await lone();
+  const { consensus, fail, change } = await singleMember();
   fail("EIO");
   expect(await change(2n)).toBe("etcdserver: write-ahead log failed");
   await consensus.stop();

@@ -12,22 +12,22 @@ test("a single member's pending proposals keep their full timeout when a voter i
   await until("the clock is far enough", () => performance.now() > REQUEST_TIMEOUT);
   let disk = Promise.resolve();
   let heartbeats = 0;
-  const lone = core(1n, bootstrap([1n]), {
+  const single = core(1n, bootstrap([1n]), {
     append: () => disk,
     send: ({ type }) => {
       if (type === "heartbeat") heartbeats++;
     },
   });
-  await write(lone);
+  await write(single);
   const held = Promise.withResolvers<void>();
   disk = held.promise;
-  const change = lone.consensus.change(() => confChange("addVoter", 2n));
-  const written = write(lone).catch((error: Error) => error.message);
+  const change = single.consensus.change(() => confChange("addVoter", 2n));
+  const written = write(single).catch((error: Error) => error.message);
   held.resolve();
   await change;
   await until("time has passed", () => heartbeats > 3);
-  expect(lone.consensus.pending).toBe(1);
-  const { raft, consensus } = lone;
+  expect(single.consensus.pending).toBe(1);
+  const { raft, consensus } = single;
   const answer = { from: 2n, to: 1n, term: raft.status.term, index: raft.lastIndex, rejected: false, hintIndex: 0, hintTerm: 0 };
   consensus.step([{ type: "appendResponse", ...answer }]);
   expect(await written).toBe(raft.lastIndex);

@@ -25,12 +25,12 @@ async function open(name: string, unattended = false) {
 
 test("history is kept while there is space, and compacted before it fills the store", async () => {
   await using store = await open("history");
-  const upkeep = new AutoMaintenance(store.member);
+  const maintenance = new AutoMaintenance(store.member);
   const first = await store.put("k");
   const past = () => store.client.range(Buffer.from("k"), { revision: first.revision });
   for (let i = 0; i < 200; i++) {
     await store.put("k");
-    await upkeep.round();
+    await maintenance.round();
     if (i === 10) expect((await past()).count).toBe(1);
   }
   await expect(past()).rejects.toThrow("compacted");

@@ -27,21 +27,21 @@ function leader() {
     disk = promise;
     return resolve;
   };
-  const lone = core(own.id, initial, { append: () => disk, host: { changed: (_, change) => state.membership.apply(change) } });
+  const single = core(own.id, initial, { append: () => disk, host: { changed: (_, change) => state.membership.apply(change) } });
   const identity = { memberId: own.id, clusterId: 1n };
   const full = () => Promise.reject(new Refused("no-space"));
   const host = { transport: { connected: [], peer: () => undefined }, changeMembers: full };
-  const changer = new MembershipChanger({ consensus: lone.consensus, state, identity, ...host }, withDefaults(storeOptions, {}));
+  const changer = new MembershipChanger({ consensus: single.consensus, state, identity, ...host }, withDefaults(storeOptions, {}));
   const change = (c: MemberChange) => changer.changeAsLeader(c).catch((error: Error) => error.message);
-  return { lone, state, changer, change, hold };
+  return { lone: single, state, changer, change, hold };
 }
 
 test.each([
   [[2, 4], "etcdserver: Peer URLs already exists"],
   [[3], "etcdserver: too many learner members in cluster"],
 ])("a change that waits for another is checked again when that one is applied: a learner at %p", async (ports, refusal) => {
-  const { lone, state, change, hold } = leader();
-  await write(lone);
+  const { lone: single, state, change, hold } = leader();
+  await write(single);
   const release = hold();
   const first = change(learner(2));
   const second = change(learner(...ports));
@@ -49,11 +49,11 @@ test.each([
   expect(await first).toMatchObject({ id: expect.any(BigInt) });
   expect(await second).toBe(refusal);
   expect(state.membership.members).toHaveLength(2);
-  await lone.consensus.stop();
+  await single.consensus.stop();
 });
 
 test("a leader that cannot write rejects both local and forwarded changes", async () => {
-  const { lone, changer } = leader();
+  const { lone: single, changer } = leader();
   await expect(changer.change(learner(2))).rejects.toThrow("etcdserver: mvcc: database space exceeded");
-  await lone.consensus.stop();
+  await single.consensus.stop();
 });

@@ -56,7 +56,7 @@ export class MembershipChanger {
     if (!consensus.isLeader) throw new Refused("not-leader");
     let id = 0n;
     const { index } = await consensus.change(() => {
-      const made = confChangeOf(change, {
+      const confChange = confChangeOf(change, {
         membership: state.membership,
         own: identity.memberId,
         followers: consensus.followers,
@@ -68,8 +68,8 @@ export class MembershipChanger {
         strict: strictReconfigCheck,
         seconds: Math.floor(Date.now() / 1000),
       });
-      id = made.id;
-      return made.change;
+      id = confChange.id;
+      return confChange.change;
     });
     return { id, index };
   }

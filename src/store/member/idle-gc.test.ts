@@ -8,7 +8,7 @@ function store(collectFor: number, thresholdBytes: number, quickFrom = Number.PO
   let checks = 0;
   let time = 0;
   let onCheck = () => {};
-  const tidy = new IdleGc({
+  const idleGc = new IdleGc({
     used: () => {
       checks++;
       onCheck();
@@ -25,13 +25,13 @@ function store(collectFor: number, thresholdBytes: number, quickFrom = Number.PO
   const write = async (bytes: number) => {
     written += bytes;
     const from = checks;
-    tidy.wake();
+    idleGc.wake();
     // The first check sees the write, and the second sees that the store is idle.
     while (checks < from + 2) await new Promise<void>((resolve) => (onCheck = resolve));
     await Bun.sleep(0);
     return collected;
   };
-  return { write, tidy };
+  return { write, tidy: idleGc };
 }
 
 test("an idle store is collected each time it has written enough", async () => {

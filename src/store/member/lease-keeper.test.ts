@@ -22,22 +22,22 @@ function paused(leads: boolean) {
       Object.assign(consensus, leads ? {} : { isLeader: false, leader: 2n });
     },
   };
-  const asked: bigint[] = [];
+  const requested: bigint[] = [];
   const answer = async ({ id }: { id: bigint }) => {
-    asked.push(id);
+    requested.push(id);
     return { ttl: BigInt(TTL - 1) };
   };
   const leader = { renewLease: answer, leaseTimeToLive: answer } as unknown as Client<typeof Peer>;
   const transport = { peer: (id: bigint) => (id === 2n ? leader : undefined) };
   const clock = new LeaseClock(state.lessor, async () => {});
   const keeper = new LeaseKeeper({ state, transport, consensus: consensus as unknown as Consensus }, clock);
-  return { keeper, asked };
+  return { keeper, requested };
 }
 
 test("a leader that was paused asks its successor for the lease that it finds expired", async () => {
-  const { keeper, asked } = paused(false);
+  const { keeper, requested } = paused(false);
   expect(await keeper.renew(7n)).toBe(TTL - 1);
-  expect(asked).toEqual([7n]);
+  expect(requested).toEqual([7n]);
 });
 
 test("a former leader rejects a forwarded renewal, so that the sender retries with the new one", async () => {
@@ -45,15 +45,15 @@ test("a former leader rejects a forwarded renewal, so that the sender retries wi
 });
 
 test("a current leader reports an expired lease as gone, and renews others without a read barrier", async () => {
-  const { keeper, asked } = paused(true);
+  const { keeper, requested } = paused(true);
   expect(await keeper.renew(7n)).toBe(0);
   expect(await keeper.renew(8n)).toBe(TTL);
   expect(await keeper.renew(9n)).toBe(0);
-  expect(asked).toEqual([]);
+  expect(requested).toEqual([]);
 });
 
 test("the remaining TTL comes from the new leader", async () => {
-  const { keeper, asked } = paused(false);
+  const { keeper, requested } = paused(false);
   expect(await keeper.timeToLive(8n)).toEqual({ ttl: TTL - 1, grantedTtl: TTL, keys: [] });
-  expect(asked).toEqual([8n]);
+  expect(requested).toEqual([8n]);
 });

@@ -100,11 +100,11 @@ export class Watches {
   #catchUp(): void {
     if (this.#stepping || !this.#hub.behind) return;
     this.#stepping = true;
-    const turn = () => {
+    const runStep = () => {
       if (this.#hub.step(this.#slice)) this.#stepping = false;
-      else setImmediate(turn);
+      else setImmediate(runStep);
     };
     // Events must not be delivered before add() has returned.
-    queueMicrotask(turn);
+    queueMicrotask(runStep);
   }
 }

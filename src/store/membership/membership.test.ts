@@ -116,8 +116,8 @@ describe("a change that could cost the majority is refused", () => {
     ];
     return { membership, own: 1n, followers, committed: 100, connected: [...up, 9n], token: "t", maxLearners: 1, strict: true, seconds: 1 };
   }
-  const here = { started: true, up: true };
-  const away = { started: true, up: false };
+  const running = { started: true, up: true };
+  const down = { started: true, up: false };
   const never = { started: false, up: false };
   const attempt = (v: LeaderView, kind: MemberChange["kind"], id = 0n, urls = ["http://new:1"]) => {
     try {
@@ -127,24 +127,24 @@ describe("a change that could cost the majority is refused", () => {
     }
   };
   const cases: [what: string, found: () => string, expected: string][] = [
-    ["a second to one", () => attempt(view([here]), "add"), "addVoter"],
-    ["a third while the second never came", () => attempt(view([here, never]), "add"), "not-enough-started"],
-    ["a fourth while one is away", () => attempt(view([here, here, away]), "add"), "unhealthy"],
-    ["a learner while one is away", () => attempt(view([here, here, away]), "addLearner"), "addLearner"],
-    ["a second learner", () => attempt(view([here], { match: 1 }), "addLearner"), "too-many-learners"],
-    ["the same URL", () => attempt(view([here]), "addLearner", 0n, ["http://h0:1"]), "peer-url-exists"],
-    ["no URL", () => attempt(view([here]), "add", 0n, ["h:1"]), "bad-member-urls"],
-    ["a learner that is behind", () => attempt(view([here], { match: 89 }), "promote", 9n), "learner-not-ready"],
-    ["a learner that has enough", () => attempt(view([here], { match: 90 }), "promote", 9n), "addVoter"],
-    ["a voter promoted", () => attempt(view([here, here]), "promote", 2n), "member-not-learner"],
-    ["nobody", () => attempt(view([here]), "remove", 7n), "member-not-found"],
-    ["the last", () => attempt(view([here]), "remove", 1n), "not-enough-started"],
-    ["one that is away", () => attempt(view([here, here, away]), "remove", 3n), "remove"],
-    ["one that is needed", () => attempt(view([here, here, away]), "remove", 2n), "unhealthy"],
-    ["one that never came", () => attempt(view([here, never]), "remove", 2n), "remove"],
-    ["a fourth without the check", () => attempt({ ...view([here, here, away]), strict: false }, "add"), "addVoter"],
-    ["one that is needed, without the check", () => attempt({ ...view([here, here, away]), strict: false }, "remove", 2n), "remove"],
-    ["the last, without the check", () => attempt({ ...view([here]), strict: false }, "remove", 1n), "not-enough-started"],
+    ["a second to one", () => attempt(view([running]), "add"), "addVoter"],
+    ["a third while the second never came", () => attempt(view([running, never]), "add"), "not-enough-started"],
+    ["a fourth while one is away", () => attempt(view([running, running, down]), "add"), "unhealthy"],
+    ["a learner while one is away", () => attempt(view([running, running, down]), "addLearner"), "addLearner"],
+    ["a second learner", () => attempt(view([running], { match: 1 }), "addLearner"), "too-many-learners"],
+    ["the same URL", () => attempt(view([running]), "addLearner", 0n, ["http://h0:1"]), "peer-url-exists"],
+    ["no URL", () => attempt(view([running]), "add", 0n, ["h:1"]), "bad-member-urls"],
+    ["a learner that is behind", () => attempt(view([running], { match: 89 }), "promote", 9n), "learner-not-ready"],
+    ["a learner that has enough", () => attempt(view([running], { match: 90 }), "promote", 9n), "addVoter"],
+    ["a voter promoted", () => attempt(view([running, running]), "promote", 2n), "member-not-learner"],
+    ["nobody", () => attempt(view([running]), "remove", 7n), "member-not-found"],
+    ["the last", () => attempt(view([running]), "remove", 1n), "not-enough-started"],
+    ["one that is away", () => attempt(view([running, running, down]), "remove", 3n), "remove"],
+    ["one that is needed", () => attempt(view([running, running, down]), "remove", 2n), "unhealthy"],
+    ["one that never came", () => attempt(view([running, never]), "remove", 2n), "remove"],
+    ["a fourth without the check", () => attempt({ ...view([running, running, down]), strict: false }, "add"), "addVoter"],
+    ["one that is needed, without the check", () => attempt({ ...view([running, running, down]), strict: false }, "remove", 2n), "remove"],
+    ["the last, without the check", () => attempt({ ...view([running]), strict: false }, "remove", 1n), "not-enough-started"],
   ];
   for (const [what, found, expected] of cases) test(`${what}: ${expected}`, () => expect(found()).toBe(expected));
 });

@@ -28,13 +28,13 @@ test("a damaged command is quickly rejected or decoded as another", () => {
   const random = seeded();
   let refused = 0;
   for (let round = rounds(3000); round > 0; round--) {
-    const harmed = damaged(encodeCommand(commands[round % commands.length]!), random);
+    const corrupted = damaged(encodeCommand(commands[round % commands.length]!), random);
     const began = performance.now();
     try {
-      decodeCommand(harmed);
+      decodeCommand(corrupted);
     } catch (error) {
       refused++;
-      if (error instanceof TypeError) throw new Error(`KUBUN_SEED=${seed}: ${Buffer.from(harmed).toString("hex")}`, { cause: error });
+      if (error instanceof TypeError) throw new Error(`KUBUN_SEED=${seed}: ${Buffer.from(corrupted).toString("hex")}`, { cause: error });
     }
     expect(performance.now() - began).toBeLessThan(1000);
   }

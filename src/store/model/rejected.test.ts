@@ -28,12 +28,12 @@ afterAll(async () => {
 /** Connects with these TLS options and sends data. Resolves when the server closes the connection. */
 async function attemptConnection(port: number, tls: object | false): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
-  const say = (socket: { write(text: string): void }) => socket.write("GET /health HTTP/1.1\r\nHost: x\r\n\r\n");
+  const sendHttp = (socket: { write(text: string): void }) => socket.write("GET /health HTTP/1.1\r\nHost: x\r\n\r\n");
   const socket = await Bun.connect({
     hostname: "127.0.0.1",
     port,
     ...(tls ? { tls: { rejectUnauthorized: false, ...tls } } : {}),
-    socket: { open: (s) => void (tls || say(s)), handshake: say, data() {}, close: () => resolve(), error: () => resolve() },
+    socket: { open: (s) => void (tls || sendHttp(s)), handshake: sendHttp, data() {}, close: () => resolve(), error: () => resolve() },
   });
   await promise;
   socket.terminate();
@@ -46,16 +46,16 @@ const cases: Record<string, [shows: () => Promise<object | false>, told: string]
     "tls: failed to verify client certificate: x509: certificate signed by unknown authority",
   ],
   "one that made itself": [
-    async () => mine({ notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 60_000) }),
+    async () => issueCert({ notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 60_000) }),
     "tls: failed to verify client certificate: x509: certificate signed by unknown authority",
   ],
   "no TLS at all": [async () => false, "tls: first record does not look like a TLS handshake"],
 };
 
-const mine = (times: { notBefore: Date; notAfter: Date }): KeyPair =>
+const issueCert = (times: { notBefore: Date; notAfter: Date }): KeyPair =>
   issue({ commonName: "mine", usages: ["clientAuth"], hosts: ["localhost"], ...times });
 
-for (const [what, [shows, told]] of Object.entries(cases)) {
+for (const [what, [shows, reason]] of Object.entries(cases)) {
   test(`the reason is logged when a client or peer that presents ${what} is rejected`, async () => {
     const shown = await shows();
     for (const port of [Number(new URL(store.urls[0]!).port), Number(new URL(members.peerUrl("a")).port)]) {
@@ -63,7 +63,7 @@ for (const [what, [shows, told]] of Object.entries(cases)) {
       await attemptConnection(port, shown);
       await until("a line", () => lines.some((l) => l.includes("rejected connection")));
       const line = lines.find((l) => l.includes("rejected connection"))!;
-      expect(line).toContain(`error=${JSON.stringify(told)}`);
+      expect(line).toContain(`error=${JSON.stringify(reason)}`);
       expect(line).toMatch(/^W.* remote-addr="127\.0\.0\.1:\d+"/);
     }
   });

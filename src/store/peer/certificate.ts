@@ -15,7 +15,7 @@ export interface AllowedCertificates {
 }
 
 /** Worked out once a connection, whose calls share the bytes. */
-const judged = new WeakMap<Uint8Array, boolean>();
+const verdictCache = new WeakMap<Uint8Array, boolean>();
 
 function isAllowed(der: Uint8Array, { commonNames, hosts }: AllowedCertificates): boolean {
   const certificate = new X509Certificate(der);
@@ -27,10 +27,10 @@ function isAllowed(der: Uint8Array, { commonNames, hosts }: AllowedCertificates)
 /** @throws RpcError PermissionDenied */
 export function checkCertificate({ peerCertificate }: HandlerContext, allowed: AllowedCertificates | undefined): void {
   if (!allowed || (allowed.commonNames.length === 0 && allowed.hosts.length === 0)) return;
-  let good = peerCertificate && judged.get(peerCertificate);
+  let good = peerCertificate && verdictCache.get(peerCertificate);
   if (good === undefined) {
     good = peerCertificate !== undefined && isAllowed(peerCertificate, allowed);
-    if (peerCertificate) judged.set(peerCertificate, good);
+    if (peerCertificate) verdictCache.set(peerCertificate, good);
   }
   if (!good) throw new RpcError(Code.PermissionDenied, "client certificate authentication failed");
 }

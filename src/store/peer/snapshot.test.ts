@@ -63,7 +63,7 @@ test("concurrent snapshots from two leaders both arrive intact", async () => {
     }
     return receiveSnapshot(own.dir, ownIds, paced(), fsync);
   });
-  for (let turn = 0; turn < streams[0]!.length; turn++) {
+  for (let round = 0; round < streams[0]!.length; round++) {
     for (const i of [0, 1]) {
       gates[i]!.resolve();
       await new Promise((resolve) => setImmediate(resolve));

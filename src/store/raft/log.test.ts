@@ -50,10 +50,10 @@ test("a committed entry is never truncated", () => {
 
 test("finding where two logs diverge takes at most one probe per term", () => {
   fc.assert(
-    fc.property(terms, terms, (mine, theirs) => {
-      const [leader, follower] = [logOf(mine), logOf(theirs)];
-      const parted = mine.findIndex((t, i) => theirs[i] !== t);
-      const agree = parted < 0 ? Math.min(mine.length, theirs.length) : parted;
+    fc.property(terms, terms, (leaderTerms, theirs) => {
+      const [leader, follower] = [logOf(leaderTerms), logOf(theirs)];
+      const divergence = leaderTerms.findIndex((t, i) => theirs[i] !== t);
+      const agree = divergence < 0 ? Math.min(leaderTerms.length, theirs.length) : divergence;
       let prev = leader.last;
       let tries = 0;
       while (!follower.has({ index: prev, term: leader.termAt(prev)! })) {
@@ -65,7 +65,7 @@ test("finding where two logs diverge takes at most one probe per term", () => {
         prev = next;
         tries++;
       }
-      expect(tries).toBeLessThanOrEqual(new Set([...mine, ...theirs]).size + 1);
+      expect(tries).toBeLessThanOrEqual(new Set([...leaderTerms, ...theirs]).size + 1);
     }),
     { numRuns: 500 },
   );

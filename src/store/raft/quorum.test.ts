@@ -67,9 +67,9 @@ test("the quorums of consecutive configurations always intersect", () => {
           expect(error).toBeInstanceOf(RangeError);
           continue;
         }
-        const everybody = [...new Set([...membersOf(before), ...membersOf(after)])];
-        for (const some of subsets(everybody)) {
-          const others = new Set(everybody.filter((m) => !some.has(m)));
+        const allMembers = [...new Set([...membersOf(before), ...membersOf(after)])];
+        for (const some of subsets(allMembers)) {
+          const others = new Set(allMembers.filter((m) => !some.has(m)));
           expect(isQuorum(before, some) && isQuorum(after, others)).toBe(false);
         }
         // No member has two roles, and there is a voter.

@@ -60,12 +60,12 @@ export class Tracker {
 
   /** Whether a majority was heard from since the last call. */
   checkQuorum(): boolean {
-    const heard = this.quorumValue(1, (p) => (p.active ? 1 : 0)) >= 1;
+    const isQuorumActive = this.quorumValue(1, (p) => (p.active ? 1 : 0)) >= 1;
     for (const p of this.#all.values()) {
       p.wasActive = p.active;
       p.active = false;
     }
-    return heard;
+    return isQuorumActive;
   }
 
   /** The voter that has the most of the log. */

@@ -34,7 +34,7 @@ async function withStore<T>(dataDir: string, use: (client: StoreClient, store: S
   }
 }
 
-async function stopped(fill: (client: StoreClient, store: Store) => Promise<unknown>): Promise<string> {
+async function dataDirWith(fill: (client: StoreClient, store: Store) => Promise<unknown>): Promise<string> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-repair-"));
   dirs.push(dir);
   await withStore(dir, fill);
@@ -65,7 +65,7 @@ async function repair(dir: string): Promise<string> {
 }
 
 test("a damaged log's error suggests recovery steps, and a repair loses only the damaged write", async () => {
-  const dir = await stopped(async (client) => {
+  const dir = await dataDirWith(async (client) => {
     for (const name of ["before", "updated", "deleted", "contended"]) await write(client, name, "1");
     await write(client, "hit", "DAMAGED");
     for (const value of ["2", "3", "4"]) await write(client, "updated", value);
@@ -88,7 +88,7 @@ test("a damaged log's error suggests recovery steps, and a repair loses only the
 });
 
 test("an object whose damaged write was followed by another has its last state", async () => {
-  const dir = await stopped(async (client) => {
+  const dir = await dataDirWith(async (client) => {
     for (const value of ["DAMAGED", "last"]) await write(client, "hit", value);
   });
   flip(fileIn(dir, "wal"), "DAMAGED");
@@ -98,7 +98,7 @@ test("an object whose damaged write was followed by another has its last state",
 
 test("no single damaged byte of a log costs more than one write", async () => {
   const names = ["a", "b", "c"];
-  const dir = await stopped(async (client) => {
+  const dir = await dataDirWith(async (client) => {
     for (const name of names) await write(client, name, name);
   });
   const [log, original] = [fileIn(dir, "wal"), readFileSync(fileIn(dir, "wal"))];
@@ -112,7 +112,7 @@ test("no single damaged byte of a log costs more than one write", async () => {
 
 /** A store of three chunks' worth of objects, whose log no longer has them. */
 async function withSnapshot(): Promise<string> {
-  const dir = await stopped((client) =>
+  const dir = await dataDirWith((client) =>
     Promise.all(Array.from({ length: 1500 }, (_, i) => write(client, `o${1000 + i}`, `{v${1000 + i}}`))),
   );
   await rebuild(dir, await salvage(dir));
@@ -139,7 +139,7 @@ test("a truncated snapshot keeps its beginning, and a missing log the snapshot",
 });
 
 test("a damaged snapshot loses nothing while the log still has all that it held", async () => {
-  const dir = await stopped(async (client, store) => {
+  const dir = await dataDirWith(async (client, store) => {
     await write(client, "a", "DAMAGED");
     await store.member.snapshots.take();
   });

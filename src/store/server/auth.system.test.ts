@@ -202,7 +202,7 @@ describe.skipIf(lacks("etcdctl", "etcd"))("side by side with a real etcd", () =>
 test.skipIf(lacks("etcdctl", "etcd"))(
   "users move to a real etcd and back, with passwords and permissions",
   async () => {
-    const [out, there, back, here] = ["out.db", "there", "back.db", "here"].map((name) => join(dir, name)) as [
+    const [out, etcdDir, back, kubunDir] = ["out.db", "there", "back.db", "here"].map((name) => join(dir, name)) as [
       string,
       string,
       string,
@@ -213,9 +213,9 @@ test.skipIf(lacks("etcdctl", "etcd"))(
       await s.users();
       expect(await etcdctl(s.store.address!, ["snapshot", "save", out, "--user", "root:pw"])).toMatchObject({ code: 0 });
     }
-    expect(await etcdctl("", ["snapshot", "restore", out, "--data-dir", there])).toMatchObject({ code: 0 });
+    expect(await etcdctl("", ["snapshot", "restore", out, "--data-dir", etcdDir])).toMatchObject({ code: 0 });
     {
-      await using etcd = await startEtcd(["--data-dir", there]);
+      await using etcd = await startEtcd(["--data-dir", etcdDir]);
       expect(await etcdctl(etcd.endpoint, ["put", "a1", "x", "--user", "alice:apw"])).toMatchObject({ out: "OK\n" });
       expect(await etcdctl(etcd.endpoint, ["get", "x", "--user", "alice:apw"])).toMatchObject({
         error: "Error: etcdserver: permission denied",
@@ -226,10 +226,10 @@ test.skipIf(lacks("etcdctl", "etcd"))(
     }
     const peer = "http://localhost:2380";
     await restoreSnapshot(back, {
-      ...{ dataDir: here, name: "default", skipHashCheck: false },
+      ...{ dataDir: kubunDir, name: "default", skipHashCheck: false },
       ...{ initialCluster: `default=${peer}`, initialClusterToken: "back", initialAdvertisePeerUrls: [peer] },
     });
-    await using s = await TestServer.start({ dataDir: here });
+    await using s = await TestServer.start({ dataDir: kubunDir });
     const carol = await s.token("carol", "cpw");
     expect(Buffer.from((await s.kv.range({ key: bytes("a1") }, carol)).kvs[0]!.value).toString()).toBe("x");
     expect(await failure(s.kv.range({ key: bytes("x") }, await s.token("alice", "apw")))).toBe(DENIED);

@@ -15,11 +15,11 @@ const ids = [0n, 0n, 0n, 1n, 2n, 3n, 50n, 51n, -1n, -2n, 777n];
 type Step = (stream: WatchStream) => Promise<unknown>;
 
 /** The latest revision in the responses. */
-interface Now {
+interface Progress {
   revision: number;
 }
 
-function create(random: Random, { revision }: Now): { what: unknown; step: Step } {
+function create(random: Random, { revision }: Progress): { what: unknown; step: Step } {
   const key = random.chance(0.05) ? "" : random.pick(keys);
   const value = {
     key: bytes(key),
@@ -39,14 +39,14 @@ function create(random: Random, { revision }: Now): { what: unknown; step: Step 
   return { what: value, step };
 }
 
-function next(random: Random, now: Now, open: Set<bigint>): { what: unknown; step: Step } {
+function next(random: Random, now: Progress, open: Set<bigint>): { what: unknown; step: Step } {
   const kind = random.weighted({ create: 10, cancel: 5, put: 12, delete: 5, txn: 4, progress: 2, nothing: 0.5, compact: 1 });
   const key = bytes(random.pick(keys));
-  const ask = (what: WatchRequestInit, such: Parameters<WatchStream["until"]>[1]): { what: unknown; step: Step } => ({
+  const requestStep = (what: WatchRequestInit, isResponse: Parameters<WatchStream["until"]>[1]): { what: unknown; step: Step } => ({
     what,
     step: async (stream) => {
       stream.send(what);
-      await stream.until(kind, such);
+      await stream.until(kind, isResponse);
     },
   });
   switch (kind) {
@@ -55,7 +55,7 @@ function next(random: Random, now: Now, open: Set<bigint>): { what: unknown; ste
     case "cancel": {
       if (open.size === 0) return next(random, now, open);
       const watchId = random.pick([...open]);
-      return ask({ case: "cancelRequest", value: { watchId } }, (r) => r.canceled);
+      return requestStep({ case: "cancelRequest", value: { watchId } }, (r) => r.canceled);
     }
     case "put": {
       const value = bytes(`${random.below(3)}`);
@@ -77,7 +77,7 @@ function next(random: Random, now: Now, open: Set<bigint>): { what: unknown; ste
       return { what: success, step: (stream) => stream.kv.txn({ success }) };
     }
     case "progress":
-      return ask({ case: "progressRequest", value: {} }, (r) => r.watchId === -1n && !r.created);
+      return requestStep({ case: "progressRequest", value: {} }, (r) => r.watchId === -1n && !r.created);
     case "nothing":
       return { what: kind, step: async (stream) => stream.send({ case: undefined }) };
     case "compact": {
@@ -100,7 +100,7 @@ describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
       using _ours = streams[1];
       const random = new Random(seed);
       const open = new Set<bigint>();
-      const now: Now = { revision: 1 };
+      const now: Progress = { revision: 1 };
       for (let i = 0; i < STEPS; i++) {
         const { what, step } = next(random, now, open);
         const [theirs, ours] = await Promise.all(streams.map(async (s) => [plain(await step(s)), await s.takeResponses()]));
@@ -118,7 +118,7 @@ describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
 });
 
 /** A stream with a watch of many keys, and one of "a" that begins later. */
-async function withOneLater(served: TestServer, startRevision: bigint): Promise<WatchStream> {
+async function streamWithFutureWatch(served: TestServer, startRevision: bigint): Promise<WatchStream> {
   const stream = new WatchStream(served.channel);
   for (const value of [
     { key: bytes("a"), rangeEnd: bytes("z") },
@@ -133,16 +133,16 @@ async function withOneLater(served: TestServer, startRevision: bigint): Promise<
 
 test("a progress request does not spin while a watch starts in the future", async () => {
   await using served = await TestServer.start();
-  using turns = spyOn(globalThis, "setImmediate");
-  using _stream = await withOneLater(served, 1000n);
+  using immediates = spyOn(globalThis, "setImmediate");
+  using _stream = await streamWithFutureWatch(served, 1000n);
   for (let i = 0; i < 50; i++) await served.kv.range({ key: bytes("b") });
   // The calls themselves also use setImmediate.
-  expect(turns.mock.calls.filter(([turn]) => String(turn).includes("Progress")).length).toBeLessThan(5);
+  expect(immediates.mock.calls.filter(([callback]) => String(callback).includes("Progress")).length).toBeLessThan(5);
 });
 
 test("progress is reported once all watches have started and received that revision", async () => {
   await using served = await TestServer.start();
-  using stream = await withOneLater(served, 4n);
+  using stream = await streamWithFutureWatch(served, 4n);
   // Revision 2 matches the first watch, and revision 3 matches neither.
   await served.kv.put({ key: bytes("b") });
   await stream.until("the event", (r) => r.events.length > 0);

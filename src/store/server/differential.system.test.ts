@@ -24,7 +24,7 @@ const STEPS = 1200;
 const WATCHES = 30;
 const seeds = process.env.KUBUN_STORE_SEEDS?.split(",").map(Number) ?? [1, 2, 3];
 
-async function ask(channel: Channel, request: StoreRequest): Promise<unknown> {
+async function send(channel: Channel, request: StoreRequest): Promise<unknown> {
   const kv = createClient(KV, channel);
   const lease = createClient(Lease, channel);
   switch (request.kind) {
@@ -159,7 +159,7 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
   async function answerOf(channel: Channel, request: StoreRequest): Promise<unknown> {
     let answer: unknown;
     const failed = await failure(
-      ask(channel, request).then((a) => {
+      send(channel, request).then((a) => {
         answer = a;
       }),
     );

@@ -16,7 +16,7 @@ interface Step {
   readonly method?: string;
   readonly headers?: Record<string, string>;
   /** Names of fields that need not agree. */
-  readonly but?: readonly string[];
+  readonly ignore?: readonly string[];
 }
 
 const step = (path: string, body: unknown = {}, more: Partial<Step> = {}): Step => ({ path, body, ...more });
@@ -126,7 +126,7 @@ const beforeAuth: readonly Step[] = [
   step("/v3/lease/grant", { TTL: "100", ID: 77 }),
   step("/v3/lease/grant", { TTL: 100, ID: "77" }),
   step("/v3/kv/put", { key: b64("leased"), lease: 77 }),
-  step("/v3/lease/timetolive", { ID: 77, keys: true }, { but: ["TTL"] }),
+  step("/v3/lease/timetolive", { ID: 77, keys: true }, { ignore: ["TTL"] }),
   step("/v3/kv/lease/timetolive", { ID: 78 }),
   step("/v3/lease/leases"),
   step("/v3/kv/lease/leases"),
@@ -138,17 +138,17 @@ const beforeAuth: readonly Step[] = [
   text("/v3/watch", '{"create_request":'),
   step("/v3/kv/lease/revoke", { ID: 77 }),
   step("/v3/lease/revoke", { ID: 77 }),
-  step("/v3/cluster/member/list", {}, { but: ["ID", "peerURLs", "clientURLs"] }),
+  step("/v3/cluster/member/list", {}, { ignore: ["ID", "peerURLs", "clientURLs"] }),
   step("/v3/cluster/member/remove", { ID: "1" }),
   step("/v3/cluster/member/update", { ID: 1, peerURLs: ["http://127.0.0.1:1"] }),
   step("/v3/cluster/member/add", { peerURLs: ["no url"] }),
-  step("/v3/maintenance/status", {}, { but: [...ofStatus, ...later] }),
-  step("/v3/maintenance/alarm", { action: "GET" }, { but: header }),
-  step("/v3/maintenance/alarm", { action: 1, alarm: "NOSPACE", memberID: "18446744073709551615" }, { but: header }),
-  step("/v3/maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE", memberID: "18446744073709551615" }, { but: header }),
+  step("/v3/maintenance/status", {}, { ignore: [...ofStatus, ...later] }),
+  step("/v3/maintenance/alarm", { action: "GET" }, { ignore: header }),
+  step("/v3/maintenance/alarm", { action: 1, alarm: "NOSPACE", memberID: "18446744073709551615" }, { ignore: header }),
+  step("/v3/maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE", memberID: "18446744073709551615" }, { ignore: header }),
   step("/v3/maintenance/alarm", { action: "GET", memberID: "-1" }),
-  step("/v3/maintenance/defragment", {}, { but: header }),
-  step("/v3/maintenance/hash", {}, { but: ["hash"] }),
+  step("/v3/maintenance/defragment", {}, { ignore: header }),
+  step("/v3/maintenance/hash", {}, { ignore: ["hash"] }),
   step("/v3/maintenance/transfer-leadership", { targetID: "1" }),
   text("/v3/maintenance/snapshot", '{"x'),
   step("/v3/election/leader", { name: b64("e") }),
@@ -159,7 +159,7 @@ const beforeAuth: readonly Step[] = [
   step("/v3/lock/unlock"),
   step("/v3/lock/unlock", { key: b64("l/none") }),
   step("/v3/lock/lock", { name: b64("l"), lease: 7 }),
-  step("/v3/lock/lock", { name: b64("l") }, { but: ["key"] }),
+  step("/v3/lock/lock", { name: b64("l") }, { ignore: ["key"] }),
   step("/v3/kv/range", { key: foo }, { headers: { "grpc-timeout": "zz" } }),
   step("/v3/auth/user/get", { name: "x" }),
   step("/v3/auth/enable"),
@@ -216,20 +216,20 @@ const parsed = (body: string): unknown => {
   }
 };
 
-async function ask(endpoint: string, { path, body, text, method = "POST", headers, but = [] }: Step) {
+async function send(endpoint: string, { path, body, text, method = "POST", headers, ignore = [] }: Step) {
   const sent = method === "GET" ? undefined : (text ?? JSON.stringify(body));
   const signal = AbortSignal.timeout(30_000);
   const failed = (error: unknown) => {
     throw new Error(`${method} ${endpoint}${path} ${sent?.slice(0, 100)}: ${error}`);
   };
   const response = await fetch(endpoint + path, { method, headers, body: sent, signal }).catch(failed);
-  const names = new Set([...own, ...but]);
+  const names = new Set([...own, ...ignore]);
   const lines = (await response.text()).split("\n").map((line) => without(parsed(line), names));
   return { step: `${method} ${path} ${sent?.slice(0, 100)}`, status: response.status, type: response.headers.get("content-type"), lines };
 }
 
 /** Sends each part of a body after its number of response lines. Then it calls `last`, and awaits one more line. */
-async function converse(
+async function streamRequest(
   endpoint: string,
   path: string,
   pieces: readonly (readonly [lines: number, text: string])[],
@@ -309,14 +309,14 @@ test.skipIf(lacks("etcd"))(
     // The steps depend on each other, so they run in order.
     const all = async (endpoint: string) => {
       const answers: unknown[] = [];
-      for (const s of beforeAuth.slice(0, 3)) answers.push(await ask(endpoint, s));
+      for (const s of beforeAuth.slice(0, 3)) answers.push(await send(endpoint, s));
       for (const [count, body] of watches) {
         const { status, lines } = await firstLines(endpoint, "/v3/watch", body, count);
         // The order across watches is unspecified.
         answers.push({ status, lines: lines.map((line) => JSON.stringify(line)).sort() });
       }
-      for (const s of beforeAuth.slice(3)) answers.push(await ask(endpoint, s));
-      for (const s of withAuth(await tokenOf(endpoint))) answers.push(await ask(endpoint, s));
+      for (const s of beforeAuth.slice(3)) answers.push(await send(endpoint, s));
+      for (const s of withAuth(await tokenOf(endpoint))) answers.push(await send(endpoint, s));
       return answers;
     };
     const [expected, got] = await Promise.all([all(theirs), all(ours)]);
@@ -339,7 +339,7 @@ test("the gateway answers over HTTP/2, streams snapshots, and has the paths that
   session.close();
 
   // This is not compared, because etcd 3.4 hangs on it once in a hundred runs.
-  expect(await ask(endpoint, step("/v3/cluster/member/promote", { ID: 1 }))).toMatchObject({
+  expect(await send(endpoint, step("/v3/cluster/member/promote", { ID: 1 }))).toMatchObject({
     status: 404,
     type: "application/json",
     lines: [{ error: "etcdserver: member not found", message: "etcdserver: member not found", code: 5 }],
@@ -368,7 +368,7 @@ test("the gateway answers over HTTP/2, streams snapshots, and has the paths that
 test("a watch handles streamed requests, and continues after they end", async () => {
   await using served = await TestServer.start();
   const endpoint = served.store.address!;
-  const put = () => ask(endpoint, step("/v3/kv/put", { key: foo }));
+  const put = () => send(endpoint, step("/v3/kv/put", { key: foo }));
   await put();
   const pieces = [
     [0, '{"create_requ'],
@@ -377,7 +377,7 @@ test("a watch handles streamed requests, and continues after they end", async ()
     [3, ':{"watch_id":"9"}}'],
     [4, "what is no request ends them, and not the watch"],
   ] as const;
-  const conversation = converse(endpoint, "/v3/watch", pieces, put);
+  const conversation = streamRequest(endpoint, "/v3/watch", pieces, put);
   const result = (fields: object) => ({ result: expect.objectContaining(fields) });
   expect(await conversation).toEqual([
     result({ created: true }),

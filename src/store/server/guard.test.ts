@@ -99,12 +99,12 @@ test("each method requires the same as in etcd: nothing, a user, a permission, o
   ];
   const allowed = (answer: string | undefined) => !answer?.includes("permission denied") && !answer?.includes("user name is empty");
   for (const [name, level, call] of cases) {
-    const asked = level === "anybody";
-    expect([name, "nobody", allowed(await failure(call({})))]).toEqual([name, "nobody", asked]);
+    const isPublic = level === "anybody";
+    expect([name, "nobody", allowed(await failure(call({})))]).toEqual([name, "nobody", isPublic]);
     const bogus = await failure(call({ headers: { token: "bogus.1" } }));
-    expect([name, "bogus", bogus?.includes("invalid auth token") ?? false]).toEqual([name, "bogus", !asked]);
+    expect([name, "bogus", bogus?.includes("invalid auth token") ?? false]).toEqual([name, "bogus", !isPublic]);
     const asAlice = await failure(call(alice));
-    expect([name, "alice", allowed(asAlice)]).toEqual([name, "alice", asked || level === "user"]);
+    expect([name, "alice", allowed(asAlice)]).toEqual([name, "alice", isPublic || level === "user"]);
   }
   // Skip the calls that would block as root.
   for (const [name, , call] of cases.filter(([name]) => !["observe", "campaign", "lock"].includes(name))) {

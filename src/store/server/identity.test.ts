@@ -215,8 +215,8 @@ test.skipIf(lacks("etcdctl", "etcd"))(
       ];
       for (const [who, command] of script) {
         const args = command.split(" ");
-        const ask = (endpoint: string) => (args[0] === "/v3/kv/put" ? put(endpoint, who, args[1]!) : run(endpoint, who, args));
-        const [ours, theirs] = await Promise.all([ask(store.address!), ask(`https://${etcd.endpoint}`)]);
+        const request = (endpoint: string) => (args[0] === "/v3/kv/put" ? put(endpoint, who, args[1]!) : run(endpoint, who, args));
+        const [ours, theirs] = await Promise.all([request(store.address!), request(`https://${etcd.endpoint}`)]);
         expect(ours).toEqual(theirs);
       }
     } finally {

@@ -70,7 +70,7 @@ export function withLeaderChecks(service: Service, member: Member, leader: Leade
     const { name } = method;
     const streams = method.methodKind !== "unary";
     const takesStream = method.methodKind === "bidi_streaming" || method.methodKind === "client_streaming";
-    const learner = (serializable: () => boolean) => {
+    const checkLearner = (serializable: () => boolean) => {
       if (!member.isLearner || (learnerMethods.has(name) && service.desc === Maintenance)) return;
       if (!(serializableMethods.has(name) && serializable())) throw notForLearner();
     };
@@ -80,14 +80,14 @@ export function withLeaderChecks(service: Service, member: Member, leader: Leade
     if (handle instanceof RawMethod) {
       impl[method.localName] = new RawMethod((call) => {
         checkLeader(call);
-        if (!serializableMethods.has(name)) learner(() => false);
+        if (!serializableMethods.has(name)) checkLearner(() => false);
         const listener = handle.open(call);
         if (streams) return wantsLeader(call) ? cancelOnLeaderLoss(call, listener, leader) : listener;
         if (!serializableMethods.has(name) || !member.isLearner) return listener;
         return {
           ...bind(listener),
           message(request) {
-            learner(() => fromBinary(RangeRequestSchema, request).serializable);
+            checkLearner(() => fromBinary(RangeRequestSchema, request).serializable);
             listener.message(request);
           },
         };
@@ -96,7 +96,7 @@ export function withLeaderChecks(service: Service, member: Member, leader: Leade
       const run = handle.bind(service.impl) as Handle;
       const check = (request: unknown, context: HandlerContext) => {
         checkLeader(context);
-        learner(() => !takesStream && (request as { serializable?: boolean }).serializable === true);
+        checkLearner(() => !takesStream && (request as { serializable?: boolean }).serializable === true);
       };
       impl[method.localName] = streams
         ? async function* (request: unknown, context: HandlerContext) {
@@ -128,7 +128,7 @@ function bind(listener: Listener): Listener {
 
 function cancelOnLeaderLoss(call: RawCall, listener: Listener, leader: LeaderWatch): Listener {
   const error = noLeader() as Parameters<NonNullable<Listener["canceled"]>>[0];
-  const forget = leader.add(() => {
+  const unsubscribe = leader.add(() => {
     if (call.finished) return;
     call.end(error);
     listener.canceled?.(error);
@@ -136,11 +136,11 @@ function cancelOnLeaderLoss(call: RawCall, listener: Listener, leader: LeaderWat
   return {
     ...bind(listener),
     requestsEnd() {
-      forget();
+      unsubscribe();
       return listener.requestsEnd?.();
     },
     canceled(why) {
-      forget();
+      unsubscribe();
       listener.canceled?.(why);
     },
   };
@@ -149,7 +149,7 @@ function cancelOnLeaderLoss(call: RawCall, listener: Listener, leader: LeaderWat
 async function* untilLeaderLoss(responses: AsyncIterable<unknown>, leader: LeaderWatch): AsyncGenerator<unknown> {
   const lost = Promise.withResolvers<never>();
   lost.promise.catch(() => {});
-  const forget = leader.add(() => lost.reject(noLeader()));
+  const unsubscribe = leader.add(() => lost.reject(noLeader()));
   const iterator = responses[Symbol.asyncIterator]();
   try {
     for (;;) {
@@ -158,7 +158,7 @@ async function* untilLeaderLoss(responses: AsyncIterable<unknown>, leader: Leade
       yield value;
     }
   } finally {
-    forget();
+    unsubscribe();
     // Don't await this: a handler that waits for a request only ends with the call.
     iterator.return?.().catch(() => {});
   }

@@ -76,17 +76,17 @@ for (const [who, start, skip] of [
       expect(text(first.key)).toBe(`l/${a.toString(16)}`);
       expect(Number(first.header!.revision)).toBeGreaterThan(1);
       const order: string[] = [];
-      const ask = async (name: string, id: bigint, signal?: AbortSignal) => {
+      const acquire = async (name: string, id: bigint, signal?: AbortSignal) => {
         const { key } = await lock().lock({ name: bytes("l"), lease: id }, { signal });
         order.push(name);
         return key;
       };
-      const second = ask("b", b);
+      const second = acquire("b", b);
       await waiting("l", 2);
       const gone = new AbortController();
-      const third = failure(ask("c", c, gone.signal));
+      const third = failure(acquire("c", c, gone.signal));
       await waiting("l", 3);
-      const fourth = ask("d", d);
+      const fourth = acquire("d", d);
       await waiting("l", 4);
       gone.abort();
       expect((await third)?.[0]).toBe("Canceled");
@@ -131,25 +131,25 @@ for (const [who, start, skip] of [
           seen();
         }
       })();
-      const sees = async (value: string) => {
+      const waitForValue = async (value: string) => {
         while (observed.at(-1) !== value) await new Promise<void>((resolve) => (seen = resolve));
       };
       const one = await election().campaign({ name, lease: a, value: bytes("a1") });
       expect(one.leader).toMatchObject({ name, key: bytes(`e/${a.toString(16)}`), lease: a });
-      await sees("a1");
+      await waitForValue("a1");
       const next = election().campaign({ name, lease: b, value: bytes("b1") });
       await waiting("e", 2);
       await election().proclaim({ leader: one.leader!, value: bytes("a2") });
-      await sees("a2");
+      await waitForValue("a2");
       const { kv } = await election().leader({ name });
       expect([text(kv!.value), kv!.createRevision, kv!.lease]).toEqual(["a2", one.leader!.rev, a]);
       // Again by the same candidate: only the value changes.
       const again = await election().campaign({ name, lease: a, value: bytes("a3") });
       expect(again.leader!.rev).toBe(one.leader!.rev);
-      await sees("a3");
+      await waitForValue("a3");
       await election().resign({ leader: one.leader! });
       const two = await next;
-      await sees("b1");
+      await waitForValue("b1");
       expect(await failure(election().proclaim({ leader: one.leader!, value: bytes("late") }))).toEqual([
         "Unknown",
         "election: not leader",
@@ -172,12 +172,12 @@ for (const [who, start, skip] of [
       const [a, b, c] = [await lease(), await lease(), await lease()];
       const { leader } = await election().campaign({ name, lease: a, value: bytes("a") });
       const gone = new AbortController();
-      const quits = failure(election().campaign({ name, lease: b, value: bytes("b") }, { signal: gone.signal }));
+      const canceled = failure(election().campaign({ name, lease: b, value: bytes("b") }, { signal: gone.signal }));
       await waiting("quit", 2);
       const stays = election().campaign({ name, lease: c, value: bytes("c") });
       await waiting("quit", 3);
       gone.abort();
-      expect((await quits)?.[0]).toBe("Canceled");
+      expect((await canceled)?.[0]).toBe("Canceled");
       await waiting("quit", 2);
       await election().resign({ leader: leader! });
       expect((await stays).leader!.lease).toBe(c);

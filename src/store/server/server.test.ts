@@ -136,7 +136,7 @@ describe.skipIf(lacks("etcdctl"))("etcdctl", () => {
   });
 });
 
-describe("the codes of refusals", () => {
+describe("the gRPC codes of errors", () => {
   const cases: [what: string, call: () => Promise<unknown>, code: Code, message: string][] = [
     ["an empty key", () => createClient(KV, channel).put({}), Code.InvalidArgument, "etcdserver: key is not provided"],
     [
@@ -282,7 +282,7 @@ describe("a watch stream", () => {
     expect(seen).toEqual(Array.from({ length: 300 }, (_, i) => String(i).padStart(3, "0")));
   });
 
-  const goesOn = async (address: string) => {
+  const expectSurvivesHalfClose = async (address: string) => {
     const { port } = new URL(address);
     using own = connect({ host: "127.0.0.1", port: Number(port) });
     const stop = new AbortController();
@@ -298,11 +298,11 @@ describe("a watch stream", () => {
     }
     stop.abort();
   };
-  test("of ours goes on when its client sends no more requests", () => goesOn(store.address!));
+  test("on the store stays open when its client sends no more requests", () => expectSurvivesHalfClose(store.address!));
 
-  test.skipIf(lacks("etcd"))("of a real etcd goes on when its client sends no more requests", async () => {
+  test.skipIf(lacks("etcd"))("on a real etcd stays open when its client sends no more requests", async () => {
     await using etcd = await startEtcd();
-    await goesOn(`http://${etcd.endpoint}`);
+    await expectSurvivesHalfClose(`http://${etcd.endpoint}`);
   });
 
   test("idle watches get the progress notifications that they request", async () => {

@@ -73,21 +73,21 @@ test("the old state is served, without blocking the event loop, until a received
     const snapshots = new Snapshots(mkdirIn(dir, "own"), own, 512, new MemberMetrics());
     copyFileSync(path, receivedPath(snapshots.dir, meta));
     const seen = new Set<string>();
-    let turns = 0;
+    let ticks = 0;
     let installed = false;
     const installing = snapshots.install(meta).then(() => {
       installed = true;
     });
     while (!installed) {
       seen.add(`${own.mvcc.revision} ${own.mvcc.get("before") !== undefined} ${own.mvcc.get("k0") !== undefined} ${own.lessor.has(7n)}`);
-      turns++;
+      ticks++;
       await new Promise((resolve) => setImmediate(resolve));
     }
     await installing;
     seen.add(`${own.mvcc.revision} ${own.mvcc.get("before") !== undefined} ${own.mvcc.get("k0") !== undefined} ${own.lessor.has(7n)}`);
     expect([...seen]).toEqual(["2 true false false", `${KEYS + 1} false true true`]);
     // A chunk has at most some 500 versions.
-    expect(turns).toBeGreaterThan(KEYS / 1000);
+    expect(ticks).toBeGreaterThan(KEYS / 1000);
     expect([own.index, own.term]).toEqual([KEYS, 1]);
   } finally {
     rmSync(dir, { recursive: true, force: true });

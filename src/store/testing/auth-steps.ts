@@ -70,9 +70,9 @@ export class AuthSteps {
     const random = this.#random;
     const user = this.#odd(users);
     const role = this.#odd(roles);
-    const of = <T>(request: T, ask: (channel: Channel, request: T, options: CallOptions) => Promise<unknown>) => ({
+    const of = <T>(request: T, call: (channel: Channel, request: T, options: CallOptions) => Promise<unknown>) => ({
       request,
-      ask: (channel: Channel, options: CallOptions) => ask(channel, request, options),
+      ask: (channel: Channel, options: CallOptions) => call(channel, request, options),
     });
     switch (kind) {
       case "enable":

@@ -199,11 +199,11 @@ class Search {
 
   #candidates(node: Node): number[] {
     const horizon = this.#horizon(node);
-    const among: number[] = [];
+    const candidates: number[] = [];
     for (let i = node.prefix; i < this.#answered.length && this.#answered[i]!.call <= horizon; i++) {
-      if (!node.beyond.includes(i)) among.push(i);
+      if (!node.beyond.includes(i)) candidates.push(i);
     }
-    return among;
+    return candidates;
   }
 
   #take(node: Node, i: number, value: Value): Node {

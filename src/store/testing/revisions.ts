@@ -107,9 +107,9 @@ function matchWrites(revisions: ReadonlyMap<number, Change[]>, writes: readonly 
     const other = owner.get(w.revision);
     if (other) violations.push(`${nameOf(w)} and ${nameOf(other)} were both told revision ${w.revision}`);
     owner.set(w.revision, w);
-    const made = formatChanges(revisions.get(w.revision) ?? []);
-    if (made !== formatChanges(w.changes))
-      violations.push(`${nameOf(w)} was told revision ${w.revision} for ${formatChanges(w.changes)}, which has ${made || "nothing"}`);
+    const actual = formatChanges(revisions.get(w.revision) ?? []);
+    if (actual !== formatChanges(w.changes))
+      violations.push(`${nameOf(w)} was told revision ${w.revision} for ${formatChanges(w.changes)}, which has ${actual || "nothing"}`);
   }
   for (const [revision, changes] of revisions) {
     if (owner.has(revision)) continue;
@@ -187,7 +187,7 @@ export function checkWatch(history: readonly Change[], watch: WatchSpan): string
   const violations: string[] = [];
   let last = watch.start - 1;
   let progress = 0;
-  const came: Change[] = [];
+  const delivered: Change[] = [];
   for (const d of watch.deliveries) {
     for (const [i, c] of d.changes.entries()) {
       const sameAnswer = i > 0 || watch.fragments;
@@ -195,7 +195,7 @@ export function checkWatch(history: readonly Change[], watch: WatchSpan): string
         violations.push(`revision ${c.revision} (${formatChanges([c])}) came after ${last}`);
       if (c.revision <= progress) violations.push(`revision ${c.revision} (${formatChanges([c])}) came after progress to ${progress}`);
       last = Math.max(last, c.revision);
-      came.push(c);
+      delivered.push(c);
     }
     if (d.changes.length === 0) progress = Math.max(progress, d.revision);
     else if (d.revision < last) violations.push(`an answer with revision ${last} has ${d.revision} in its header`);
@@ -203,16 +203,16 @@ export function checkWatch(history: readonly Change[], watch: WatchSpan): string
   const end = Math.max(last, watch.through);
   const expected = history.filter((c) => c.revision >= watch.start && c.revision <= end && watch.includes(c.key));
   const lines = (list: readonly Change[]) => list.map((c) => `${c.revision} ${formatChanges([c])}`);
-  const [missing, extra] = [lines(expected), lines(came)];
-  const had = new Map<string, number>();
-  for (const l of extra) had.set(l, (had.get(l) ?? 0) + 1);
+  const [missing, extra] = [lines(expected), lines(delivered)];
+  const counts = new Map<string, number>();
+  for (const l of extra) counts.set(l, (counts.get(l) ?? 0) + 1);
   for (const l of missing) {
-    const n = had.get(l) ?? 0;
+    const n = counts.get(l) ?? 0;
     if (n === 0) violations.push(`missed ${l}`);
     if (n > 1) violations.push(`had ${n} times ${l}`);
-    had.delete(l);
+    counts.delete(l);
   }
-  for (const l of had.keys()) violations.push(`had ${l}, which never happened`);
+  for (const l of counts.keys()) violations.push(`had ${l}, which never happened`);
   if (violations.length === 0 && missing.join("\n") !== extra.join("\n")) violations.push("changes of one revision came out of order");
   return violations;
 }

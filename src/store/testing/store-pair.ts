@@ -33,7 +33,7 @@ export async function outcome(call: Promise<unknown>): Promise<unknown> {
 }
 
 /** 0 is etcd's, 1 is ours. */
-export type Ask = (channel: Channel, side: 0 | 1) => Promise<unknown>;
+export type Call = (channel: Channel, side: 0 | 1) => Promise<unknown>;
 
 export class StorePair implements AsyncDisposable {
   readonly etcd: RealEtcd;
@@ -61,8 +61,8 @@ export class StorePair implements AsyncDisposable {
   }
 
   /** Sends a request to both, asserts that the results are equal, and returns them. */
-  async same(what: string, ask: Ask): Promise<unknown> {
-    const [theirs, ours] = await this.both((channel, side) => outcome(ask(channel, side)));
+  async same(what: string, call: Call): Promise<unknown> {
+    const [theirs, ours] = await this.both((channel, side) => outcome(call(channel, side)));
     expect([what, ours]).toEqual([what, theirs]);
     return ours;
   }

@@ -133,10 +133,10 @@ export class Wal {
       if (frame !== undefined && header.firstFrame !== frame) {
         throw new CorruptFile(before!.path, end, `ends before frame ${header.firstFrame}, with which the next segment starts`);
       }
-      const had = Math.max(lastIndex, options.after);
-      if (header.firstIndex > had + 1) {
+      const lastKnown = Math.max(lastIndex, options.after);
+      if (header.firstIndex > lastKnown + 1) {
         throw new IncompleteLog(
-          `${dir}: entries ${had + 1} to ${header.firstIndex - 1} are missing; the newest snapshot is at ${options.after}`,
+          `${dir}: entries ${lastKnown + 1} to ${header.firstIndex - 1} are missing; the newest snapshot is at ${options.after}`,
         );
       }
       version = header.version;

@@ -204,16 +204,16 @@ test("typical client requests take the fast path", () => {
 
 test("a log entry that is the request itself reads back as what was proposed", () => {
   fc.assert(
-    fc.property(txn, put, fc.constantFrom(0, 8), (t, p, room) => {
+    fc.property(txn, put, fc.constantFrom(0, 8), (t, p, headroom) => {
       const request = toBinary(TxnRequestSchema, create(TxnRequestSchema, t));
       const read = readTxnRequest(request);
       const back = (entry: Uint8Array) => decodeCommand(entry) as never as TxnRequest;
       if (read) {
         const sent = sentRequest("TxnRequest", request, 8);
-        const entry = encodeCommand({ type: "txn", by: anonymous, ...read, sent }, room);
-        expect(entry.length).toBe(room + 1 + request.length);
-        expect(plainTxn(back(entry.subarray(room)))).toEqual(plainTxn(read));
-        expect(plainTxn(decodeCommand(entry, room, true) as never)).toEqual(plainTxn(read));
+        const entry = encodeCommand({ type: "txn", by: anonymous, ...read, sent }, headroom);
+        expect(entry.length).toBe(headroom + 1 + request.length);
+        expect(plainTxn(back(entry.subarray(headroom)))).toEqual(plainTxn(read));
+        expect(plainTxn(decodeCommand(entry, headroom, true) as never)).toEqual(plainTxn(read));
         expect(plainTxn(readTxnRequest(sent.entry, sent.at)!)).toEqual(plainTxn(read));
         // A command with a user is re-encoded.
         const by = { user: "alice", revision: 3 };
@@ -225,11 +225,11 @@ test("a log entry that is the request itself reads back as what was proposed", (
       const op = readPutRequest(putRequest);
       if (op) {
         const sent = sentRequest("PutRequest", putRequest, 8);
-        const entry = encodeCommand({ type: "txn", by: anonymous, compare: [], success: [op], failure: [], sent }, room);
-        expect(back(entry.subarray(room)).success.map(plain)).toEqual([plain(op)]);
-        expect((decodeCommand(entry, room, true) as never as TxnRequest).success.map(plain)).toEqual([plain(op)]);
+        const entry = encodeCommand({ type: "txn", by: anonymous, compare: [], success: [op], failure: [], sent }, headroom);
+        expect(back(entry.subarray(headroom)).success.map(plain)).toEqual([plain(op)]);
+        expect((decodeCommand(entry, headroom, true) as never as TxnRequest).success.map(plain)).toEqual([plain(op)]);
         expect(plain(readPutRequest(sent.entry, sent.at)!)).toEqual(plain(op));
-        expect(decodeCommand(entry.subarray(room)).by).toEqual(anonymous);
+        expect(decodeCommand(entry.subarray(headroom)).by).toEqual(anonymous);
       }
     }),
     runs,
@@ -330,8 +330,8 @@ test("events are encoded as by protobuf-es, with the predicted size", () => {
         expect(Buffer.from(ours).equals(toBinary(WatchResponseSchema, create(WatchResponseSchema, init)))).toBe(true);
         const none = watchEvents(h, rev, id, all, 1, 1, { prevKv, fragment }).length;
         const varint = (n: number): number => (n < 128 ? 1 : 1 + varint(Math.floor(n / 128)));
-        const foretold = part.reduce((sum, e) => sum + 1 + varint(eventSize(e, prevKv)) + eventSize(e, prevKv), 0);
-        expect(ours.length - none).toBe(foretold);
+        const predicted = part.reduce((sum, e) => sum + 1 + varint(eventSize(e, prevKv)) + eventSize(e, prevKv), 0);
+        expect(ours.length - none).toBe(predicted);
       },
     ),
     runs,

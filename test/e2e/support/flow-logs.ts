@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
 import type * as networkingV1 from "../../../src/api/gen/networking/v1.ts";
 import { addressIn } from "../../../src/api/rules/ip.ts";
-import type { PlainPod } from "../../../src/calico/felix/testing/reference.ts";
+import type { ModelPod } from "../../../src/calico/felix/testing/reference.ts";
 import { stagedKinds } from "../../../src/calico/flow-logs/staged.ts";
 import { endText, portText, reasonText } from "../../../src/client/flow-text.ts";
 import type { HttpTransport } from "../../../src/client/http.ts";
@@ -13,8 +13,8 @@ import { ListFlowsRequest_Filter as Filter, servicesOf } from "../../../src/clie
 import type { Target } from "../testdata/policy-pod.ts";
 import { program, type TestCluster, until } from "./cluster.ts";
 
-type Connect = (from: PlainPod, targets: readonly Target[], patience: number) => Promise<boolean[]>;
-type Attempt = readonly [from: PlainPod, target: Target];
+type Connect = (from: ModelPod, targets: readonly Target[], patience: number) => Promise<boolean[]>;
+type Attempt = readonly [from: ModelPod, target: Target];
 
 const tcp = (ip: string, port: number): Target => ({ ip, protocol: "TCP", port });
 const roleBindings = collection("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding", "Namespaced");
@@ -23,11 +23,11 @@ const roleBindings = collection("rbac.authorization.k8s.io", "v1", "rolebindings
 export async function checkFlowLogs(
   cluster: TestCluster,
   api: HttpTransport,
-  pods: readonly PlainPod[],
+  pods: readonly ModelPod[],
   connect: Connect,
   network: string,
 ): Promise<void> {
-  const [xa, xb, ya, yb] = pods as [PlainPod, PlainPod, PlainPod, PlainPod];
+  const [xa, xb, ya, yb] = pods as [ModelPod, ModelPod, ModelPod, ModelPod];
   const config = await defaultConfig(cluster.kubeconfig);
   using admin = servicesOf(config);
   const flowsOf = async (verdict: Filter) =>

@@ -9,7 +9,7 @@ export function sendCommand(path: string, command: string): Promise<string[]> {
   return new Promise((resolve, reject) => {
     const socket = createConnection(path);
     const found: string[] = [];
-    let [text, isGreeted] = ["", false];
+    let [text, hasGreeting] = ["", false];
     const end = (error?: Error) => {
       socket.destroy();
       if (error) reject(error);
@@ -25,8 +25,8 @@ export function sendCommand(path: string, command: string): Promise<string[]> {
       for (const line of lines) {
         // A line without a code of its own has a space instead.
         const [, code, mark, rest] = /^(\d{4})([ -])(.*)$/.exec(line) ?? [undefined, "", "-", line.slice(1)];
-        if (!isGreeted) {
-          isGreeted = true;
+        if (!hasGreeting) {
+          hasGreeting = true;
           socket.write(`${command}\n`);
         } else if (Number(code) >= 8000) return end(new Error(rest));
         else {

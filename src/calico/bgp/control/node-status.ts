@@ -1,5 +1,5 @@
 // `calicoctl node status`, from what `show protocols` says.
-import { boxed } from "../../ctl/box.ts";
+import { boxed } from "../../ctl/table.ts";
 
 interface Row {
   address: string;

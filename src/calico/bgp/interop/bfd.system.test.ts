@@ -47,13 +47,13 @@ router bgp 64512
   test("sessions with BIRD and FRR come up over both families, with negotiated timers", async () => {
     const sessions = await until(
       "our sessions",
-      () => ours.ask("show bfd sessions"),
+      () => ours.birdc("show bfd sessions"),
       (t) => ups(t) === 3 && !t.includes("1.000"),
     );
     for (const address of [bird.address, bird.addressV6]) expect(sessions).toMatch(new RegExp(`${address} +eth0 +Up .* 0.100 +2.000`));
     await until(
       "BIRD's",
-      () => bird.ask("show bfd sessions", "bird.ctl"),
+      () => bird.birdc("show bfd sessions", "bird.ctl"),
       (t) => ups(t) === 2,
     );
     await until(
@@ -72,7 +72,7 @@ router bgp 64512
       await lab.link(`link set h${host.n} down`);
       await until(`no route to n${host.n}`, routes, (t) => !t.includes(network));
       // The hold timer alone would take another minute.
-      expect(await ours.ask("show protocols")).toContain("BFD session down");
+      expect(await ours.birdc("show protocols")).toContain("BFD session down");
       await lab.link(`link set h${host.n} up`);
       await until("the route again", routes, (t) => t.includes(network));
     }
@@ -86,12 +86,12 @@ router bgp 64512
     start();
     await until(
       "our sessions",
-      () => ours.ask("show bfd sessions"),
+      () => ours.birdc("show bfd sessions"),
       (t) => ups(t) === 3,
     );
     await until(
       "the end of the restart",
-      () => ours.ask("show status"),
+      () => ours.birdc("show status"),
       (t) => t.includes("up and running"),
     );
     expect(await ping.lost()).toBe(0);

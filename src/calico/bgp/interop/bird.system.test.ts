@@ -51,17 +51,17 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
   test("sessions come up with a password and TTL security, and routes go both ways with their attributes", async () => {
     bird.bird(birdConfig);
     ours.kubun(resources(), "--metrics-port=9101");
-    await until("sessions", () => ours.ask("show protocols"), isUp);
-    const learnt = await until(
+    await until("sessions", () => ours.birdc("show protocols"), isUp);
+    const learned = await until(
       "BIRD's routes",
-      () => ours.ask("show route all"),
+      () => ours.birdc("show route all"),
       (t) => t.includes("10.2.0.0/26") && t.includes("fd02::/122"),
     );
     for (const line of ["BGP.community: (64512,7)", "BGP.large_community: (64512, 1, 2)", "BGP.med: 50", "BGP.next_hop: 10.9.0.2"])
-      expect(learnt).toContain(line);
+      expect(learned).toContain(line);
     const output = await until(
       "our routes",
-      () => bird.ask("show route all", "bird.ctl"),
+      () => bird.birdc("show route all", "bird.ctl"),
       (t) => t.includes("10.1.0.0/26") && t.includes("fd01::/122"),
     );
     for (const line of ["BGP.community: (64512,9)", "BGP.large_community: (64512, 8, 7)", "BGP.local_pref: 100", "BGP.next_hop: fd09::1"])
@@ -79,27 +79,27 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
   });
 
   test("birdc shows exported, received and filtered routes", async () => {
-    const networks = async (command: string) => Array.from((await ours.ask(command)).matchAll(/^[\da-f.:]+\/\d+/gm), ([text]) => text);
+    const networks = async (command: string) => Array.from((await ours.birdc(command)).matchAll(/^[\da-f.:]+\/\d+/gm), ([text]) => text);
     expect(await networks("show route export Global_10_9_0_2")).toEqual(["10.1.0.0/26"]);
     expect(await networks("show route primary protocol Global_10_9_0_2")).toEqual(["10.2.0.0/26"]);
     expect(await networks("show route for 10.2.0.9")).toEqual(["10.2.0.0/26"]);
     expect(await networks("show route filtered")).toEqual(["0.0.0.0/0"]);
-    const counted = await ours.ask("show route count");
+    const counted = await ours.birdc("show route count");
     expect(counted).toContain("2 of 2 routes for 2 networks in table master4");
-    expect(await ours.ask("show route 10.0.0.0/8 count")).toContain("0 of 0 routes");
+    expect(await ours.birdc("show route 10.0.0.0/8 count")).toContain("0 of 0 routes");
   });
 
   test("a pod with a borrowed address is advertised individually", async () => {
     await ours.run("ip", "route", "add", "10.8.0.5", "dev", "eth0", "scope", "link");
     await until(
       "its route",
-      () => bird.ask("show route", "bird.ctl"),
+      () => bird.birdc("show route", "bird.ctl"),
       (t) => t.includes("10.8.0.5/32"),
     );
     await ours.run("ip", "route", "delete", "10.8.0.5");
     await until(
       "its end",
-      () => bird.ask("show route", "bird.ctl"),
+      () => bird.birdc("show route", "bird.ctl"),
       (t) => !t.includes("10.8.0.5/32"),
     );
   });
@@ -124,16 +124,16 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
 
   test("either side sends its routes again when it is asked to", async () => {
     const updates = async (socket: string, name: string) =>
-      (await bird.ask(`show protocols all ${name}`, socket)).match(/Import updates:\s+(\d+)/)?.[1];
+      (await bird.birdc(`show protocols all ${name}`, socket)).match(/Import updates:\s+(\d+)/)?.[1];
     const before = Number(await updates("bird.ctl", "b4"));
-    expect(await bird.ask("reload in b4", "bird.ctl")).toContain("b4: reloading");
+    expect(await bird.birdc("reload in b4", "bird.ctl")).toContain("b4: reloading");
     await until(
       "an update from us",
       () => updates("bird.ctl", "b4"),
       (n) => Number(n) > before,
     );
-    expect(await ours.ask("reload Global_10_9_0_2")).toContain("reloading");
-    expect(await ours.ask("show protocols")).toSatisfy(isUp);
+    expect(await ours.birdc("reload Global_10_9_0_2")).toContain("reloading");
+    expect(await ours.birdc("show protocols")).toSatisfy(isUp);
   });
 
   test("BIRD restarts without a lost packet", async () => {
@@ -141,11 +141,11 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
     await bird.kill("bird");
     await until(
       "the end of a session",
-      () => ours.ask("show protocols"),
+      () => ours.birdc("show protocols"),
       (t) => !isUp(t),
     );
     bird.bird(birdConfig, "-R");
-    await until("new sessions", () => ours.ask("show protocols"), isUp);
+    await until("new sessions", () => ours.birdc("show protocols"), isUp);
     await until(
       "fresh routes",
       () => ours.log("kubun"),
@@ -158,29 +158,29 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
     const ping = await bird.ping("10.1.0.1");
     await ours.kill("kubun");
     ours.kubun(resources());
-    await until("new sessions", () => ours.ask("show protocols"), isUp);
+    await until("new sessions", () => ours.birdc("show protocols"), isUp);
     await until(
       "the end of the restart",
-      () => ours.ask("show status"),
+      () => ours.birdc("show status"),
       (t) => t.includes("up and running"),
     );
     expect(await ping.lost()).toBe(0);
   }, 60_000);
 
   test("shutdown communications are sent and shown by both sides", async () => {
-    await ours.ask('disable Global_10_9_0_2 "new kernel"');
+    await ours.birdc('disable Global_10_9_0_2 "new kernel"');
     await until(
       "our words",
-      () => bird.ask("show protocols", "bird.ctl"),
+      () => bird.birdc("show protocols", "bird.ctl"),
       (t) => /b4 .*Administrative shutdown/.test(t),
     );
     expect(await bird.log("bird")).toContain("new kernel");
-    await ours.ask("enable Global_10_9_0_2");
-    await until("the session", () => ours.ask("show protocols"), isUp);
-    await bird.ask('disable b4 "lunch"', "bird.ctl");
+    await ours.birdc("enable Global_10_9_0_2");
+    await until("the session", () => ours.birdc("show protocols"), isUp);
+    await bird.birdc('disable b4 "lunch"', "bird.ctl");
     await until(
       "BIRD's words",
-      () => ours.ask("show protocols"),
+      () => ours.birdc("show protocols"),
       (t) => t.includes('Received: Administrative shutdown ("lunch")'),
     );
   });

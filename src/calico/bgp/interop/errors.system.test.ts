@@ -56,7 +56,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "bgpd"))("malformed messa
     bird.bird("protocol bgp { local as 64512; neighbor range 10.9.0.0/24 as 64512; ipv4 { import all; }; ipv6 { import all; }; }");
     const group = ["neighbor t peer-group", "neighbor t remote-as 64512", "bgp listen range 10.9.0.0/24 peer-group t"].join("\n ");
     frr.frr(`router bgp 64512\n bgp router-id ${frr.address}\n ${group}\n address-family ipv6\n  neighbor t activate\n`);
-    const ask = async (host: Host) => {
+    const exchangeWith = async (host: Host) => {
       const output = await talker.run(
         process.execPath,
         join(import.meta.dir, "testing/talker.ts"),
@@ -65,7 +65,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "bgpd"))("malformed messa
       );
       return JSON.parse(output) as string[];
     };
-    const [own, ...others] = (await Promise.all([ours, bird, frr].map(ask))) as [string[], string[], string[]];
+    const [own, ...others] = (await Promise.all([ours, bird, frr].map(exchangeWith))) as [string[], string[], string[]];
     expect(cases.map(({ name }, i) => [name, own[i]])).toEqual(cases.map(({ name, right }) => [name, right]));
     // Neither speaker implements all of RFC 7606 and RFC 4271, so matching one is enough.
     const alone = cases.filter((_, i) => !others.some((answers) => answers[i] === own[i]));

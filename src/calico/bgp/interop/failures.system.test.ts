@@ -41,7 +41,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("hosts joined b
     await until("both ways", nextHops, both);
     await until(
       "BFD",
-      () => client.ask("show bfd sessions"),
+      () => client.birdc("show bfd sessions"),
       (t) => (t.match(/ Up /g) ?? []).length === 4,
     );
     const ping = await client.ping(SERVICE);

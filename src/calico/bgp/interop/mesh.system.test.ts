@@ -34,7 +34,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
   const routesOf = (host: Host) => host.run("ip", "route", "show", "proto", "108");
   const hasAll = (text: string) => (text.match(/ via /g) ?? []).length === hosts.length - 1;
   const peersOf = async (host: Host) => {
-    const lines = (await host.ask("show protocols")).split("\n").filter((l) => l.includes("_10_9_0_"));
+    const lines = (await host.birdc("show protocols")).split("\n").filter((l) => l.includes("_10_9_0_"));
     return lines
       .map((l) => `${l.split(" ")[0]!.replace(/_10_9_0_/, " ")}${l.includes("Established") ? "" : " down"}`)
       .sort()
@@ -61,7 +61,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
     ] as const)
       await until(
         `a reflected route on n${host.n}`,
-        () => host.ask(`show route 10.${other.n}.0.0/24`),
+        () => host.birdc(`show route 10.${other.n}.0.0/24`),
         (text) => text.includes("[Node_"),
       );
     writeConfig(resources(true, false));

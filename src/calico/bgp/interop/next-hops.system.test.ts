@@ -29,8 +29,8 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
         protocol bgp { local ${bird.addressV6} as ${65_000 + bird.n}; neighbor ${ours.addressV6} as 64512; connect retry time 1; connect delay time 1;
           ipv4 { import all; export where source = RTS_STATIC; extended next hop on; }; }`);
     ours.kubun(documents(JSON.stringify(node), ...peers));
-    const way = (bird: Host) => `via inet6 ${bird.addressV6} dev eth0 weight 1`;
-    const both = (text: string) => birds.every((bird) => text.replace(/\s+/g, " ").includes(way(bird)));
+    const nextHopVia = (bird: Host) => `via inet6 ${bird.addressV6} dev eth0 weight 1`;
+    const both = (text: string) => birds.every((bird) => text.replace(/\s+/g, " ").includes(nextHopVia(bird)));
     await until("both ways", () => ours.run("ip", "route", "show", "10.2.0.0/24"), both);
     for (const bird of birds)
       await until(
@@ -39,7 +39,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
         (t) => t.includes(`10.1.0.0/24 via inet6 ${ours.addressV6}`),
       );
     // Disabling one peer removes its next hop.
-    await birds[0]!.ask("disable all", "bird.ctl");
+    await birds[0]!.birdc("disable all", "bird.ctl");
     await until(
       "one way",
       () => ours.run("ip", "route", "show", "10.2.0.0/24"),
@@ -54,7 +54,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
     await ours.run("ip", "link", "set", "eth0", "down");
     await until(
       "no route",
-      () => ours.ask("show route 10.2.0.0/24"),
+      () => ours.birdc("show route 10.2.0.0/24"),
       (t) => t.includes("unreachable"),
     );
     await ours.run("ip", "link", "set", "eth0", "up");

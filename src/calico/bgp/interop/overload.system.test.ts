@@ -24,7 +24,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
     pid = ours.kubun(documents(node(ours, ["10.1.0.0/26"]), ...peers), "--metrics-port=9101").pid;
     await until(
       "the good session",
-      () => ours.ask("show protocols"),
+      () => ours.birdc("show protocols"),
       (t) => t.includes("Established"),
     );
   });
@@ -47,10 +47,10 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
     );
   const megabytes = () => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024;
   /** Checks that the healthy peer's session never ended. */
-  const isWell = async () => {
+  const expectHealthy = async () => {
     expect((await ours.log("kubun")).match(/session ended.*10_9_0_2/g)).toBeNull();
-    expect(await ours.ask("show route 10.2.0.0/26")).toContain("10.9.0.2");
-    expect(await bird.ask("show route", "bird.ctl")).toContain("10.1.0.0/26");
+    expect(await ours.birdc("show route 10.2.0.0/26")).toContain("10.9.0.2");
+    expect(await bird.birdc("show route", "bird.ctl")).toContain("10.1.0.0/26");
   };
 
   test("that sends 1 000 000 routes does not disturb other sessions", async () => {
@@ -58,10 +58,10 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
     await isDone("million");
     await routes(1_000_001);
     expect(megabytes()).toBeLessThan(1000);
-    await isWell();
+    await expectHealthy();
     child.kill();
     await routes(1);
-    await isWell();
+    await expectHealthy();
   }, 120_000);
 
   test("that churns its routes continuously leaves nothing behind", async () => {
@@ -69,7 +69,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
     await isDone("churn");
     await routes(1001);
     expect(megabytes()).toBeLessThan(1000);
-    await isWell();
+    await expectHealthy();
     child.kill();
     await routes(1);
   }, 120_000);
@@ -83,6 +83,6 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
       async () => readdirSync(`/proc/${pid}/fd`).length,
       (n) => n <= before + 2,
     );
-    await isWell();
+    await expectHealthy();
   }, 120_000);
 });

@@ -81,12 +81,12 @@ ${each((p) => `neighbor ${p} activate`, v6)}
         ),
       Boolean,
     );
-    const there = await until(
+    const clientRoutes = await until(
       "all routes at the client",
-      () => client.ask("show route all"),
+      () => client.birdc("show route all"),
       hasAll("10.1.0.0/26", "10.2.0.0/26", "10.3.0.0/26", "fd01::/122", "fd02::/122"),
     );
-    const part = there.slice(there.indexOf("10.3.0.0/26"));
+    const part = clientRoutes.slice(clientRoutes.indexOf("10.3.0.0/26"));
     expect(part).toContain("via 10.9.0.3 on eth0");
     expect(part).toContain("BGP.originator_id: 10.9.0.3");
     expect(part).toContain("BGP.cluster_list: 3.3.3.3 1.0.0.1");
@@ -102,7 +102,7 @@ ${each((p) => `neighbor ${p} activate`, v6)}
     await gobgp.run("gobgp", "global", "rib", "del", "10.3.0.0/26");
     await until(
       "one route less",
-      () => client.ask("show route"),
+      () => client.birdc("show route"),
       (t) => !t.includes("10.3.0.0/26"),
     );
     await until(
@@ -118,6 +118,6 @@ ${each((p) => `neighbor ${p} activate`, v6)}
     await frr.vtysh("clear bgp ipv4 unicast * soft in");
     await until("updates for FRR", updates, (n) => n > before);
     await gobgp.run("gobgp", "neighbor", ours.address, "softresetin");
-    expect(await ours.ask("show protocols")).toContain("Established");
+    expect(await ours.birdc("show protocols")).toContain("Established");
   });
 });

@@ -84,7 +84,7 @@ export class Host {
   }
 
   /** Runs a birdc command. */
-  ask(command: string, socket = "kubun.ctl"): Promise<string> {
+  birdc(command: string, socket = "kubun.ctl"): Promise<string> {
     return run(["birdc", "-s", join(this.dir, socket), ...command.split(" ")]).then(({ stdout }) => stdout);
   }
 

@@ -1,6 +1,6 @@
 // A peer's Adj-RIB-Out: the attribute ID for each prefix, or for each path with ADD-PATH. It is paged, because most
 // peers get few prefixes.
-import { nonZeroIndexes } from "./each.ts";
+import { nonZeroIndexes } from "./non-zero.ts";
 import type { Prefixes } from "./prefixes.ts";
 import type { SharedAttributes } from "./shared-attributes.ts";
 

@@ -2,8 +2,8 @@
 import { deepEqual } from "../../../api/equal.ts";
 import { contains, type Network } from "../../../api/rules/ip.ts";
 import { DirtySet } from "./dirty-set.ts";
-import { nonZeroIndexes } from "./each.ts";
 import type { Gateway } from "./hops.ts";
+import { nonZeroIndexes } from "./non-zero.ts";
 import { grown } from "./prefixes.ts";
 import type { Rib } from "./rib.ts";
 import type { SharedAttributes } from "./shared-attributes.ts";

@@ -80,10 +80,10 @@ describe("the decision process", () => {
     better[3]![1] = other({ med: 0 });
     const worse = { ...base, attributes: { ...base.attributes, med: 5 } };
     for (const [name, candidate] of better) {
-      const against = name.includes("MED") ? worse : base;
+      const competitor = name.includes("MED") ? worse : base;
       for (const order of [
-        [candidate, against],
-        [against, candidate],
+        [candidate, competitor],
+        [competitor, candidate],
       ])
         expect([name, select(order)[0] === candidate]).toEqual([name, true]);
     }

@@ -1,9 +1,9 @@
 // The session with one peer. It has a second connection during a collision (RFC 4271 section 6.8).
 import type { Family } from "../model/family.ts";
 import { BgpError, Cease, Code, describe, type Notification, Open } from "../model/notification.ts";
+import { decodeNotification, decodeRouteRefresh, encodeNotification } from "../wire/control-messages.ts";
 import { Frames, keepalive, type Message, MessageType } from "../wire/frame.ts";
 import { type Capabilities, CapabilityCode, decodeOpen, encodeOpen, type OpenMessage } from "../wire/open.ts";
-import { decodeNotification, decodeRouteRefresh, encodeNotification } from "../wire/others.ts";
 import type { Session } from "../wire/session.ts";
 import { decodeUpdate, type UpdateMessage } from "../wire/update.ts";
 import { Backoff } from "./backoff.ts";

@@ -5,9 +5,9 @@ import { type Family, IPV4 } from "../model/family.ts";
 import { Cease, Code, notification, shutdown } from "../model/notification.ts";
 import { Filter } from "../policy/filter.ts";
 import { address, type Node, neighbor, own, Simulation } from "../testing.ts";
+import { encodeNotification } from "../wire/control-messages.ts";
 import { frame, keepalive, MessageType } from "../wire/frame.ts";
 import { encodeOpen } from "../wire/open.ts";
-import { encodeNotification } from "../wire/others.ts";
 import { prefixes as textPrefixes } from "../wire/testing.ts";
 import { announce } from "../wire/writer.ts";
 
@@ -205,8 +205,8 @@ describe("between ASes", () => {
   test("the AS_PATH grows, the next hop is rewritten, and MED is not propagated", () => {
     const { b, c } = chain();
     expect(attributesAt(b, "10.1.0.0/26")).toMatchObject({ asPath: [{ ases: [1] }], med: 7 });
-    const there = attributesAt(c, "10.1.0.0/26")!;
-    expect([there.asPath, there.med, there.localPref, there.nextHop]).toEqual([
+    const received = attributesAt(c, "10.1.0.0/26")!;
+    expect([received.asPath, received.med, received.localPref, received.nextHop]).toEqual([
       [{ type: 2, ases: [2, 1] }],
       undefined,
       undefined,
@@ -254,11 +254,11 @@ test("ADD-PATH peers receive all paths", () => {
   const client = { ...paths, client: true };
   network.add("10.0.0.9", { neighbors: [1, 2, 3].map((n) => neighbor(`10.0.0.${n}`, client)) });
   for (const n of [1, 2]) network.add(`10.0.0.${n}`, { neighbors: [neighbor("10.0.0.9", paths)], routes: [own("10.7.0.0/26")] });
-  const taker = network.add("10.0.0.3", { neighbors: [neighbor("10.0.0.9", paths)] });
+  const receiver = network.add("10.0.0.3", { neighbors: [neighbor("10.0.0.9", paths)] });
   network.run(10_000);
   const gateways = () => {
-    const rib = taker.speaker.ribs[0];
-    return rib.selectedPaths(1).map((path) => taker.speaker.attributes.get(rib.paths.accepted[path]!).nextHop[3]);
+    const rib = receiver.speaker.ribs[0];
+    return rib.selectedPaths(1).map((path) => receiver.speaker.attributes.get(rib.paths.accepted[path]!).nextHop[3]);
   };
   expect(gateways()).toEqual([1, 2]);
   network.remove(network.nodes.get("10.0.0.1")!);

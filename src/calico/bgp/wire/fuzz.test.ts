@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { rounds, seed, seeded } from "../../../testing/seed.ts";
 import { BgpError } from "../model/notification.ts";
+import { decodeNotification, decodeRouteRefresh, encodeRouteRefresh } from "./control-messages.ts";
 import { Frames, MessageType } from "./frame.ts";
 import { decodeOpen, encodeOpen } from "./open.ts";
-import { decodeNotification, decodeRouteRefresh, encodeRouteRefresh } from "./others.ts";
 import { prefixes, session, textsOf } from "./testing.ts";
 import { decodeUpdate } from "./update.ts";
 import { announce, withdraw } from "./writer.ts";

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { BgpError, communicationOf, shutdown, describe as words } from "../model/notification.ts";
+import { decodeRouteRefresh, encodeRouteRefresh } from "./control-messages.ts";
 import { Frames, frame, keepalive, type Message, MessageType } from "./frame.ts";
 import { decodeOpen, encodeOpen, type OpenMessage } from "./open.ts";
-import { decodeRouteRefresh, encodeRouteRefresh } from "./others.ts";
 import { hex } from "./testing.ts";
 
 /** Returns the NOTIFICATION that a call throws, or its result. */

@@ -42,9 +42,9 @@ test("as many prefixes as fit go into each message, in either family, with and w
       const encoded = bodies(announce(family, { ...full, nextHop }, list, { fourOctetAs: true, sendsPaths: paths }));
       const gone = bodies(withdraw(family, list));
       const read = (b: Uint8Array) => decodeUpdate(b, session({ receivesPaths: paths }));
-      const there = encoded.flatMap((b) => read(b).announced.flatMap(({ nlri }) => textsOf(nlri)));
-      expect([there.length, new Set(there).size]).toEqual([1200, 1200]);
-      expect(gone.flatMap((b) => read(b).withdrawn.flatMap(textsOf))).toEqual(there);
+      const decodedPrefixes = encoded.flatMap((b) => read(b).announced.flatMap(({ nlri }) => textsOf(nlri)));
+      expect([decodedPrefixes.length, new Set(decodedPrefixes).size]).toEqual([1200, 1200]);
+      expect(gone.flatMap((b) => read(b).withdrawn.flatMap(textsOf))).toEqual(decodedPrefixes);
       expect(Math.max(...[...encoded, ...gone].map((b) => b.length + HEADER))).toBeLessThanOrEqual(4096);
     }
   }
@@ -68,8 +68,8 @@ const update = (attributes: string, nlri = "08 0a", withdrawn = "") => {
 function outcome(body: Uint8Array, s: Session = session()): string {
   try {
     const { announced, withdrawn } = decodeUpdate(body, s);
-    const [here, gone] = [announced.flatMap(({ nlri }) => textsOf(nlri)), withdrawn.flatMap(textsOf)];
-    return [...here.map((t) => `+${t}`), ...gone.map((t) => `-${t}`)].join(" ");
+    const [reachable, gone] = [announced.flatMap(({ nlri }) => textsOf(nlri)), withdrawn.flatMap(textsOf)];
+    return [...reachable.map((t) => `+${t}`), ...gone.map((t) => `-${t}`)].join(" ");
   } catch (error) {
     if (!(error instanceof BgpError)) throw error;
     return `reset ${error.notification.code}/${error.notification.subcode}`;

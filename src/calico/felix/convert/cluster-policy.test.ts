@@ -53,11 +53,11 @@ test("ports are given by number, range or name, and to the outside by networks",
   expect(port({ ...deny, protocols: [{ tcp: { destinationPort: { range: { start: 81, end: 90 } } } }] })).toBe(true);
   expect(port({ ...deny, protocols: [{ udp: {} }] })).toBe(true);
   expect(port({ ...deny, protocols: [{ destinationNamedPort: "web" }] })).toBe(false);
-  const away = policy("Admin", 1, {
+  const otherTeam = policy("Admin", 1, {
     subject: { namespaces: { matchLabels: { team: "y" } } },
     egress: [{ action: "Deny", to: [{ networks: ["10.0.0.2/32"] }] }],
   });
-  expect(allows(undefined, away)).toBe(false);
+  expect(allows(undefined, otherTeam)).toBe(false);
 });
 
 test("an unknown kind of peer is an error, and does not match everything", () => {

@@ -5,23 +5,23 @@ import { isAllowed } from "../graph/verdict.ts";
 import { protocols } from "../model/types.ts";
 import { buildCalico } from "../testing/build-calico.ts";
 import { arbitraryCalicoPolicy } from "../testing/random-calico.ts";
-import { type CalicoWorld, decide, type PlainEnd, type PlainPacket, type PlainTier, resourceOf } from "../testing/reference-calico.ts";
+import { type CalicoWorld, decide, type ModelEndpoint, type ModelPacket, type ModelTier, resourceOf } from "../testing/reference-calico.ts";
 
 const namespaces = { x: { team: "red" }, y: { team: "blue" }, z: {} };
 const accounts = { robot: { level: "low" }, person: { level: "high" }, default: {} };
-const pods: PlainEnd[] = Object.keys(namespaces).flatMap((namespace, i) =>
+const pods: ModelEndpoint[] = Object.keys(namespaces).flatMap((namespace, i) =>
   ["web", "db", ""].map((app, j) => ({
     ...{ namespace, labels: (app === "" ? {} : { app }) as Record<string, string>, account: Object.keys(accounts)[(i + j) % 3]! },
     nets: [`10.244.0.${10 + i * 3 + j}`],
     ports: { http: `TCP/${80 + j}`, dns: "UDP/81" },
   })),
 );
-const sets: PlainEnd[] = [
+const sets: ModelEndpoint[] = [
   { labels: { app: "web" }, nets: ["192.0.2.0/24"] },
   { namespace: "y", labels: { app: "db" }, nets: ["192.0.2.4/30", "10.244.0.10/31"] },
 ];
 const outside = ["192.0.2.7", "198.51.100.1"];
-const tiers: PlainTier[] = [
+const tiers: ModelTier[] = [
   { name: "security", order: 10, defaultAction: "Pass" },
   { name: "platform", order: 20, defaultAction: "Deny" },
   { name: "default", order: 1_000_000, defaultAction: "Deny" },
@@ -39,8 +39,8 @@ const policies = fc.uniqueArray(
 
 const addresses = [...pods.map(({ nets }) => nets[0]!), ...outside];
 /** Each pair of addresses tests a third of the packets. */
-const packets: PlainPacket[] = addresses.flatMap((source, i) =>
-  addresses.flatMap((destination, j): PlainPacket[] => {
+const packets: ModelPacket[] = addresses.flatMap((source, i) =>
+  addresses.flatMap((destination, j): ModelPacket[] => {
     if (source === destination || (outside.includes(source) && outside.includes(destination))) return [];
     const ends = { source, destination };
     return [
@@ -65,17 +65,17 @@ test("packets pass exactly where Calico's policies allow it, through tiers, orde
       const podAt = (address: string) => pods.find(({ nets }) => nets[0] === address);
       for (const packet of packets) {
         const [from, to] = [podAt(packet.source), podAt(packet.destination)];
-        const says = (direction: "ingress" | "egress", end: PlainEnd | undefined) =>
+        const allows = (direction: "ingress" | "egress", end: ModelEndpoint | undefined) =>
           !end || decide(direction, end, packet, world, () => true) !== "Deny";
-        const may = says("egress", from) && says("ingress", to);
+        const expected = allows("egress", from) && allows("ingress", to);
         const real = { ...packet, protocol: protocols[packet.protocol.toLowerCase()]! };
         const passes = filter.passes(real, "forward-egress", "forward-ingress");
         const verdict = isAllowed(graph, { family: "IPv4", ...real });
-        if (may) allowed++;
+        if (expected) allowed++;
         else refused++;
-        if (passes !== may || verdict !== may)
+        if (passes !== expected || verdict !== expected)
           expect({ packet, policies: planned.map(resourceOf), passes, verdict }).toEqual({
-            ...{ packet, policies: planned.map(resourceOf), passes: may, verdict: may },
+            ...{ packet, policies: planned.map(resourceOf), passes: expected, verdict: expected },
           });
       }
     }),

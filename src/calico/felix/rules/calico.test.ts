@@ -12,7 +12,7 @@ import { PolicyTable } from "./policy-table.ts";
 
 const SERVER = "10.244.0.2";
 const CLIENT = "10.244.0.3";
-const STRANGER = "10.244.0.4";
+const OTHER_POD = "10.244.0.4";
 const OUTSIDE = "192.0.2.7";
 
 const member = (address: string, labels: Record<string, string>, account: string, namespace = "x") => ({
@@ -31,7 +31,7 @@ function world(policies: readonly Policy[], tiers: readonly { name: string; orde
   const table = new PolicyTable("IPv4", { name: "t", podNetworks: ["10.244.0.0/24"] });
   graph.setMember("server", member(SERVER, { app: "web" }, "plain"), true);
   graph.setMember("client", member(CLIENT, { app: "client" }, "robot"), true);
-  graph.setMember("stranger", member(STRANGER, { app: "client" }, "plain", "y"), true);
+  graph.setMember("stranger", member(OTHER_POD, { app: "client" }, "plain", "y"), true);
   graph.setMember(
     "partners",
     networkSetMember({ metadata: { name: "partners", labels: { role: "partner" } }, spec: { nets: ["192.0.2.0/24", "192.0.2.0/25"] } }, []),
@@ -57,39 +57,39 @@ function world(policies: readonly Policy[], tiers: readonly { name: string; orde
   };
 }
 
-let made = 0;
+let policyCount = 0;
 const global = (spec: CalicoPolicy["spec"]): Policy =>
-  calicoPolicy({ metadata: { name: `p${made++}` }, spec: { selector: "app == 'web'", ...spec } });
+  calicoPolicy({ metadata: { name: `p${policyCount++}` }, spec: { selector: "app == 'web'", ...spec } });
 const inX = (spec: CalicoPolicy["spec"]): Policy =>
-  calicoPolicy({ metadata: { name: `p${made++}`, namespace: "x" }, spec: { selector: "app == 'web'", ...spec } });
+  calicoPolicy({ metadata: { name: `p${policyCount++}`, namespace: "x" }, spec: { selector: "app == 'web'", ...spec } });
 const allow = (source: object, more: object = {}) => ({ ingress: [{ action: "Allow" as const, source, ...more }] });
 
 test("rules match by each of their fields", () => {
   const rows: [policy: Policy, who: string[]][] = [
-    [global(allow({ selector: "app == 'client'" })), [CLIENT, STRANGER]],
+    [global(allow({ selector: "app == 'client'" })), [CLIENT, OTHER_POD]],
     // In a namespace selectors are about its own pods, unless they name others.
     [inX(allow({ selector: "app == 'client'" })), [CLIENT]],
-    [inX(allow({ selector: "app == 'client'", namespaceSelector: "team == 'y'" })), [STRANGER]],
-    [inX(allow({ namespaceSelector: "all()" })), [CLIENT, STRANGER]],
+    [inX(allow({ selector: "app == 'client'", namespaceSelector: "team == 'y'" })), [OTHER_POD]],
+    [inX(allow({ namespaceSelector: "all()" })), [CLIENT, OTHER_POD]],
     [inX(allow({ namespaceSelector: "global()" })), [OUTSIDE]],
     [global(allow({ serviceAccounts: { names: ["robot"] } })), [CLIENT]],
-    [global(allow({ serviceAccounts: { selector: "level == 'plain'" } })), [STRANGER]],
+    [global(allow({ serviceAccounts: { selector: "level == 'plain'" } })), [OTHER_POD]],
     [global(allow({ notSelector: "app == 'client'" })), [OUTSIDE]],
     [global(allow({ selector: "role == 'partner'" })), [OUTSIDE]],
-    [global(allow({ nets: ["10.244.0.0/24"], notNets: [CLIENT] })), [STRANGER]],
+    [global(allow({ nets: ["10.244.0.0/24"], notNets: [CLIENT] })), [OTHER_POD]],
     [global(allow({ services: { name: "api", namespace: "y" } })), [OUTSIDE]],
-    [global(allow({}, { protocol: "TCP", destination: { ports: ["web"] } })), [CLIENT, STRANGER, OUTSIDE]],
+    [global(allow({}, { protocol: "TCP", destination: { ports: ["web"] } })), [CLIENT, OTHER_POD, OUTSIDE]],
     [global(allow({}, { protocol: "TCP", destination: { notPorts: ["79:81"] } })), []],
-    [global(allow({}, { notProtocol: "UDP" })), [CLIENT, STRANGER, OUTSIDE]],
+    [global(allow({}, { notProtocol: "UDP" })), [CLIENT, OTHER_POD, OUTSIDE]],
     [global(allow({}, { notProtocol: 6 })), []],
     [global(allow({}, { ipVersion: 6 })), []],
     // A policy without rules denies everything, but only in its own directions.
     [global({ types: ["Ingress"] }), []],
-    [global({ types: ["Egress"] }), [CLIENT, STRANGER, OUTSIDE]],
+    [global({ types: ["Egress"] }), [CLIENT, OTHER_POD, OUTSIDE]],
   ];
   for (const [policy, who] of rows) {
-    const may = world([policy]);
-    expect([policy, [CLIENT, STRANGER, OUTSIDE].filter((from) => may(from, SERVER))]).toEqual([policy, who]);
+    const allows = world([policy]);
+    expect([policy, [CLIENT, OTHER_POD, OUTSIDE].filter((from) => allows(from, SERVER))]).toEqual([policy, who]);
   }
 });
 
@@ -97,8 +97,8 @@ test("ICMP is matched by type and code", () => {
   const ping = { protocol: 1, icmp: { type: 8, code: 0 } };
   const late = { protocol: 1, icmp: { type: 11, code: 1 } };
   const answers = (rule: object) => {
-    const may = world([global(allow({}, { protocol: "ICMP", ...rule }))]);
-    return [may(CLIENT, SERVER, ping), may(CLIENT, SERVER, late), may(CLIENT, SERVER)];
+    const allows = world([global(allow({}, { protocol: "ICMP", ...rule }))]);
+    return [allows(CLIENT, SERVER, ping), allows(CLIENT, SERVER, late), allows(CLIENT, SERVER)];
   };
   expect(answers({ icmp: { type: 8 } })).toEqual([true, false, false]);
   expect(answers({ icmp: { type: 11, code: 0 } })).toEqual([false, false, false]);
@@ -111,23 +111,23 @@ test("what goes to a Service's endpoints is allowed by its name, on its ports", 
     selector: "app == 'client'",
     egress: [{ action: "Allow", destination: { services: { name: "api", namespace: "y" } } }],
   });
-  const may = world([policy]);
-  expect([may(CLIENT, OUTSIDE, { destinationPort: 443 }), may(CLIENT, OUTSIDE), may(CLIENT, SERVER, { destinationPort: 443 })]).toEqual([
-    true,
-    false,
-    false,
-  ]);
+  const allows = world([policy]);
+  expect([
+    allows(CLIENT, OUTSIDE, { destinationPort: 443 }),
+    allows(CLIENT, OUTSIDE),
+    allows(CLIENT, SERVER, { destinationPort: 443 }),
+  ]).toEqual([true, false, false]);
 });
 
 test("the first policy by order decides, Log continues, and a tier ends with its default action", () => {
   const deny = { ingress: [{ action: "Deny" as const, source: { selector: "app == 'client'" } }] };
-  const everybody = { ingress: [{ action: "Log" as const }, { action: "Allow" as const }] };
+  const allowAll = { ingress: [{ action: "Log" as const }, { action: "Allow" as const }] };
   const who = (policies: Policy[], tiers?: Parameters<typeof world>[1]) => {
-    const may = world(policies, tiers);
-    return [CLIENT, OUTSIDE].filter((from) => may(from, SERVER));
+    const allows = world(policies, tiers);
+    return [CLIENT, OUTSIDE].filter((from) => allows(from, SERVER));
   };
-  expect(who([global({ order: 2, ...everybody }), global({ order: 1, ...deny })])).toEqual([OUTSIDE]);
-  expect(who([global({ order: 1, ...everybody }), global({ order: 2, ...deny })])).toEqual([CLIENT, OUTSIDE]);
+  expect(who([global({ order: 2, ...allowAll }), global({ order: 1, ...deny })])).toEqual([OUTSIDE]);
+  expect(who([global({ order: 1, ...allowAll }), global({ order: 2, ...deny })])).toEqual([CLIENT, OUTSIDE]);
 
   const security = { name: "security", order: 10 };
   const passClient = { tier: "security", ingress: [{ action: "Pass" as const, source: { selector: "app == 'client'" } }] };
@@ -137,5 +137,5 @@ test("the first policy by order decides, Log continues, and a tier ends with its
   // Passed traffic reaches the Kubernetes policies in the next tier.
   const closed = networkPolicy({ metadata: { name: "none", namespace: "x" }, spec: { policyTypes: ["Ingress"] } });
   expect(who([global(passClient), closed], [security])).toEqual([]);
-  expect(who([global({ tier: "security", ...everybody }), closed], [security])).toEqual([CLIENT, OUTSIDE]);
+  expect(who([global({ tier: "security", ...allowAll }), closed], [security])).toEqual([CLIENT, OUTSIDE]);
 });

@@ -7,11 +7,11 @@ import { buildCalico } from "../testing/build-calico.ts";
 import { arbitraryCalicoPolicy } from "../testing/random-calico.ts";
 import {
   type CalicoWorld,
-  letsThrough,
-  type PlainEnd,
-  type PlainPacket,
-  type PlainPolicy,
-  type PlainTier,
+  hostAllows,
+  type ModelEndpoint,
+  type ModelPacket,
+  type ModelPolicy,
+  type ModelTier,
   resourceOf,
 } from "../testing/reference-calico.ts";
 import { tunnelsOf } from "../tunnels.ts";
@@ -19,11 +19,11 @@ import { tunnelsOf } from "../tunnels.ts";
 const HOST = "192.0.2.1";
 const POD = "10.244.0.5";
 const others = ["198.51.100.7", "203.0.113.9"];
-const sets: PlainEnd[] = [
+const sets: ModelEndpoint[] = [
   { labels: { app: "office" }, nets: ["198.51.100.0/24"] },
   { labels: { app: "edge" }, nets: ["203.0.113.0/25"] },
 ];
-const tiers: PlainTier[] = [
+const tiers: ModelTier[] = [
   { name: "security", order: 10, defaultAction: "Pass" },
   { name: "default", order: 1_000_000, defaultAction: "Deny" },
 ];
@@ -32,7 +32,7 @@ const failsafe = {
   outbound: [{ protocol: "udp", port: 53 }],
 } as const;
 
-const stage = fc.constantFrom<PlainPolicy["stage"][]>(undefined, "doNotTrack", "preDNAT", "applyOnForward");
+const stage = fc.constantFrom<ModelPolicy["stage"][]>(undefined, "doNotTrack", "preDNAT", "applyOnForward");
 const policy = fc
   .tuple(
     arbitraryCalicoPolicy({
@@ -48,7 +48,7 @@ const policy = fc
     }),
     stage,
   )
-  .map(([{ egress, ...rest }, at]): PlainPolicy => {
+  .map(([{ egress, ...rest }, at]): ModelPolicy => {
     const plan = at === "preDNAT" ? { ingress: [], ...rest } : { ...rest, ...(egress ? { egress } : {}) };
     return { ...plan, ...(at ? { stage: at } : {}) };
   });
@@ -60,12 +60,12 @@ const directions = {
   forward: ["host-raw-in", "host-pre-dnat", "host-forward-in"],
 };
 const packets = others.flatMap((other) =>
-  (Object.keys(directions) as (keyof typeof directions)[]).flatMap((way) =>
+  (Object.keys(directions) as (keyof typeof directions)[]).flatMap((direction) =>
     ["TCP/22", "TCP/80", "UDP/53", "SCTP/90"].map((text) => {
       const [protocol, port] = text.split("/") as [string, string];
-      const [source, destination] = way === "in" ? [other, HOST] : way === "out" ? [HOST, other] : [other, POD];
-      const packet: PlainPacket = { source, destination, protocol, sourcePort: 40_000, destinationPort: Number(port) };
-      return { way, packet };
+      const [source, destination] = direction === "in" ? [other, HOST] : direction === "out" ? [HOST, other] : [other, POD];
+      const packet: ModelPacket = { source, destination, protocol, sourcePort: 40_000, destinationPort: Number(port) };
+      return { direction, packet };
     }),
   ),
 );
@@ -73,14 +73,14 @@ const packets = others.flatMap((other) =>
 test("an interface lets through exactly what its policies allow at each stage, and failsafe ports", () => {
   fc.assert(
     fc.property(policies, fc.boolean(), (planned, open) => {
-      const end: PlainEnd = { labels: { app: "edge" }, nets: [HOST], interfaceName: "eth0", open };
+      const end: ModelEndpoint = { labels: { app: "edge" }, nets: [HOST], interfaceName: "eth0", open };
       const world: CalicoWorld = { namespaces: {}, accounts: {}, ends: [end, ...sets], tiers, policies: planned };
       const { filter } = buildCalico(world, failsafe);
-      for (const { way, packet } of packets) {
-        const may = letsThrough({ world, end, failsafeIn: ["TCP/22"], failsafeOut: ["UDP/53"] }, packet, way);
-        const passes = filter.passes({ ...packet, protocol: protocols[packet.protocol.toLowerCase()]! }, ...directions[way]);
-        const seen = { way, packet, open, policies: planned.map(resourceOf) };
-        if (passes !== may) expect({ ...seen, passes }).toEqual({ ...seen, passes: may });
+      for (const { direction, packet } of packets) {
+        const expected = hostAllows({ world, end, failsafeIn: ["TCP/22"], failsafeOut: ["UDP/53"] }, packet, direction);
+        const passes = filter.passes({ ...packet, protocol: protocols[packet.protocol.toLowerCase()]! }, ...directions[direction]);
+        const seen = { direction, packet, open, policies: planned.map(resourceOf) };
+        if (passes !== expected) expect({ ...seen, passes }).toEqual({ ...seen, passes: expected });
       }
     }),
     { numRuns: 50 },
@@ -88,9 +88,9 @@ test("an interface lets through exactly what its policies allow at each stage, a
 });
 
 test("a closed host still passes the tunnels that pools use, between nodes only", () => {
-  const [peer, stranger] = others as [string, string];
+  const [peer, otherHost] = others as [string, string];
   const node = { metadata: { annotations: { "projectcalico.org/IPv4Address": `${peer}/24` } } };
-  const end: PlainEnd = { labels: {}, nets: [HOST], interfaceName: "*", open: false };
+  const end: ModelEndpoint = { labels: {}, nets: [HOST], interfaceName: "*", open: false };
   const passing = (pool: object, felix: object, other: string): string[] => {
     const tunnels = tunnelsOf([node as never], [{ metadata: {}, spec: { cidr: "10.244.0.0/16", ...pool } }], felix);
     const { filter } = buildCalico({ namespaces: {}, accounts: {}, ends: [end], tiers, policies: [] }, { ...failsafe, tunnels });
@@ -105,7 +105,7 @@ test("a closed host still passes the tunnels that pools use, between nodes only"
   expect(passing({ vxlanMode: "Always" }, {}, peer)).toEqual(["vxlan"]);
   expect(passing({ vxlanMode: "CrossSubnet" }, { vxlanPort: 8472 }, peer)).toEqual(["vxlan on 8472"]);
   expect(passing({ ipipMode: "Always" }, {}, peer)).toEqual(["ipip"]);
-  expect(passing({ vxlanMode: "Always" }, { wireguardEnabled: true }, stranger)).toEqual(["wireguard"]);
+  expect(passing({ vxlanMode: "Always" }, { wireguardEnabled: true }, otherHost)).toEqual(["wireguard"]);
 });
 
 test.each([

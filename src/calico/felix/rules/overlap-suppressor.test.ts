@@ -15,25 +15,25 @@ test("the uncovered networks are reported as networks are added and removed", ()
     fc.assert(
       fc.property(fc.array(fc.tuple(network(family), fc.boolean(), fc.boolean()), { maxLength: 40 }), (steps) => {
         const kept = new OverlapSuppressor(family);
-        const there: Network[] = [];
+        const present: Network[] = [];
         const known = new Set<string>();
         const verify = () => {
           for (const [text, isIn] of kept.takeChanges()) {
             if (isIn) known.add(text);
             else known.delete(text);
           }
-          expect([...known].sort()).toEqual(outermost(there, family).map(networkText).sort());
+          expect([...known].sort()).toEqual(outermost(present, family).map(networkText).sort());
         };
-        for (const [next, goes, looks] of steps) {
-          if (goes && there.length > 0) kept.delete(there.splice(next.prefix % there.length, 1)[0]!);
+        for (const [next, removes, verifies] of steps) {
+          if (removes && present.length > 0) kept.delete(present.splice(next.prefix % present.length, 1)[0]!);
           else {
-            there.push(next);
+            present.push(next);
             kept.add(next);
           }
-          if (looks) verify();
+          if (verifies) verify();
         }
         verify();
-        for (const left of there.splice(0)) kept.delete(left);
+        for (const left of present.splice(0)) kept.delete(left);
         verify();
       }),
       { seed: Number(process.env.KUBUN_SEED ?? 1) },

@@ -9,11 +9,11 @@ import { isAllowed } from "../graph/verdict.ts";
 import { protocols } from "../model/types.ts";
 import { PacketFilter } from "../testing/packets.ts";
 import { arbitraryPolicy } from "../testing/random.ts";
-import { type Attempt, mayConnect, type PlainPod, type World } from "../testing/reference.ts";
+import { type Attempt, type ModelPod, mayConnect, type World } from "../testing/reference.ts";
 import { PolicyTable } from "./policy-table.ts";
 
 const namespaces = { x: { team: "red" }, y: { team: "blue" }, z: {} };
-const pods: PlainPod[] = Object.keys(namespaces).flatMap((namespace, i) =>
+const pods: ModelPod[] = Object.keys(namespaces).flatMap((namespace, i) =>
   ["a", "b", "c"].map((name, j) => ({
     namespace,
     name,
@@ -52,7 +52,7 @@ const policies = fc.uniqueArray(
   { maxLength: 5, selector: (p) => `${p.metadata.namespace}/${p.metadata.name}` },
 );
 
-const podObject = ({ name, namespace, labels, ip, node, ports }: PlainPod): coreV1.Pod =>
+const podObject = ({ name, namespace, labels, ip, node, ports }: ModelPod): coreV1.Pod =>
   ({
     metadata: { name, namespace, labels },
     spec: {
@@ -80,7 +80,7 @@ const attempts: Attempt[] = [...pods, OUTSIDE].flatMap((from) =>
         }),
   ),
 );
-const ipOf = (end: PlainPod | string) => (typeof end === "string" ? end : end.ip);
+const ipOf = (end: ModelPod | string) => (typeof end === "string" ? end : end.ip);
 
 test("packets pass both nodes' rules exactly where the specification allows the connection, and so says the graph", () => {
   fc.assert(
@@ -108,11 +108,12 @@ test("packets pass both nodes' rules exactly where the specification allows the 
           destinationPort: port,
           protocol: protocols[attempt.protocol.toLowerCase()]!,
         };
-        const way = nodes.filter(({ node }) => [from, to].some((end) => typeof end !== "string" && end.node === node));
-        const may = mayConnect(attempt, world);
-        const passes = way.every(({ filter }) => filter.passes(packet, "forward-egress", "forward-ingress"));
-        const verdict = way.every(({ graph }) => isAllowed(graph, { family: "IPv4", ...packet }));
-        if (passes !== may || verdict !== may) expect({ attempt, passes, verdict }).toEqual({ attempt, passes: may, verdict: may });
+        const hops = nodes.filter(({ node }) => [from, to].some((end) => typeof end !== "string" && end.node === node));
+        const expected = mayConnect(attempt, world);
+        const passes = hops.every(({ filter }) => filter.passes(packet, "forward-egress", "forward-ingress"));
+        const verdict = hops.every(({ graph }) => isAllowed(graph, { family: "IPv4", ...packet }));
+        if (passes !== expected || verdict !== expected)
+          expect({ attempt, passes, verdict }).toEqual({ attempt, passes: expected, verdict: expected });
       }
     }),
     { numRuns: 30 },

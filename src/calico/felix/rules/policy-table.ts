@@ -142,11 +142,11 @@ export class PolicyTable {
     const rendered = applied && { from: this.#renderChains(applied, "egress"), to: this.#renderChains(applied, "ingress") };
     this.#use(key, rendered ? Object.values(rendered) : []);
     if (!rendered) return undefined;
-    const policed = Object.values(rendered).some((f) => f.chains.size > 0);
+    const hasPolicies = Object.values(rendered).some((f) => f.chains.size > 0);
     const elements = new Map<string, string>();
     for (const address of this.#addresses(applied.member.addresses)) {
       for (const [map, { verdict }] of Object.entries(rendered)) elements.set(`${map}-endpoint ${address}`, verdict);
-      if (!policed) continue;
+      if (!hasPolicies) continue;
       elements.set(`policed ${address}`, "");
       elements.set(`itself ${address} . ${address}`, "");
     }

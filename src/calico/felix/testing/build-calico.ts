@@ -7,14 +7,14 @@ import { protocols } from "../model/types.ts";
 import type { Failsafe } from "../rules/hosts.ts";
 import { PolicyTable } from "../rules/policy-table.ts";
 import { PacketFilter } from "./packets.ts";
-import { type CalicoWorld, type PlainEnd, resourceOf } from "./reference-calico.ts";
+import { type CalicoWorld, type ModelEndpoint, resourceOf } from "./reference-calico.ts";
 
 export interface Built {
   graph: Graph;
   filter: PacketFilter;
 }
 
-function memberOf({ namespace = "", account = "", labels, nets, ports = {} }: PlainEnd, { namespaces, accounts }: CalicoWorld) {
+function memberOf({ namespace = "", account = "", labels, nets, ports = {} }: ModelEndpoint, { namespaces, accounts }: CalicoWorld) {
   const inherited = [namespaceLabels(namespace, namespaces[namespace]), accountLabels(account, accounts[account])];
   const named = Object.entries(ports).map(([name, text]) => {
     const [protocol, port] = text.split("/") as [string, string];

@@ -66,7 +66,7 @@ interface Match {
 /** Splits a rule into its matches and its verdict. */
 function parse(rule: string): { matches: Match[]; verdict: string } {
   let rest = rule;
-  const eat = (pattern: RegExp): string | undefined => {
+  const consume = (pattern: RegExp): string | undefined => {
     const found = pattern.exec(rest)?.[0];
     if (found !== undefined) rest = rest.slice(found.length).trimStart();
     return found;
@@ -74,10 +74,11 @@ function parse(rule: string): { matches: Match[]; verdict: string } {
   const matches: Match[] = [];
   for (;;) {
     const fields: Match["fields"][number][] = [];
-    for (let field = eat(fieldPattern); field !== undefined; field = eat(/^\. /) && eat(fieldPattern)) fields.push(readers[field]!);
+    for (let field = consume(fieldPattern); field !== undefined; field = consume(/^\. /) && consume(fieldPattern))
+      fields.push(readers[field]!);
     if (fields.length === 0) return { matches, verdict: rest };
-    if (eat(/^vmap /)) matches.push({ fields, map: eat(VALUE)!.slice(1) });
-    else matches.push({ fields, not: eat(/^!= /) !== undefined, value: eat(VALUE)! });
+    if (consume(/^vmap /)) matches.push({ fields, map: consume(VALUE)!.slice(1) });
+    else matches.push({ fields, not: consume(/^!= /) !== undefined, value: consume(VALUE)! });
   }
 }
 

@@ -1,6 +1,6 @@
 // Generates random Calico policies from a small vocabulary, so that they often match.
 import fc from "fast-check";
-import type { Expression, PlainEntity, PlainPolicy, PlainRule } from "./reference-calico.ts";
+import type { Expression, ModelEntity, ModelPolicy, ModelRule } from "./reference-calico.ts";
 
 const maybe = <T>(item: fc.Arbitrary<T>, freq = 2) => fc.option(item, { nil: undefined, freq });
 
@@ -57,7 +57,7 @@ const everything: Expression = { text: "all()", holds: () => true };
 
 const drop = <T extends object>(fields: T): T => Object.fromEntries(Object.entries(fields).filter(([, v]) => v !== undefined)) as T;
 
-function entity(v: CalicoVocabulary, withPorts: boolean): fc.Arbitrary<PlainEntity> {
+function entity(v: CalicoVocabulary, withPorts: boolean): fc.Arbitrary<ModelEntity> {
   const some = <T>(items: readonly T[]) => fc.uniqueArray(fc.constantFrom(...items), { minLength: 1, maxLength: 2 });
   const accounts = fc.oneof(
     some(v.accounts).map((names) => ({ names })),
@@ -75,11 +75,11 @@ function entity(v: CalicoVocabulary, withPorts: boolean): fc.Arbitrary<PlainEnti
     .map(({ kept, ...fields }) => {
       // Keep at most two fields, or the rule would rarely match.
       const entries = Object.entries(drop(fields));
-      return Object.fromEntries(entries.filter((_, i) => i === kept % entries.length || i === (kept >> 1) % entries.length)) as PlainEntity;
+      return Object.fromEntries(entries.filter((_, i) => i === kept % entries.length || i === (kept >> 1) % entries.length)) as ModelEntity;
     });
 }
 
-function rule(v: CalicoVocabulary): fc.Arbitrary<PlainRule> {
+function rule(v: CalicoVocabulary): fc.Arbitrary<ModelRule> {
   const action = fc.oneof(
     { weight: 5, arbitrary: fc.constantFrom("Allow" as const, "Deny" as const) },
     { weight: 2, arbitrary: fc.constantFrom("Pass" as const, "Log" as const) },
@@ -93,10 +93,10 @@ function rule(v: CalicoVocabulary): fc.Arbitrary<PlainRule> {
       { weight: 1, arbitrary: fc.record({ action, protocol: fc.constant("ICMP"), icmp, ...ends(false) }) },
       { weight: 1, arbitrary: fc.record({ action, protocol: fc.constant("ICMP"), notICMP: icmp, ...ends(false) }) },
     )
-    .map((r): PlainRule => drop(r));
+    .map((r): ModelRule => drop(r));
 }
 
-export function arbitraryCalicoPolicy(v: CalicoVocabulary): fc.Arbitrary<PlainPolicy> {
+export function arbitraryCalicoPolicy(v: CalicoVocabulary): fc.Arbitrary<ModelPolicy> {
   const rules = maybe(fc.array(rule(v), { maxLength: 3 }));
   return fc
     .record({
@@ -110,5 +110,5 @@ export function arbitraryCalicoPolicy(v: CalicoVocabulary): fc.Arbitrary<PlainPo
       ...{ ingress: rules, egress: rules },
     })
     .filter(({ ingress, egress }) => ingress !== undefined || egress !== undefined)
-    .map((p): PlainPolicy => drop(p));
+    .map((p): ModelPolicy => drop(p));
 }

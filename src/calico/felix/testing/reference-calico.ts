@@ -7,7 +7,7 @@ export interface Expression {
   holds(labels: Readonly<Record<string, string>>): boolean;
 }
 
-export interface PlainEntity {
+export interface ModelEntity {
   nets?: string[];
   notNets?: string[];
   selector?: Expression;
@@ -20,17 +20,17 @@ export interface PlainEntity {
   notPorts?: (number | string)[];
 }
 
-export interface PlainRule {
+export interface ModelRule {
   action: "Allow" | "Deny" | "Log" | "Pass";
   protocol?: string;
   notProtocol?: string;
   icmp?: { type: number; code?: number };
   notICMP?: { type: number; code?: number };
-  source?: PlainEntity;
-  destination?: PlainEntity;
+  source?: ModelEntity;
+  destination?: ModelEntity;
 }
 
-export interface PlainPolicy {
+export interface ModelPolicy {
   name: string;
   /** Absent for a GlobalNetworkPolicy. */
   namespace?: string;
@@ -39,18 +39,18 @@ export interface PlainPolicy {
   selector: Expression;
   accountSelector?: Expression;
   stage?: "doNotTrack" | "preDNAT" | "applyOnForward";
-  ingress?: PlainRule[];
-  egress?: PlainRule[];
+  ingress?: ModelRule[];
+  egress?: ModelRule[];
 }
 
-export interface PlainTier {
+export interface ModelTier {
   name: string;
   order: number;
   defaultAction: "Deny" | "Pass";
 }
 
 /** A pod, an interface of the host, or a set of networks. */
-export interface PlainEnd {
+export interface ModelEndpoint {
   namespace?: string;
   labels: Record<string, string>;
   account?: string;
@@ -66,12 +66,12 @@ export interface PlainEnd {
 export interface CalicoWorld {
   namespaces: Record<string, Record<string, string>>;
   accounts: Record<string, Record<string, string>>;
-  ends: readonly PlainEnd[];
-  tiers: readonly PlainTier[];
-  policies: readonly PlainPolicy[];
+  ends: readonly ModelEndpoint[];
+  tiers: readonly ModelTier[];
+  policies: readonly ModelPolicy[];
 }
 
-export interface PlainPacket {
+export interface ModelPacket {
   source: string;
   destination: string;
   protocol: string;
@@ -87,7 +87,7 @@ function inNet(ip: string, net: string): boolean {
   return Math.floor(number(ip) / size) === Math.floor(number(base!) / size);
 }
 
-function isSelected(entity: PlainEntity, end: PlainEnd, own: string | undefined, world: CalicoWorld): boolean {
+function isSelected(entity: ModelEntity, end: ModelEndpoint, own: string | undefined, world: CalicoWorld): boolean {
   const { namespaceSelector: spaces, accounts, selector } = entity;
   const inSpace =
     spaces === "all()"
@@ -104,7 +104,7 @@ function isSelected(entity: PlainEntity, end: PlainEnd, own: string | undefined,
   return inSpace && hasAccount && (!selector || selector.holds(end.labels));
 }
 
-function isPort(wanted: number | string, port: number | undefined, protocol: string, endpoints: readonly PlainEnd[]): boolean {
+function isPort(wanted: number | string, port: number | undefined, protocol: string, endpoints: readonly ModelEndpoint[]): boolean {
   if (port === undefined) return false;
   const [first, last = first] = String(wanted).split(":");
   if (/^\d+$/.test(first!)) return Number(first) <= port && port <= Number(last);
@@ -112,7 +112,7 @@ function isPort(wanted: number | string, port: number | undefined, protocol: str
 }
 
 function isEntity(
-  entity: PlainEntity | undefined,
+  entity: ModelEntity | undefined,
   ip: string,
   port: number | undefined,
   protocol: string,
@@ -136,7 +136,7 @@ function isEntity(
   );
 }
 
-function isRule(rule: PlainRule, packet: PlainPacket, own: string | undefined, world: CalicoWorld): boolean {
+function isRule(rule: ModelRule, packet: ModelPacket, own: string | undefined, world: CalicoWorld): boolean {
   const isIcmp = (wanted: { type: number; code?: number }) =>
     packet.icmp?.type === wanted.type && (wanted.code === undefined || packet.icmp.code === wanted.code);
   return (
@@ -150,7 +150,7 @@ function isRule(rule: PlainRule, packet: PlainPacket, own: string | undefined, w
 }
 
 /** Whether a policy is for an endpoint. */
-const isFor = ({ namespace, selector, accountSelector }: PlainPolicy, end: PlainEnd, { accounts }: CalicoWorld) =>
+const isFor = ({ namespace, selector, accountSelector }: ModelPolicy, end: ModelEndpoint, { accounts }: CalicoWorld) =>
   (namespace === undefined || namespace === end.namespace) &&
   selector.holds(end.labels) &&
   (!accountSelector || accountSelector.holds(accounts[end.account ?? ""] ?? {}));
@@ -161,10 +161,10 @@ const inOrder = <T extends { name: string; order?: number }>(all: readonly T[]):
 /** Evaluates the endpoint's policies for which `counts` is true. Returns undefined if none decides. */
 export function decide(
   direction: "ingress" | "egress",
-  end: PlainEnd,
-  packet: PlainPacket,
+  end: ModelEndpoint,
+  packet: ModelPacket,
   world: CalicoWorld,
-  counts: (policy: PlainPolicy) => boolean,
+  counts: (policy: ModelPolicy) => boolean,
 ): "Allow" | "Deny" | undefined {
   next: for (const tier of inOrder(world.tiers)) {
     const applicable = inOrder(world.policies.filter((p) => p.tier === tier.name && p[direction] && counts(p) && isFor(p, end, world)));
@@ -179,9 +179,9 @@ export function decide(
   return undefined;
 }
 
-export interface PlainHost {
+export interface ModelHost {
   world: CalicoWorld;
-  end: PlainEnd;
+  end: ModelEndpoint;
   /** "TCP/22" */
   failsafeIn: readonly string[];
   failsafeOut: readonly string[];
@@ -191,19 +191,19 @@ export interface PlainHost {
  * Whether an interface of the host lets a packet through that ends or begins on the
  * host, or that it forwards.
  */
-export function letsThrough({ world, end, ...failsafe }: PlainHost, packet: PlainPacket, way: "in" | "out" | "forward"): boolean {
-  const direction = way === "out" ? "egress" : "ingress";
-  const evaluate = (tiers: readonly PlainTier[], counts: (stage: PlainPolicy["stage"]) => boolean) =>
+export function hostAllows({ world, end, ...failsafe }: ModelHost, packet: ModelPacket, path: "in" | "out" | "forward"): boolean {
+  const direction = path === "out" ? "egress" : "ingress";
+  const evaluate = (tiers: readonly ModelTier[], counts: (stage: ModelPolicy["stage"]) => boolean) =>
     decide(direction, end, packet, { ...world, tiers }, ({ stage }) => counts(stage));
   // Untracked and pre-DNAT policies have no default deny.
-  const passing = world.tiers.map((tier): PlainTier => ({ ...tier, defaultAction: "Pass" }));
-  const isSafe = (way === "out" ? failsafe.failsafeOut : failsafe.failsafeIn).includes(`${packet.protocol}/${packet.destinationPort}`);
+  const passing = world.tiers.map((tier): ModelTier => ({ ...tier, defaultAction: "Pass" }));
+  const isSafe = (path === "out" ? failsafe.failsafeOut : failsafe.failsafeIn).includes(`${packet.protocol}/${packet.destinationPort}`);
   if (!isSafe) {
     const untracked = evaluate(passing, (stage) => stage === "doNotTrack");
     if (untracked) return untracked === "Allow";
-    if (way !== "out" && evaluate(passing, (stage) => stage === "preDNAT") === "Deny") return false;
+    if (path !== "out" && evaluate(passing, (stage) => stage === "preDNAT") === "Deny") return false;
   }
-  if (way === "forward") return evaluate(world.tiers, (stage) => stage === "applyOnForward") !== "Deny";
+  if (path === "forward") return evaluate(world.tiers, (stage) => stage === "applyOnForward") !== "Deny";
   const last = isSafe ? "Allow" : evaluate(world.tiers, (stage) => stage === undefined || stage === "applyOnForward");
   return last ? last === "Allow" : end.open === true;
 }
@@ -211,7 +211,7 @@ export function letsThrough({ world, end, ...failsafe }: PlainHost, packet: Plai
 const textOf = (expression: Expression | string | undefined) => (typeof expression === "object" ? expression.text : expression);
 const without = <T extends object>(fields: T): T => Object.fromEntries(Object.entries(fields).filter(([, v]) => v !== undefined)) as T;
 
-const entityOf = (entity: PlainEntity | undefined) =>
+const entityOf = (entity: ModelEntity | undefined) =>
   entity &&
   without({
     ...{ nets: entity.nets, notNets: entity.notNets, ports: entity.ports, notPorts: entity.notPorts },
@@ -222,8 +222,8 @@ const entityOf = (entity: PlainEntity | undefined) =>
   });
 
 /** The plan as the resource that a user would write. */
-export function resourceOf({ name, namespace, stage, ...plan }: PlainPolicy): CalicoPolicy {
-  const rules = (all: PlainRule[] | undefined) =>
+export function resourceOf({ name, namespace, stage, ...plan }: ModelPolicy): CalicoPolicy {
+  const rules = (all: ModelRule[] | undefined) =>
     all?.map(({ source, destination, ...rest }) => without({ ...rest, source: entityOf(source), destination: entityOf(destination) }));
   const spec = without({
     ...{ tier: plan.tier, order: plan.order, selector: plan.selector.text, serviceAccountSelector: textOf(plan.accountSelector) },

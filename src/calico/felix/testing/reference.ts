@@ -2,7 +2,7 @@
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
 
-export interface PlainPod {
+export interface ModelPod {
   namespace: string;
   name: string;
   labels: Record<string, string>;
@@ -14,8 +14,8 @@ export interface PlainPod {
 
 export interface Attempt {
   /** A pod, or an external address. */
-  from: PlainPod | string;
-  to: PlainPod | string;
+  from: ModelPod | string;
+  to: ModelPod | string;
   protocol: "TCP" | "UDP" | "SCTP";
   port: number;
 }
@@ -47,7 +47,7 @@ function inCidr(ip: string, cidr: string): boolean {
   return Math.floor(number(ip) / size) === Math.floor(number(base!) / size);
 }
 
-function isPeer(peer: networkingV1.NetworkPolicyPeer, end: PlainPod | string, own: string, world: World): boolean {
+function isPeer(peer: networkingV1.NetworkPolicyPeer, end: ModelPod | string, own: string, world: World): boolean {
   if (peer.ipBlock) {
     const ip = typeof end === "string" ? end : end.ip;
     return inCidr(ip, peer.ipBlock.cidr) && !peer.ipBlock.except?.some((e) => inCidr(ip, e));

@@ -23,7 +23,7 @@ function reasonsOf(nodes: NonNullable<Explanation["nodes"]>): string[] {
     .map(([reason, { length }]) => `${count(length, "node")}: ${reason}`);
 }
 
-function Verdict({ of: { nodes = [], nowhere }, here }: { of: Explanation; here?: string }) {
+function Verdict({ of: { nodes = [], nowhere }, nodeName }: { of: Explanation; nodeName?: string }) {
   const feasible = nodes.filter(({ total }) => total !== undefined);
   const summary =
     nodes.length === 0
@@ -34,9 +34,9 @@ function Verdict({ of: { nodes = [], nowhere }, here }: { of: Explanation; here?
   return (
     <>
       <p>
-        {here ? (
+        {nodeName ? (
           <>
-            Scheduled on <a href={linkTo("nodes", undefined, here)}>{here}</a>.{" "}
+            Scheduled on <a href={linkTo("nodes", undefined, nodeName)}>{nodeName}</a>.{" "}
           </>
         ) : (
           <strong class="busy">Not scheduled. </strong>
@@ -56,8 +56,8 @@ function Verdict({ of: { nodes = [], nowhere }, here }: { of: Explanation; here?
 
 export function PlacementTab({ object: { metadata, spec } }: TabProps<core.Pod>) {
   const { namespace, name, uid } = metadata;
-  const here = spec.nodeName;
-  const { value, problem } = useLoaded((signal) => callCluster("ExplainScheduling", { namespace, pod: name }, signal), [uid, here]);
+  const nodeName = spec.nodeName;
+  const { value, problem } = useLoaded((signal) => callCluster("ExplainScheduling", { namespace, pod: name }, signal), [uid, nodeName]);
   if (problem) return <p role="alert">{problem.message}</p>;
   if (!value) return <p role="status">Running the scheduler’s plugins …</p>;
   const { nodes = [], weights = {} } = value;
@@ -67,7 +67,7 @@ export function PlacementTab({ object: { metadata, spec } }: TabProps<core.Pod>)
   const hasRejected = nodes.length > feasible.length;
   return (
     <section class="card">
-      <Verdict of={value} here={here} />
+      <Verdict of={value} nodeName={nodeName} />
       {nodes.length > 0 && (
         <ScrollArea label="Nodes and their scores">
           <table>

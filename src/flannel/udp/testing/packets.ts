@@ -133,9 +133,9 @@ const corruption = fc.record({
   bytes: fc.array(fc.tuple(fc.integer({ min: 0, max: 70 }), fc.integer({ min: 0, max: 255 })), { maxLength: 3 }),
   length: fc.option(fc.integer({ min: 0, max: 80 }), { nil: undefined }),
 });
-function corrupted(bytes: Buffer, how: { bytes: [number, number][]; length: number | undefined } | undefined): Buffer {
-  for (const [at, value] of how?.bytes ?? []) if (at < bytes.length) bytes[at] = value;
-  return how?.length === undefined ? bytes : bytes.subarray(0, how.length);
+function corrupted(bytes: Buffer, damage: { bytes: [number, number][]; length: number | undefined } | undefined): Buffer {
+  for (const [at, value] of damage?.bytes ?? []) if (at < bytes.length) bytes[at] = value;
+  return damage?.length === undefined ? bytes : bytes.subarray(0, damage.length);
 }
 const occasionalCorruption = rarely(5).chain((yes) => (yes ? corruption : fc.constant(undefined)));
 
@@ -299,7 +299,7 @@ export const received: fc.Arbitrary<Received[]> = fc.array(
   fc.oneof(
     fc.record({
       host: fc.constantFrom(2, 2, 2, 3, 9),
-      bytes: fc.tuple(packets, occasionalCorruption).map(([p, how]) => corrupted(build(p), how)),
+      bytes: fc.tuple(packets, occasionalCorruption).map(([p, damage]) => corrupted(build(p), damage)),
       truncated: rarely(20),
     }),
     // As with UDP GRO, all datagrams have the same size, except that the last may be shorter.

@@ -127,12 +127,12 @@ export class Faults {
   }
 
   /** Repairs all faults. */
-  end(calm: NetworkConditions): void {
+  end(normal: NetworkConditions): void {
     const { network, machines } = this.#cluster;
     this.#ended = true;
     this.#sequences.end();
     network.heal();
-    network.conditions = calm;
+    network.conditions = normal;
     for (const m of machines()) {
       m.disk.latency = () => this.#cluster.random.between(0.1, 3);
       m.disk.full = false;

@@ -110,8 +110,8 @@ export class Observer {
   }
 
   /** Linearizable reads: one is answered with an index that includes all that was committed when it was asked for. */
-  reads(id: bigint, index: number, least: number): void {
-    if (index < least) throw new Violation(`stale read: ${id} may read at ${index}, and ${least} were committed before it asked`);
+  reads(id: bigint, index: number, minIndex: number): void {
+    if (index < minIndex) throw new Violation(`stale read: ${id} may read at ${index}, and ${minIndex} were committed before it asked`);
   }
 
   /** Records new revisions before they are compacted. */

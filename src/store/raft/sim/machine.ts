@@ -167,8 +167,8 @@ export class Machine {
 
   transfer(target: bigint): void {
     this.#input((raft) => {
-      const begun = raft.transferLeader(target);
-      this.#world.trace(() => `${this.id} hands leadership to ${target}: ${begun}`);
+      const started = raft.transferLeader(target);
+      this.#world.trace(() => `${this.id} hands leadership to ${target}: ${started}`);
     });
   }
 

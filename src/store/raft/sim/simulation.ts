@@ -220,8 +220,8 @@ function ratesOf(random: Random, drift: number): () => number {
   const slowest = 0.95;
   const fastest = (slowest / (1 - drift)) * 0.999;
   const slow = random.chance(0.3) ? random.below(5) : undefined;
-  let made = 0;
-  return () => (slow === undefined ? random.between(slowest, fastest) : made++ === slow ? slowest : fastest);
+  let calls = 0;
+  return () => (slow === undefined ? random.between(slowest, fastest) : calls++ === slow ? slowest : fastest);
 }
 
 const all = Uint8Array.of(0);

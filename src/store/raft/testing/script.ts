@@ -94,8 +94,8 @@ const commands: Record<string, Command> = {
     if (known === false) s.print("no leader is known");
   },
   "transfer-leadership": (s, a) => {
-    const begun = s.input(id(a.words[0]), (raft) => raft.transferLeader(id(a.options.get("to"))));
-    if (begun === false) s.print("not begun");
+    const started = s.input(id(a.words[0]), (raft) => raft.transferLeader(id(a.options.get("to"))));
+    if (started === false) s.print("not begun");
   },
   /** deliver [1->2 …]: delivers the pending messages. */
   deliver: (s, a) => {
