@@ -22,7 +22,8 @@ type Case = (n: number, name: string) => [...RawRequest[], RawRequest];
 
 let s: TestApiServer;
 beforeAll(async () => {
-  s = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
+  // A generated webhook configuration can outlive its case, and must not be called by later ones.
+  s = await startApiServer({ disabledAdmission: ["ServiceAccount", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"] });
   await defineWidgets(s);
 });
 afterAll(() => s?.[Symbol.asyncDispose]());
