@@ -1,6 +1,7 @@
 // `kubun store`: a store of its own, with etcd's flags.
 import { logger } from "../platform/log.ts";
 import { VERSION as KUBUN } from "../platform/version.ts";
+import type { ListenError } from "../store/model/listen-error.ts";
 import { command, UsageError } from "./model/flags.ts";
 import { table } from "./store/flags.ts";
 import { setUpLog } from "./store/logging.ts";
@@ -78,7 +79,7 @@ function explain(error: unknown, { dataDir, walDir }: { dataDir: string; walDir?
     if (walDir && path.startsWith(walDir)) return new UsageError(`--wal-dir: ${message}`);
     if (path.startsWith(dataDir)) return new UsageError(`--data-dir: ${message}`);
   }
-  if (name === "ListenError") return new UsageError(`--listen-${(error as { whom: string }).whom}-urls: ${message}`);
+  if (name === "ListenError") return new UsageError(`--listen-${(error as ListenError).role}-urls: ${message}`);
   if (name === "BootstrapError") return new Error(message);
   if (name === "DirectoryLocked") return new UsageError(`--data-dir: ${message}`);
   return error;

@@ -88,12 +88,12 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
 
   test("a pod cannot spoof a source outside its bridge", async () => {
     const receivedFrom = async (source: string) => {
-      const count = `add table ip receivedFrom\ndelete table ip receivedFrom\nadd table ip receivedFrom\nadd chain ip receivedFrom input { type filter hook input priority 0; }\nadd rule ip receivedFrom input ip saddr ${source} udp dport 9 counter\n`;
+      const count = `add table ip received\ndelete table ip received\nadd table ip received\nadd chain ip received input { type filter hook input priority 0; }\nadd rule ip received input ip saddr ${source} udp dport 9 counter\n`;
       await node.in(2, "sh", "-c", `printf '%s' '${count}' | nft -f -`);
       await node.in(1, "ip", "address", "replace", `${source}/32`, "dev", "lo");
       const send = `const s = await Bun.udpSocket({ hostname: "${source}", socket: { error() {} } }); s.send("?", 9, "${node.podIP(2)}"); setTimeout(() => process.exit(0), 50);`;
       await node.in(1, process.execPath, "-e", send);
-      return /packets (\d+)/.exec(await node.in(2, "nft", "list", "table", "ip", "heard"))![1];
+      return /packets (\d+)/.exec(await node.in(2, "nft", "list", "table", "ip", "received"))![1];
     };
     expect(await receivedFrom(node.podIP(1))).toBe("1");
     expect(await receivedFrom("10.98.0.77")).toBe("0");
