@@ -18,7 +18,7 @@ import { Endpoints } from "./endpoints.ts";
 import { deleteDeniedFlows } from "./flows.ts";
 import { Graph } from "./graph/graph.ts";
 import type { Metrics } from "./metrics.ts";
-import type { Policy, Tier } from "./model/types.ts";
+import type { Member, Policy, Tier } from "./model/types.ts";
 import type { PodGuards } from "./rules/guards.ts";
 import type { Failsafe } from "./rules/hosts.ts";
 
@@ -133,12 +133,12 @@ export class Enforcement {
   /** EndpointSlices are numerous, so they are only watched once a rule names a Service. */
   #followServices(): void {
     if (this.#o.informers.has(endpointSlices)) return;
-    const put = (slice: discoveryV1.EndpointSlice, member = memberOfSlice(slice)) => {
+    const set = (slice: discoveryV1.EndpointSlice, member: Member | undefined) => {
       this.#graph.setMember(`slice ${keyOf(slice)}`, member);
       this.#changed();
     };
     const informer = this.#o.informers.for(endpointSlices);
-    informer.on({ add: (s) => put(s), update: (_, s) => put(s), delete: (s) => this.#graph.setMember(`slice ${keyOf(s)}`, undefined) });
+    informer.on({ add: (s) => set(s, memberOfSlice(s)), update: (_, s) => set(s, memberOfSlice(s)), delete: (s) => set(s, undefined) });
     this.#services = informer.synced;
   }
   #services: Promise<void> = Promise.resolve();

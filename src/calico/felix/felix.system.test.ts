@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as networkingV1 from "../../api/gen/networking/v1.ts";
-import { namespaces, networkPolicies, pods } from "../../client/resources.ts";
+import { builtin, collection, endpointSlices, namespaces, networkPolicies, pods } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
 import { sh, TestNode } from "../../proxy/testing.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
@@ -134,6 +134,32 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     expect(await reaches(2, node.podIP(0))).toBe(true);
     await drop("web");
     await eventually("the tables are gone", async () => !(await tables()).includes(tableName));
+  });
+
+  test("a rule that names a Service stops allowing the addresses of a deleted EndpointSlice", async () => {
+    const calicoPolicies = collection("crd.projectcalico.org", "v1", "globalnetworkpolicies", "GlobalNetworkPolicy", "Cluster");
+    const slice = {
+      metadata: { name: "client-1", labels: { "kubernetes.io/service-name": "client" } },
+      addressType: "IPv4",
+      endpoints: [{ addresses: [node.podIP(1)] }],
+    };
+    const fromService = {
+      metadata: { name: "from-service" },
+      spec: { selector: "app == 'web'", ingress: [{ action: "Allow", source: { services: { name: "client", ...inDefault } } }] },
+    };
+    const crd = {
+      metadata: { name: "globalnetworkpolicies.crd.projectcalico.org" },
+      status: { conditions: [{ type: "Established", status: "True" }] },
+    };
+    await api.create({ ...endpointSlices, ...inDefault }, slice);
+    await api.create(calicoPolicies, fromService);
+    await api.create(builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), crd);
+    await eventually("the tables exist", async () => (await tables()).includes(tableName));
+    await eventually("pod 1 is allowed", () => reaches(1, node.podIP(0)));
+    expect(await reaches(2, node.podIP(0))).toBe(false);
+
+    await api.delete({ ...endpointSlices, ...inDefault, name: "client-1" });
+    await eventually("pod 1 is denied", async () => !(await reaches(1, node.podIP(0))));
   });
 
   describe("in a cluster without IPv6", () => {
