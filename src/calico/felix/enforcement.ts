@@ -132,7 +132,7 @@ export class Enforcement {
 
   /** EndpointSlices are numerous, so they are only watched once a rule names a Service. */
   #followServices(): void {
-    if (this.#o.informers.has(endpointSlices)) return;
+    if (this.#services) return;
     const set = (slice: discoveryV1.EndpointSlice, member: Member | undefined) => {
       this.#graph.setMember(`slice ${keyOf(slice)}`, member);
       this.#changed();
@@ -141,7 +141,7 @@ export class Enforcement {
     informer.on({ add: (s) => set(s, memberOfSlice(s)), update: (_, s) => set(s, memberOfSlice(s)), delete: (s) => set(s, undefined) });
     this.#services = informer.synced;
   }
-  #services: Promise<void> = Promise.resolve();
+  #services: Promise<void> | undefined;
 
   setGuards(guards: PodGuards): void {
     this.#dataplane.setGuards(guards);

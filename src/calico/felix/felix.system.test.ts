@@ -136,7 +136,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     await eventually("the tables are gone", async () => !(await tables()).includes(tableName));
   });
 
-  test("a rule that names a Service stops allowing the addresses of a deleted EndpointSlice", async () => {
+  test("a rule that names a Service allows its addresses until their EndpointSlice is deleted", async () => {
     const calicoPolicies = collection("crd.projectcalico.org", "v1", "globalnetworkpolicies", "GlobalNetworkPolicy", "Cluster");
     const slice = {
       metadata: { name: "client-1", labels: { "kubernetes.io/service-name": "client" } },
@@ -151,10 +151,12 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
       metadata: { name: "globalnetworkpolicies.crd.projectcalico.org" },
       status: { conditions: [{ type: "Established", status: "True" }] },
     };
+    // Another policy is enforced before the first rule names a Service.
+    await policy("isolate-web", { podSelector: { matchLabels: { app: "web" } } });
+    await eventually("pod 0 is isolated", async () => (await tables()).includes(tableName) && !(await reaches(1, node.podIP(0))));
     await api.create({ ...endpointSlices, ...inDefault }, slice);
     await api.create(calicoPolicies, fromService);
     await api.create(builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), crd);
-    await eventually("the tables exist", async () => (await tables()).includes(tableName));
     await eventually("pod 1 is allowed", () => reaches(1, node.podIP(0)));
     expect(await reaches(2, node.podIP(0))).toBe(false);
 
