@@ -260,6 +260,9 @@ test("a configuration that its type does not allow is refused in upstream's word
   expect(() => applied(undefined, config({ foo: 1 }), "me")).toThrow(
     "failed to create typed patch object (default/web; apps/v1, Kind=Deployment): .spec.foo: field not declared in schema",
   );
+  expect(() => applied(undefined, config({ template: { spec: { tolerations: [{ efect: "NoSchedule" }] } } }), "me")).toThrow(
+    ".spec.template.spec.tolerations[0].efect: field not declared in schema",
+  );
   expect(() => applied(undefined, config(pod({ name: "a" }, { name: "a" })), "me")).toThrow(
     '.spec.template.spec.containers: duplicate entries for key [name="a"]',
   );

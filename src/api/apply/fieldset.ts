@@ -54,7 +54,7 @@ class Walker {
     }
   }
 
-  /** Checks the keys of the lists in an atomic value. What else is wrong there is left to the decoder. */
+  /** Checks the field names and list keys in an atomic value. What else is wrong there is left to the decoder. */
   #inside(type: MergeType | undefined, v: unknown): void {
     if (type === undefined || typeof v !== "object" || v === null) return;
     const isKeyed = Array.isArray(v) && (type.kind === "list" || type.kind === "set");
@@ -63,6 +63,8 @@ class Walker {
     for (const [i, [name, member]] of Object.entries(v).entries()) {
       const element = Array.isArray(v) ? (keys?.[i] ?? `i:${i}`) : `f:${name}`;
       this.path.push(element);
+      if (inner?.kind === "struct" && !Array.isArray(v) && member !== undefined && !inner.field(name))
+        this.fail("field not declared in schema");
       this.#inside(Array.isArray(v) && !isKeyed ? inner : step(inner, element), member);
       this.path.pop();
     }
