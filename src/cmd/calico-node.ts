@@ -8,6 +8,10 @@ import { isNotFound } from "../api/status.ts";
 import { bgpOptions } from "../calico/bgp/settings.ts";
 import { annotate } from "../calico/model/annotations.ts";
 import { datastoreTransport } from "../calico/model/datastore-transport.ts";
+import { cleanup } from "../calico/node/cleanup.ts";
+import { checkEnvironment, felixEnvironment } from "../calico/node/environment.ts";
+import { chosenAddress, createDefaultPools } from "../calico/node/startup.ts";
+import { removeWireGuard } from "../calico/overlay/wireguard.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { nodes } from "../client/resources.ts";
@@ -65,16 +69,10 @@ export default command({
       import("../calico/bgp/mod.ts"),
     ]);
     if (o.cleanup) {
-      const { cleanup } = await import("../calico/node/cleanup.ts");
-      const { removeWireGuard } = await import("../calico/overlay/wireguard.ts");
       for (const family of ["IPv4", "IPv6"] as const) await removeWireGuard(family, wireguard);
       await cleanup({ protocol: PROTOCOL, links: Object.values(links), tables: [NAT_TABLE, POLICY_TABLE] });
       return 0;
     }
-    const [{ checkEnvironment, felixEnvironment }, { chosenAddress, createDefaultPools }] = await Promise.all([
-      import("../calico/node/environment.ts"),
-      import("../calico/node/startup.ts"),
-    ]);
     const { env } = process;
     checkEnvironment(env);
     const { spec: overrides, ignored } = felixEnvironment(env);

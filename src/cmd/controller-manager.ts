@@ -10,6 +10,7 @@ import { AccountTransports } from "../client/service-account.ts";
 import { checkControllers, managerFlags } from "../cluster/components/controller-manager.ts";
 import { unusedManagerFlags } from "../cluster/components/upstream/controller-manager.ts";
 import { managerOptions } from "../controllers/framework/settings.ts";
+import { ControllerManager } from "../controllers/mod.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { componentCommand } from "./component-command.ts";
 import { leaderFlags, runAsLeader } from "./lead.ts";
@@ -50,14 +51,13 @@ export default componentCommand({
     if (o["allocate-node-cidrs"] && !settings.clusterCidr) throw new UsageError("--allocate-node-cidrs needs --cluster-cidr");
     const gates = gatesOf(settings);
     const { controllers } = o;
-    await checkControllers(controllers, gates, (warning) => logger("kube-controller-manager").warn(warning));
+    checkControllers(controllers, gates, (warning) => logger("kube-controller-manager").warn(warning));
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
     const transport = new HttpTransport(config, {
       userAgent: userAgentOf("kube-controller-manager", settings.kubernetesVersion),
       omitsManagers: true,
     });
     const accounts = new AccountTransports(config, transport);
-    const { ControllerManager } = await import("../controllers/mod.ts");
     const manager = new ControllerManager({
       transport,
       ...(o["use-service-account-credentials"] ? { transportAs: (account) => accounts.of(account) } : {}),

@@ -6,6 +6,7 @@ import { command, UsageError } from "./model/flags.ts";
 import { findProgram, forwardedSignals, runForwardingSignals } from "./model/foreground.ts";
 import { becomeUser, userEnvironment } from "./model/sudo-user.ts";
 import { runFlags, upArguments } from "./run/flags.ts";
+import { keep } from "./run/keeper.ts";
 import { Keeper } from "./run/keeper-client.ts";
 
 export default command({
@@ -24,7 +25,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
   maxArguments: Number.POSITIVE_INFINITY,
   passesOn: true,
   async run(values, [name, ...args]) {
-    if (values.keeper) return (await import("./run/keeper.ts")).keep();
+    if (values.keeper) return keep();
     if (name === undefined) throw new UsageError("name the command to run: kubun run -- COMMAND");
     const user = values["as-user"] ? sudoUser() : undefined;
     const inherited = user ? userEnvironment(user) : process.env;

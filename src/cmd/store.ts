@@ -1,7 +1,11 @@
 // `kubun store`: a store of its own, with etcd's flags.
+
+import { notify } from "../platform/linux/systemd.ts";
 import { logger } from "../platform/log.ts";
 import { VERSION as KUBUN } from "../platform/version.ts";
 import type { ListenError } from "../store/model/listen-error.ts";
+import { VERSION } from "../store/model/version.ts";
+import { serveHealth } from "../store/server/http.ts";
 import { command, UsageError } from "./model/flags.ts";
 import { table } from "./store/flags.ts";
 import { setUpLog } from "./store/logging.ts";
@@ -21,7 +25,6 @@ export default command({
   flags: table,
   async run(line, _, given) {
     if (line.version) {
-      const { VERSION } = await import("../store/model/version.ts");
       process.stdout.write(`etcd Version: ${VERSION}\nkubun Version: ${KUBUN}\n`);
       return;
     }
@@ -33,7 +36,6 @@ export default command({
     const log = logger("etcd");
     for (const warning of warnings) log.warn(warning);
     const { Store } = await import("../store/mod.ts");
-    const { serveHealth } = await import("../store/server/http.ts");
     const store = new Store(options);
     const { promise: ended, resolve: end } = Promise.withResolvers<Error | undefined>();
     // It is no member any more, which it may hear while it starts.
@@ -56,7 +58,7 @@ export default command({
     if (await Promise.race([store.joined, ended.then(() => false)])) {
       const secure = clients.some((u) => u.secure) ? {} : { insecure: true };
       log.info("Ready to serve client requests", { name: options.name, urls: store.urls.join(","), ...secure });
-      (await import("../platform/linux/systemd.ts")).notify("READY=1");
+      notify("READY=1");
     }
     clearTimeout(waiting);
     const broken = await ended;

@@ -7,6 +7,7 @@ import { bool, list } from "../../api/options/option.ts";
 import { flagsOf } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
+import { enabledControllers, unimplementedWarnings } from "../../controllers/table.ts";
 import { portOptions } from "../model/port-settings.ts";
 import { type ComponentFlags, managed, naming, resolveArguments, type Warn } from "./model/arguments.ts";
 import { ofOwnProcess } from "./model/shared-process.ts";
@@ -45,8 +46,7 @@ export const managerFlags = {
 } satisfies ComponentFlags;
 
 /** Throws a UsageError for a name that no controller has. */
-export async function checkControllers(controllers: readonly string[], gates: FeatureGates, warn: Warn): Promise<void> {
-  const { enabledControllers, unimplementedWarnings } = await import("../../controllers/table.ts");
+export function checkControllers(controllers: readonly string[], gates: FeatureGates, warn: Warn): void {
   unimplementedWarnings(controllers, gates).forEach(warn);
   try {
     enabledControllers(controllers);
@@ -59,7 +59,7 @@ export async function checkControllers(controllers: readonly string[], gates: Fe
 export function configureControllers(args: readonly string[], cluster: Features, warn: Warn) {
   return naming(managerFlags, async () => {
     const { values, given, settings } = await resolveArguments(managerFlags, args, cluster, warn);
-    await checkControllers(values.controllers, gatesOf(settings), warn);
+    checkControllers(values.controllers, gatesOf(settings), warn);
     const flag = "use-service-account-credentials";
     return { ...settings, controllers: values.controllers, usesAccounts: given.has(flag) ? values[flag] : undefined };
   });

@@ -8,9 +8,12 @@ import type { Nodes } from "../../cluster/images/nodes.ts";
 import { giveToSudoUser } from "../../cluster/model/owner.ts";
 import { realPath } from "../../platform/real-path.ts";
 import type { Base } from "../../runtime/build/archive.ts";
+import { saveArchive } from "../../runtime/build/archive.ts";
+import { renamedArchive } from "../../runtime/build/rewrite-archive.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, choice, command, type Flag, type FlagValues, text, UsageError } from "../model/flags.ts";
 import { builderArguments, builderFlags, repeated } from "./build-flags.ts";
+import { buildWith, chooseBuilder } from "./builders/external.ts";
 import { checkedName } from "./names.ts";
 import { importAndPrint, withProgress, withTransfers } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
@@ -90,7 +93,6 @@ async function buildBuiltIn(build: Build): Promise<Error | undefined> {
 
 async function buildExternally(build: Build, dockerfile: string, name: Exclude<Values["builder"], "builtin">): Promise<void> {
   const { values, dir, ignore, buildArgs, scratch } = build;
-  const { buildWith, chooseBuilder } = await import("./builders/external.ts");
   const builder = await chooseBuilder(name);
   // An archive can be built without a cluster.
   const nodes = values.output === "" ? await build.nodes() : await build.nodes().catch(() => undefined);
@@ -115,10 +117,6 @@ async function buildExternally(build: Build, dockerfile: string, name: Exclude<V
 
 /** Writes the image under all of its names. */
 async function save(archive: string, names: readonly string[], file: string, scratch: string): Promise<void> {
-  const [{ saveArchive }, { renamedArchive }] = await Promise.all([
-    import("../../runtime/build/archive.ts"),
-    import("../../runtime/build/rewrite-archive.ts"),
-  ]);
   const renamed = await renamedArchive(archive, names, join(scratch, "renamed"));
   if (!existsSync(file)) {
     await using created = await open(realPath(file), "wx");

@@ -1,6 +1,7 @@
 // What `up` prints last: how to reach the cluster.
 
 import { statSync } from "node:fs";
+import { addToUserKubeconfig } from "../../cluster/kubeconfig/admin.ts";
 import { kubeconfigHint } from "../../cluster/kubeconfig/hint.ts";
 import { contextName } from "../../cluster/kubeconfig/kubeconfig.ts";
 import type { ClusterFile, RunState } from "../../cluster/model/cluster-file.ts";
@@ -25,7 +26,7 @@ export async function connectKubectl(dir: DataDir, kubeconfig: string): Promise<
   if (!cluster.name || kubeconfig !== dir.file("admin.kubeconfig")) return exportLine;
   const context = contextName(dir.path, cluster.name);
   try {
-    const file = await (await import("../../cluster/kubeconfig/admin.ts")).addToUserKubeconfig(dir, cluster);
+    const file = await addToUserKubeconfig(dir, cluster);
     warnIfPublic(file);
     return `\nkubectl's current context is now ${context}, in ${file}\n`;
   } catch (error) {

@@ -7,6 +7,7 @@ import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { giveToSudoUser } from "../../cluster/model/owner.ts";
 import { fdatasync } from "../../platform/durable.ts";
+import { syncDirectory } from "../../platform/files.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { bool, command, duration, optionalText, text, UsageError } from "../model/flags.ts";
 import { onlyFile } from "./arguments.ts";
@@ -48,7 +49,6 @@ export default command({
 
 /** Writes pieces of a snapshot, of which the last 32 bytes, however they are cut, are the hash of all before. */
 async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<void> {
-  const { syncDirectory } = await import("../../platform/files.ts");
   const target = realPath(path);
   if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new UsageError(`${path} is not a regular file`);
   const part = `${target}.part`;

@@ -2,6 +2,7 @@
 import { settingsOf } from "../../api/options/settings.ts";
 import { notEnforced } from "../../cluster/components/model/unused-flags.ts";
 import type { TokenOptions } from "../../store/auth/options.ts";
+import { parseTokenOptions } from "../../store/auth/options.ts";
 import { type ClusterOptions, DEFAULT_PEER_URL } from "../../store/member/cluster-options.ts";
 import { storeOptions } from "../../store/member/settings.ts";
 import { checkInitialCluster, checkTimeouts, parseInitialCluster } from "../../store/membership/bootstrap.ts";
@@ -126,7 +127,6 @@ function gatesOf(v: Values, warnings: string[]): ReadonlyMap<string, boolean> {
 }
 
 async function tokenOf(text: string): Promise<TokenOptions> {
-  const { parseTokenOptions } = await import("../../store/auth/options.ts");
   try {
     const options = parseTokenOptions(text);
     if (options.kind === "simple") return options;

@@ -6,6 +6,7 @@ import { emulatedVersion } from "../../../api/features/option.ts";
 import { bool, list, type Option, optionalText, text } from "../../../api/options/option.ts";
 import type { Settings } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
+import { parseTokenFile } from "../../../apiserver/auth/authenticator.ts";
 import type { ApiServerOptions } from "../../../apiserver/mod.ts";
 import { type AuthorizationMode, apiServerOptions } from "../../../apiserver/model/settings.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
@@ -98,7 +99,7 @@ export async function openAccessControl(
 ) {
   const { "enable-admission-plugins": enabled, "disable-admission-plugins": disabled, "token-auth-file": tokenFile } = o;
   return {
-    tokens: tokenFile ? await readTokens(tokenFile) : undefined,
+    tokens: tokenFile ? readTokens(tokenFile) : undefined,
     anonymous: o["anonymous-auth"],
     enabledAdmission: enabled,
     disabledAdmission: disabled,
@@ -122,9 +123,8 @@ export function readFlagFile(flag: string, path: string, load: (path: string) =>
 /** For files that people edit, as opposed to keys and certificates. */
 const readConfig = (flag: string, path: string): string => readFlagFile(flag, path, readTextFile);
 
-async function readTokens(path: string): Promise<ApiServerOptions["tokens"]> {
+function readTokens(path: string): ApiServerOptions["tokens"] {
   const content = readConfig("token-auth-file", path);
-  const { parseTokenFile } = await import("../../../apiserver/auth/authenticator.ts");
   try {
     return parseTokenFile(content);
   } catch (error) {
