@@ -26,11 +26,11 @@ export default partCommand({
   summary: "Runs an add-on of a cluster, such as DNS (used by up)",
   argument: { usage: "NAME", example: "dns" },
   index: [0, "index of the process; always 0", [0, 0]],
-  load,
   async start({ cluster: { runDir }, args }) {
+    const program = await load(args);
     const name = args[0]!;
     const settings = JSON.parse(readFileSync(addonSettingsFile(runDir, name), "utf8"));
-    const component = await (await load(args)).default(settings as never);
+    const component = await program.default(settings as never);
     await component.start();
     const rows = () => componentRows([component], "");
     const control = serveControl(addonRunDir(runDir, name), rows);

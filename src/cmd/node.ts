@@ -52,14 +52,6 @@ export default partCommand({
   summary: "Runs one node of a cluster (used by up)",
   index: [1, "index of the node; 0 is the first node", [0, 99]],
   // What the usual node runs. A failure comes up again where the code is used.
-  load: () =>
-    Promise.allSettled([
-      import("../kubelet/mod.ts"),
-      import("../kubelet/server/server.ts"),
-      import("../runtime/mod.ts"),
-      import("../rpc/client.ts"),
-      import("../calico/felix/mod.ts"),
-    ]),
   async start(part) {
     const { dir, cluster, index } = part;
     const file = JSON.parse(read(nodeFile(cluster, index))) as NodeProcessFile;

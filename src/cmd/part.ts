@@ -6,14 +6,13 @@ import { isUnanswered } from "../client/external-etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { setSubject } from "../cluster/model/remedy.ts";
-import { isReleased } from "../cluster/processes/launch.ts";
 import { armWatchdog } from "../cluster/processes/watchdog.ts";
 import { DetachedProgress } from "../cluster/progress/progress.ts";
 import type { ComponentStatus } from "../platform/component.ts";
 import { setVerbosity, watchProblems } from "../platform/log.ts";
 import { interpretUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { startFetch } from "../platform/runtime/start-fetch.ts";
-import { bool, command, integer, UsageError, verbosity } from "./model/flags.ts";
+import { command, integer, UsageError, verbosity } from "./model/flags.ts";
 import { dataDir } from "./model/shared-flags.ts";
 
 /** What a part is started with. */
@@ -47,12 +46,10 @@ export interface PartOptions {
   index: [value: number, what: string, range: [number, number]];
   /** Its one argument, if it takes any. */
   argument?: { usage: string; example: string };
-  /** Imports the code that `start` is going to need. */
-  load?(args: readonly string[]): Promise<unknown>;
   start(start: PartStart): Promise<Part>;
 }
 
-export const partCommand = ({ name, summary, index: [value, what, range], argument, load, start }: PartOptions) =>
+export const partCommand = ({ name, summary, index: [value, what, range], argument, start }: PartOptions) =>
   command({
     name,
     summary,
@@ -67,13 +64,11 @@ export const partCommand = ({ name, summary, index: [value, what, range], argume
       "data-dir": dataDir,
       index: integer("N", value, what, range),
       v: verbosity,
-      preload: { ...bool(false, ""), hidden: true },
     },
     async run(values, args) {
       setVerbosity(values.v);
       interpretUntilReady();
-      await Promise.all([load?.(args), startFetch()]);
-      if (values.preload && !isReleased()) return 0;
+      await startFetch();
       // A terminal's and `up`'s may both come, and the second must not cut the end short.
       const ended = new Promise<void>((done) => {
         for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done());

@@ -18,8 +18,6 @@ import { checkChanges } from "../cluster/model/setting-changes.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { isRootless } from "../cluster/model/user.ts";
-import { isReleased } from "../cluster/processes/launch.ts";
-import { preloadProcesses } from "../cluster/processes/preload.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
 import { settle } from "../cluster/settle.ts";
 import { checkEncryption } from "../cluster/spec/encryption.ts";
@@ -38,6 +36,7 @@ import { command, parseFlags, UsageError } from "./model/flags.ts";
 import {
   answers,
   detach,
+  isReleased,
   type MainProcess,
   preloadDetached,
   redirectErrorsToLog,
@@ -83,7 +82,6 @@ const mainProcess = (options: UpOptions, given: ReadonlySet<string>): MainProces
   what: "cluster",
   // Not the flags of this start: they may name files and directories that are changed or deleted later.
   restart: ["up", `--data-dir=${options.dataDir}`, `--v=${options.verbosity}`],
-  preload: () => preloadProcesses(new DataDir(options.dataDir), options),
   load: () =>
     import("../cluster/start.ts").then(
       ({ startCluster }) =>
@@ -96,8 +94,14 @@ const mainProcess = (options: UpOptions, given: ReadonlySet<string>): MainProces
 /** In the process of `preloadDetached`. False if the start has failed meanwhile. */
 async function loadAndWait(): Promise<boolean> {
   interpretUntilReady();
-  const [{ loadAhead }] = await Promise.all([import("../cluster/steps/control-plane.ts"), import("../cluster/start.ts")]);
-  await loadAhead("own");
+  // A failure comes up again where the code is used.
+  await Promise.allSettled([
+    import("../cluster/start.ts"),
+    import("../store/mod.ts"),
+    import("../apiserver/mod.ts"),
+    import("../apiserver/sockets.ts"),
+    import("../scheduler/mod.ts"),
+  ]);
   return isReleased();
 }
 
@@ -109,7 +113,7 @@ async function up(
 ): Promise<number> {
   setVerbosity(values.v);
   const { dir, name } = clusterToStart({ name: values.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
-  if (values.preload) await redirectErrorsToLog(dir);
+  if (values.preload) redirectErrorsToLog(dir);
   const checkedValues = { ...checked({ ...values, "data-dir": dir.path }, given), name };
   const stored = dir.read();
   const settings = await settingsToStore(values, given, dir);

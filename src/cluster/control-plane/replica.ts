@@ -124,7 +124,6 @@ export async function startPlane(
   const renewal = new Renewal();
   const stop = () => renewal.stop().then(() => group.stop());
   try {
-    void Promise.allSettled([import("../../apiserver/mod.ts"), import("../../scheduler/mod.ts")]);
     const { store, grown } = await progress.run("etcd", () => openMember(dir, cluster, plane, renewal, ended));
     group.adopt(store);
     grown?.catch(() => {});

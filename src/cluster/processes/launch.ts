@@ -1,7 +1,6 @@
-// Spawns the processes that run parts of a cluster. One can be preloaded: it then loads its code on
-// another CPU while the control plane starts, and does nothing else until it is launched.
+// Spawns the processes that run parts of a cluster.
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, readSync } from "node:fs";
+import { closeSync } from "node:fs";
 import { basename } from "node:path";
 import { selfCommand } from "../../platform/program.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -24,42 +23,16 @@ export interface Launch {
   logFile: string;
 }
 
-/** By their command lines. They exit when this process does, which closes their input. */
-const preloaded = new Map<string, ChildProcess>();
-
-const commandLine = ({ dir, command, index, verbosity, inside }: Launch): string[] => [
-  ...inside,
-  ...selfCommand(...command.split(" "), `${DATA_DIR}${dir.path}`, `--index=${index}`, `--v=${verbosity}`),
-];
-
-function spawnWith(what: Launch, input: "pipe" | "ignore", ...flags: string[]): ChildProcess {
-  const [program, ...args] = [...commandLine(what), ...flags];
-  const output = what.dir.openLog(basename(what.logFile));
+/** The process's standard output is a pipe. */
+export function launch({ dir, command, index, verbosity, inside, logFile }: Launch): ChildProcess {
+  const [program, ...args] = [
+    ...inside,
+    ...selfCommand(...command.split(" "), `${DATA_DIR}${dir.path}`, `--index=${index}`, `--v=${verbosity}`),
+  ];
+  const output = dir.openLog(basename(logFile));
   try {
-    return spawn(program!, args, { cwd: "/", stdio: [input, "pipe", output], detached: true });
+    return spawn(program!, args, { cwd: "/", stdio: ["ignore", "pipe", output], detached: true });
   } finally {
     closeSync(output);
   }
-}
-
-export function preload(what: Launch): void {
-  const key = commandLine(what).join("\0");
-  const child = spawnWith(what, "pipe", "--preload");
-  const forget = () => preloaded.delete(key);
-  preloaded.set(key, child.once("error", forget).once("exit", forget));
-  child.stdin?.on("error", forget);
-}
-
-/** In a preloaded process: blocks until its parent writes a line; false if the pipe is closed instead. */
-export const isReleased = (): boolean => readSync(0, Buffer.alloc(1)) === 1;
-
-export const isPreloaded = (pid: number): boolean => [...preloaded.values()].some((child) => child.pid === pid);
-
-/** Releases the preloaded process, or spawns one. Its standard output is a pipe. */
-export function launch(what: Launch): ChildProcess {
-  const key = commandLine(what).join("\0");
-  const child = preloaded.get(key);
-  preloaded.delete(key);
-  child?.stdin?.end("\n");
-  return child ?? spawnWith(what, "ignore");
 }

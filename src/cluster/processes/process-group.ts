@@ -13,7 +13,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";
 import { CRASH_LOOP, restartDelay, SETTLED } from "./back-off.ts";
 import { endProcesses, findProcesses } from "./find.ts";
-import { DATA_DIR, type GroupCommand, isPreloaded, launch } from "./launch.ts";
+import { DATA_DIR, type GroupCommand, launch } from "./launch.ts";
 import { type ComponentStatus, fetchComponents, reconnectComponents } from "./status-socket.ts";
 
 const log = logger("kubun");
@@ -113,7 +113,7 @@ export class ProcessGroup {
   #found(index: number): ProcessId[] {
     const { dir, command, runDir } = this.#options;
     if (!existsSync(runDir(index))) return [];
-    return processesOf(dir, command).flatMap((p) => (p.index === index && !isPreloaded(p.process.pid) ? [p.process] : []));
+    return processesOf(dir, command).flatMap((p) => (p.index === index ? [p.process] : []));
   }
 
   /** What the process of an index is told now, and the code that it would run. */

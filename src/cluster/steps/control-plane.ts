@@ -23,7 +23,6 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
     several && hosts
       ? startControlPlanes(options, dir, cluster, hosts, { ips, listen, address }, renewal, progress)
       : startControlPlane(options, dir, cluster, { ips, listen, address }, renewal, progress);
-  void loadAhead(several ? "none" : cluster.etcd ? "outside" : "own");
   const plane = await starting;
   start.group.adopt(...plane.components);
   start.shown.push(...plane.components);
@@ -43,18 +42,4 @@ export async function admitPeers({ cluster, group, progress }: Start, { machine 
   // Once more, so that its DNS server is withdrawn before anything stops.
   group.adopt(machine);
   await (cluster.joinedControlPlane ? progress.run("control plane membership", () => machine.start()) : machine.start());
-}
-
-/**
- * Begins to load the systems' code while certificates are made and files are
- * opened. A failure comes up again where the code is used.
- */
-export async function loadAhead(store: "own" | "outside" | "none"): Promise<void> {
-  const systems = [
-    ...(store === "own" ? [import("../../store/mod.ts")] : []),
-    ...(store === "outside" ? [import("../control-plane/external-etcd.ts")] : []),
-    // Several control planes are processes of their own.
-    ...(store === "none" ? [] : [import("../../apiserver/mod.ts"), import("../../apiserver/sockets.ts"), import("../../scheduler/mod.ts")]),
-  ];
-  await Promise.allSettled(systems);
 }

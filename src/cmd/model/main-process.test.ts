@@ -12,7 +12,7 @@ test("a process that was spawned before its data directory existed logs there", 
       import { openSync } from "node:fs";
       import { logger } from "../../platform/log.ts";
       import { redirectErrorsToLog } from "./main-process.ts";
-      await redirectErrorsToLog({ openLog: () => openSync(${JSON.stringify(file)}, "a") });
+      redirectErrorsToLog({ openLog: () => openSync(${JSON.stringify(file)}, "a") });
       logger("kube-apiserver").warn("A warning");
       process.stderr.write("an error\\n");`;
     expect(spawnSync(process.execPath, ["--eval", script], { cwd: import.meta.dirname, stdio: "ignore" }).status).toBe(0);

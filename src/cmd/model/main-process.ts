@@ -1,6 +1,6 @@
 // How `up` and `join` run the main process of a data directory: in the foreground, or detached.
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, writeSync } from "node:fs";
+import { closeSync, readSync, writeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RunningCluster } from "../../cluster/cluster.ts";
 import { QUORUM_STEP } from "../../cluster/control-plane/machines/membership.ts";
@@ -28,8 +28,6 @@ export interface MainProcess {
   what: "cluster" | "node";
   /** Imports the function that starts it, which the process in front of a detached one does not need. */
   load(): Promise<(progress: Progress, interrupt: AbortSignal) => Promise<RunningCluster>>;
-  /** Spawns the processes that can load their code at the same time. */
-  preload?: () => void;
   /** What to print once it is ready. */
   hint(): Promise<string>;
   /** The command and flags that start it again from its data directory alone, if those of this process do not. */
@@ -70,8 +68,11 @@ export function preloadDetached(argv: readonly string[]): ChildProcess {
   return child;
 }
 
+/** In a preloaded process: blocks until its parent writes a line; false if the pipe is closed instead. */
+export const isReleased = (): boolean => readSync(0, Buffer.alloc(1)) === 1;
+
 /** The other end of `preloadDetached`: standard error goes to the log, as that of any detached process. */
-export async function redirectErrorsToLog(dir: DataDir): Promise<void> {
+export function redirectErrorsToLog(dir: DataDir): void {
   const log = dir.openLog("kubun.log");
   check(libc().dup2(log, 2), "dup2");
   closeSync(log);
@@ -164,7 +165,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   const { dir } = main;
   const left = progress instanceof DetachedProgress ? leaveSession(dir.read()!) : Promise.resolve();
   // A process that is spawned earlier would stay in the login session.
-  const [, start] = await Promise.all([left.then(main.preload), main.load()]);
+  const [, start] = await Promise.all([left, main.load()]);
   const running = await start(progress, interrupt.signal).catch((error: Error) => {
     if (interrupt.signal.aborted) return undefined;
     throw inWords(error, dir.path);
