@@ -5,8 +5,8 @@ import { isSidecar, isTerminal } from "../../../src/api/rules/pods.ts";
 import { InformerFactory } from "../../../src/client/informer.ts";
 import { pods } from "../../../src/client/resources.ts";
 import type { ApiTransport } from "../../../src/client/transport.ts";
-import { isAccepted } from "../accepted.ts";
 import type { Difference } from "../findings.ts";
+import { isAccepted } from "./accepted.ts";
 import type { Case } from "./generate.ts";
 import type { Side } from "./kubelets.ts";
 import { differences, observe, prunedInitContainers } from "./observe.ts";
@@ -124,7 +124,7 @@ export class Comparison implements AsyncDisposable {
       if (quiet < EQUAL_AFTER) continue;
       const pruned = found ? [] : prunedInitContainers(both[1]!.side, both[1]!.pod!);
       const [ours, theirs] = found ? [] : both.map(({ side, pod }) => observe(side, pod!, pruned));
-      found ??= differences(ours!, theirs!).filter((d) => !isAccepted("Kubelet", `${d.path}: ${d.ours} | ${d.upstream}`, this.#version));
+      found ??= differences(ours!, theirs!).filter((d) => !isAccepted(`${d.path}: ${d.ours} | ${d.upstream}`));
       if (found.length === 0 && !both.some(({ pod }) => isBusy(pod!))) break;
     }
     found ??= [{ path: "changes that do not end", ours: undefined, upstream: undefined }];

@@ -1,0 +1,10 @@
+/** An accepted difference. `Pattern` is what an area's test matches it by. */
+export interface Row<Pattern = unknown> {
+  /** Without it, the test does not generate or compare this. */
+  accepts?: readonly Pattern[];
+  /** For users, in Markdown: what kubun does differently. */
+  difference: string;
+  reason: string;
+  /** Accepted only against this version of upstream, which kubun cannot run as, or with `--emulated-version`. Such rows are not in the docs. */
+  onlyAgainst?: "1.34" | "emulation";
+}
