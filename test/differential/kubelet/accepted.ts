@@ -73,4 +73,5 @@ export const kubeletDifferences: readonly (Row & { matches?: RegExp })[] = [
   },
 ];
 
-export const isAccepted = (name: string): boolean => kubeletDifferences.some((row) => row.matches?.test(name));
+export const isAccepted = (name: string, version: string): boolean =>
+  kubeletDifferences.some((row) => (row.onlyAgainst ?? version) === version && row.matches?.test(name));

@@ -124,7 +124,7 @@ export class Comparison implements AsyncDisposable {
       if (quiet < EQUAL_AFTER) continue;
       const pruned = found ? [] : prunedInitContainers(both[1]!.side, both[1]!.pod!);
       const [ours, theirs] = found ? [] : both.map(({ side, pod }) => observe(side, pod!, pruned));
-      found ??= differences(ours!, theirs!).filter((d) => !isAccepted(`${d.path}: ${d.ours} | ${d.upstream}`));
+      found ??= differences(ours!, theirs!).filter((d) => !isAccepted(`${d.path}: ${d.ours} | ${d.upstream}`, this.#version));
       if (found.length === 0 && !both.some(({ pod }) => isBusy(pod!))) break;
     }
     found ??= [{ path: "changes that do not end", ours: undefined, upstream: undefined }];
