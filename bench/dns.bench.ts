@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { services } from "../src/client/resources.ts";
-import { installPackages } from "../src/cmd/doctor/packages.ts";
+import { installPackages } from "../src/cluster/doctor/packages.ts";
 import { mustRun } from "../src/platform/process.ts";
 import { startApiServer } from "../src/testing/api-server.ts";
 import { executable } from "../src/testing/executable.ts";

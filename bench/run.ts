@@ -3,7 +3,7 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { benchPackages } from "../scripts/debian.ts";
-import { installPackages } from "../src/cmd/doctor/packages.ts";
+import { installPackages } from "../src/cluster/doctor/packages.ts";
 import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 import { bool, parseFlags, text, UsageError } from "../src/cmd/model/flags.ts";
 import { type Benchmark, type Row, table } from "./report.ts";

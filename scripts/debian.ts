@@ -1,5 +1,5 @@
 // Debian packages that tests and benchmarks find on the system, beside what a node needs.
-import { buildah, cniPlugins, containerd, nodePackages, type SystemPackage } from "../src/cmd/doctor/packages.ts";
+import { buildah, cniPlugins, containerd, nodePackages, type SystemPackage } from "../src/cluster/doctor/packages.ts";
 
 /** Where Debian puts it, by the machine's architecture. */
 export const fakeClocks = ["x86_64", "aarch64"].map((cpu) => `/usr/lib/${cpu}-linux-gnu/faketime/libfaketime.so.1`);

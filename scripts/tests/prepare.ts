@@ -1,7 +1,7 @@
 // Installs and downloads what the root tiers use, before jobs start that have no network.
 import { existsSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { installPackages } from "../../src/cmd/doctor/packages.ts";
+import { installPackages } from "../../src/cluster/doctor/packages.ts";
 import { unmet } from "../../src/testing/needs.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
 import { prepareSuites } from "../../test/e2e/support/example-suites.ts";

@@ -5,12 +5,12 @@ import { Summary } from "../cluster/backup/summary.ts";
 import { s3Config } from "../cluster/model/backup-settings.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
 import { isRoot } from "../cluster/model/owner.ts";
+import { checkMayChange, needsRoot } from "../cluster/model/sudo.ts";
 import { printAll } from "../platform/output.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "./model/flags.ts";
 import { interruptible } from "./model/interruptible.ts";
 import { runAsMappedRoot } from "./model/mapped-root.ts";
-import { checkMayChange, needsRoot } from "./model/sudo.ts";
 
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
 

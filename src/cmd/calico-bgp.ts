@@ -8,11 +8,11 @@ import { datastoreTransport } from "../calico/model/datastore-transport.ts";
 import { cleanup } from "../calico/node/cleanup.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
 import { bool, command, integer, text, verbosity } from "./model/flags.ts";
 import { calicoNodeFlags } from "./model/shared-flags.ts";
-import { needsRoot } from "./model/sudo.ts";
 import { runComponent } from "./run-component.ts";
 
 async function openSource(o: { config: string; kubeconfig: string; master: string }): Promise<ResourceSource> {

@@ -12,12 +12,12 @@ import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { nodes } from "../client/resources.ts";
 import { restoreMachineOf, setSysctlFor } from "../cluster/machine/machine.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
 import { bool, command, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { calicoNodeFlags } from "./model/shared-flags.ts";
-import { needsRoot } from "./model/sudo.ts";
 import { runComponent } from "./run-component.ts";
 
 /** The bridge that has an address of the node's pod network, if pods hang on one. */

@@ -15,6 +15,7 @@ import { removeWireGuard } from "../calico/overlay/wireguard.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { nodes } from "../client/resources.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import { IpRoute } from "../network/iproute.ts";
 import type { ListedAddresses } from "../network/kernel/addresses.ts";
 import type { Component } from "../platform/component.ts";
@@ -22,7 +23,6 @@ import { logger, setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
 import { command, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { calicoNodeFlags, cleanupFlag } from "./model/shared-flags.ts";
-import { needsRoot } from "./model/sudo.ts";
 import { runComponent } from "./run-component.ts";
 
 /** Names that upstream's components give to the same things. */

@@ -5,13 +5,13 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { settingsOf } from "../api/options/settings.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import type { Component } from "../platform/component.ts";
 import { shareNewFiles } from "../platform/files.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
 import { runtimeOptions } from "../runtime/settings.ts";
 import { bool, command, type Flag, optionalText, text, UsageError, verbosity } from "./model/flags.ts";
-import { needsRoot } from "./model/sudo.ts";
 import { runComponent } from "./run-component.ts";
 
 /** Bytes that the kernel leaves for the path of a socket. */

@@ -1,12 +1,12 @@
 // `kubun doctor`: what this machine has and lacks for a cluster, and what to do.
 
+import { judge } from "../cluster/doctor/checks.ts";
+import { gather } from "../cluster/doctor/facts.ts";
+import { type Check, canStart, renderChecks } from "../cluster/doctor/finding.ts";
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
 import { type DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, preventsStart, problem } from "../cluster/model/problems.ts";
 import { isLinux } from "../platform/system.ts";
-import { judge } from "./doctor/checks.ts";
-import { gather } from "./doctor/facts.ts";
-import { type Check, canStart, renderChecks } from "./doctor/finding.ts";
 import { chosenCluster, clusterFlags, locateCluster } from "./model/find-cluster.ts";
 import { command, optionalText } from "./model/flags.ts";
 import { GET_LINUX } from "./model/needs-linux.ts";

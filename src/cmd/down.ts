@@ -4,12 +4,12 @@ import { hasData, reviveDataDir } from "../cluster/catalog/orphan.ts";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
+import { checkMayChange } from "../cluster/model/sudo.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
 import { removeAsMappedRoot } from "../cluster/rootless/id-map.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { clusterFlags, locateCluster, whyMissing } from "./model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "./model/flags.ts";
-import { checkMayChange } from "./model/sudo.ts";
 
 /** Returns the rest of the sentence that begins with "stopped". */
 async function purge(dir: DataDir): Promise<string> {

@@ -9,10 +9,10 @@ import { parseConfig } from "../cluster/components/model/component-config.ts";
 import { loadPlugins, pluginFlag } from "../cluster/components/scheduler-plugins.ts";
 import { schedulerConfig } from "../cluster/components/upstream/scheduler.ts";
 import { readTextFile } from "../platform/text-file.ts";
+import { columns } from "../platform/text-table.ts";
 import type { Explanation } from "../scheduler/explain.ts";
 import { command, optionalText, text, UsageError } from "./model/flags.ts";
 import { clusterConfig, output } from "./model/shared-flags.ts";
-import { columns } from "./model/text-table.ts";
 
 /** A pod as the apiserver would take it from a file: of the pod there, or of a workload's template. */
 async function fromFile(api: ApiTransport, file: string, given: string | undefined): Promise<coreV1.Pod> {

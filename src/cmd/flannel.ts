@@ -4,6 +4,7 @@ import { flagsOf, settingsOf } from "../api/options/settings.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { checkUnused, tunes, unusedFlags } from "../cluster/components/model/unused-flags.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import type { SubnetManager } from "../flannel/model/types.ts";
 import { flannelOptions } from "../flannel/settings.ts";
 import { etcdLeaseOptions, nodeLeaseOptions } from "../flannel/subnets/settings.ts";
@@ -11,7 +12,6 @@ import { logger, setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
 import { bool, command, type Flag, type FlagTable, type FlagValues, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { cleanupFlag } from "./model/shared-flags.ts";
-import { needsRoot } from "./model/sudo.ts";
 import { runComponent } from "./run-component.ts";
 import { FLANNEL_VERSION } from "./version-flag.ts";
 

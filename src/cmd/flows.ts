@@ -4,6 +4,7 @@ import { encodeYaml } from "../api/codec/yaml.ts";
 import { gapTexts } from "../client/flow-text.ts";
 import { Code, ListFlowsRequest_Filter as Filter, type ListFlowsResponse, RpcError, servicesOf } from "../client/services.ts";
 import { printAll } from "../platform/output.ts";
+import { columns } from "../platform/text-table.ts";
 import { headings, jsonOf, rowOf } from "./flows/output.ts";
 import { suggestPolicies } from "./flows/suggest.ts";
 import { userConfig, userKubeconfig } from "./model/api-config.ts";
@@ -11,7 +12,6 @@ import { clusterFlags } from "./model/find-cluster.ts";
 import { bool, choice, command, integer, optionalText, UsageError } from "./model/flags.ts";
 import { exitWithReader } from "./model/reader.ts";
 import { output } from "./model/shared-flags.ts";
-import { columns } from "./model/text-table.ts";
 import { localTime, timeFlag } from "./model/time.ts";
 
 /** Milliseconds for one call, and between the calls of --follow. */

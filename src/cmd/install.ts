@@ -4,25 +4,25 @@ import { existsSync, lstatSync, mkdirSync, readlinkSync, renameSync, rmSync, sym
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { nearest } from "../api/options/nearest.ts";
+import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
+import { displayName, shortName } from "../cluster/model/component-names.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { editFile } from "../cluster/model/edit-file.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import { fetchStatus } from "../cluster/processes/status-socket.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
+import { type Init, inits, runningInit } from "../cluster/service/init.ts";
+import { at, folderOf, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "../cluster/service/service.ts";
 import { shareNewFiles, writeDurable } from "../platform/files.ts";
 import { isExecutable } from "../platform/program.ts";
 import { readTextFile } from "../platform/text-file.ts";
-import { installPackages, packagesByCommand } from "./doctor/packages.ts";
 import { copySelf } from "./executable/compile.ts";
-import { type Init, inits, runningInit } from "./install/init.ts";
-import { at, folderOf, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "./install/service.ts";
 import { clusterFolder, flagsIn, settingsText } from "./install/settings-file.ts";
-import { displayName, shortName } from "./model/component-names.ts";
 import { withConfigFlag } from "./model/flag-file.ts";
 import { bool, command, UsageError } from "./model/flags.ts";
 import type { Service } from "./model/row.ts";
 import { initFlag, rootFlag } from "./model/shared-flags.ts";
-import { needsRoot } from "./model/sudo.ts";
 import { services } from "./services.ts";
 
 /** So that a service's data lies in its own folder, with which it goes. */

@@ -3,11 +3,13 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { SERVERS_FILE } from "../cluster/control-plane/machines/server-list.ts";
+import { preflight } from "../cluster/doctor/preflight.ts";
 import { discover, parseServer } from "../cluster/join/discovery.ts";
 import { checkSameCluster, enroll, enrollAgain, type WorkerChoices } from "../cluster/join/enroll.ts";
 import { tryDeregister } from "../cluster/join/leave.ts";
 import { isWorker, type WorkerFile } from "../cluster/join/worker-dir.ts";
 import { enableRuntimeFs } from "../cluster/machine/runtime-fs.ts";
+import { answers, detach, type MainProcess, runAsDetachedChild, runInForeground } from "../cluster/main-process.ts";
 import type { ClusterSettings } from "../cluster/model/cluster-settings.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { hasIPv6 } from "../cluster/model/dual-stack.ts";
@@ -17,16 +19,14 @@ import { isRoot, sudoUser } from "../cluster/model/owner.ts";
 import { remedy, setSubject, startRemedy } from "../cluster/model/remedy.ts";
 import { checkChanges as checkSettingChanges, givenSettings } from "../cluster/model/setting-changes.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { type JoinToken, parseToken } from "../cluster/tokens/text.ts";
 import { setLogWriter, setVerbosity } from "../platform/log.ts";
-import { preflight } from "./doctor/preflight.ts";
 import { checkArguments, expandArguments } from "./join/node-arguments.ts";
 import { bool, choice, command, type FlagValues, integer, optionalText, UsageError, verbosity } from "./model/flags.ts";
-import { answers, detach, type MainProcess, runAsDetachedChild, runInForeground } from "./model/main-process.ts";
-import { needsRoot } from "./model/sudo.ts";
 
 const flags = {
   token: optionalText("TOKEN", "the token from 'kubun token create' (default: $KUBUN_TOKEN); not needed to start the node again"),

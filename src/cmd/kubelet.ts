@@ -11,6 +11,7 @@ import { defaultConfig } from "../client/kubeconfig.ts";
 import { credentialProvidersOf, kubeletFlags } from "../cluster/components/kubelet.ts";
 import { kubeletConfig, unusedKubeletFlags } from "../cluster/components/upstream/kubelet.ts";
 import { delegateCgroupRoot } from "../cluster/machine/cgroup-root.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import { ClientCertificate, type ClientCertificateOptions } from "../kubelet/certificates/client-certificate.ts";
 import { ServingCertificate } from "../kubelet/certificates/serving-certificate.ts";
 import type { RemoveAllOptions } from "../kubelet/mod.ts";
@@ -21,7 +22,6 @@ import { followAuthorities, followCertificateFiles } from "./certificate-files.t
 import { componentCommand } from "./component-command.ts";
 import { certDir, serveHealth, servingCertificate } from "./health-server.ts";
 import { bool, integer, text, UsageError, verbosity } from "./model/flags.ts";
-import { needsRoot } from "./model/sudo.ts";
 import { runComponent } from "./run-component.ts";
 
 /** As upstream, no flag changes it. */

@@ -11,13 +11,13 @@ import { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHome } from "../cluster/model/node-layout.ts";
 import { remedy, setSubject } from "../cluster/model/remedy.ts";
 import { readableNames, stateDir } from "../cluster/model/state-dir.ts";
+import { checkMayChange } from "../cluster/model/sudo.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
+import { inits } from "../cluster/service/init.ts";
+import { folderOf, installed } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { shellWord } from "../platform/shell-word.ts";
-import { inits } from "./install/init.ts";
-import { folderOf, installed } from "./install/service.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
-import { checkMayChange } from "./model/sudo.ts";
 
 /** The default directory of `join`. Data is never deleted on a guess, so another one is only suggested. */
 function defaultDir(): DataDir {

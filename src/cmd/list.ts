@@ -3,9 +3,9 @@ import { type KnownCluster, knownClusters } from "../cluster/catalog/catalog.ts"
 import { byContext } from "../cluster/catalog/select.ts";
 import { contextName } from "../cluster/kubeconfig/kubeconfig.ts";
 import { currentContext } from "../cluster/kubeconfig/user-config.ts";
+import { columns } from "../platform/text-table.ts";
 import { command } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
-import { columns } from "./model/text-table.ts";
 
 const describe = ({ name, id, state, path, cluster }: KnownCluster, isCurrent: boolean) => ({
   name: name ?? "",

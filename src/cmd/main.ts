@@ -1,18 +1,18 @@
 // Runs one command from its words to its exit code.
 
+import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
+import { displayName } from "../cluster/model/component-names.ts";
+import { recordTypedWords } from "../cluster/model/typed-words.ts";
 import { guardOutput } from "../platform/output.ts";
 import { compileSoon } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { extendPath } from "../platform/runtime/which.ts";
 import { candidates } from "./completion/candidates.ts";
-import { installPackages, packagesByCommand } from "./doctor/packages.ts";
-import { displayName } from "./model/component-names.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";
 import { parseFlags, UsageError } from "./model/flags.ts";
 import { commandLines, helpText, section } from "./model/help.ts";
 import { checkSystem } from "./model/needs-linux.ts";
-import { recordTypedWords } from "./model/typed-words.ts";
 import { whileWorking } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
 import { endWithStarter } from "./starter.ts";

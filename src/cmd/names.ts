@@ -1,7 +1,7 @@
 // Which command is meant: `kubun <command>`, or by the name that the program is
 // called as (kube-apiserver, kubelet, …).
 import { basename } from "node:path";
-import { componentNames } from "./model/component-names.ts";
+import { componentNames } from "../cluster/model/component-names.ts";
 import { namesOf, type Row } from "./model/row.ts";
 import { commands } from "./table.ts";
 

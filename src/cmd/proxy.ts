@@ -10,6 +10,7 @@ import { defaultConfig } from "../client/kubeconfig.ts";
 import { hostAndPort, proxyFlags } from "../cluster/components/proxy.ts";
 import { proxyConfig, unusedProxyFlags } from "../cluster/components/upstream/proxy.ts";
 import { restoreMachineOf, setSysctlFor } from "../cluster/machine/machine.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { checkNodePortAddresses } from "../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../proxy/settings.ts";
@@ -17,7 +18,6 @@ import { componentCommand } from "./component-command.ts";
 import { serveHealth } from "./health-server.ts";
 import { bool, list, text, UsageError, verbosity } from "./model/flags.ts";
 import { clientFlags, hostnameOverride } from "./model/shared-flags.ts";
-import { needsRoot } from "./model/sudo.ts";
 import { runComponent } from "./run-component.ts";
 
 export default componentCommand({

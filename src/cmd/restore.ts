@@ -11,11 +11,11 @@ import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import { readPair } from "../cluster/model/dual-stack.ts";
 import { isRoot } from "../cluster/model/owner.ts";
 import { startRemedy } from "../cluster/model/remedy.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import { standardInput } from "../platform/runtime/stdin.ts";
 import { clusterName, clusterToStart } from "./model/find-cluster.ts";
 import { command, type Flag, optionalText, UsageError } from "./model/flags.ts";
 import { interruptible } from "./model/interruptible.ts";
-import { needsRoot } from "./model/sudo.ts";
 
 const cidr = (help: string): Flag<string | undefined> => ({
   ...optionalText("CIDR", `${help} (default: that of the backup, or a free one if this machine uses it)`),

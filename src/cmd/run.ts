@@ -2,12 +2,12 @@
 import { constants } from "node:os";
 import { resolve } from "node:path";
 import { sudoUser } from "../cluster/model/owner.ts";
+import { becomeUser, userEnvironment } from "../cluster/model/sudo-user.ts";
+import { findProgram, forwardedSignals, runForwardingSignals } from "../cluster/processes/foreground.ts";
+import { keep } from "../cluster/temporary/keeper.ts";
+import { Keeper } from "../cluster/temporary/keeper-client.ts";
 import { command, UsageError } from "./model/flags.ts";
-import { findProgram, forwardedSignals, runForwardingSignals } from "./model/foreground.ts";
-import { becomeUser, userEnvironment } from "./model/sudo-user.ts";
 import { runFlags, upArguments } from "./run/flags.ts";
-import { keep } from "./run/keeper.ts";
-import { Keeper } from "./run/keeper-client.ts";
 
 export default command({
   name: "run",

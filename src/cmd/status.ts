@@ -4,17 +4,17 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { rowTitle } from "../cluster/model/component-names.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, problem } from "../cluster/model/problems.ts";
 import { remedy, startRemedy } from "../cluster/model/remedy.ts";
 import type { ClusterStatus, ComponentStatus } from "../cluster/processes/status-socket.ts";
 import { isRestarting, restartProblems } from "../cluster/processes/supervisor.ts";
-import { rowTitle } from "./model/component-names.ts";
+import { columns } from "../platform/text-table.ts";
 import { consoleLine } from "./model/console-line.ts";
 import { clusterFlags, locateCluster, whyMissing } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
-import { columns } from "./model/text-table.ts";
 
 const mib = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(0)} MiB`;
 /** The processes share most of Bun's pages, so a sum of resident sizes would be far too high. */

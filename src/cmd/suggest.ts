@@ -1,7 +1,7 @@
 // What to suggest for a command that kubun does not have.
 
 import { nearest } from "../api/options/nearest.ts";
-import { displayName } from "./model/component-names.ts";
+import { displayName } from "../cluster/model/component-names.ts";
 import { UsageError } from "./model/flags.ts";
 import { aliases } from "./names.ts";
 import { commands } from "./table.ts";

@@ -3,22 +3,22 @@ import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
 import { MEMBERSHIP_FILE } from "../cluster/control-plane/machines/membership.ts";
 import { readBackupRecord } from "../cluster/health/backups.ts";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
+import { displayName, shortName } from "../cluster/model/component-names.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { remedy } from "../cluster/model/remedy.ts";
 import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
+import { type Init, inits, runningInit } from "../cluster/service/init.ts";
+import { at, folderOf, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
-import { type Init, inits, runningInit } from "./install/init.ts";
-import { at, folderOf, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "./install/service.ts";
 import { clusterFolder } from "./install/settings-file.ts";
-import { displayName, shortName } from "./model/component-names.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";
 import { bool, command, parseFlags, UsageError } from "./model/flags.ts";
 import type { Service } from "./model/row.ts";
 import { initFlag, rootFlag } from "./model/shared-flags.ts";
-import { needsRoot } from "./model/sudo.ts";
 import { services } from "./services.ts";
 
 /** Deletes a service's data. Returns what is left, and why. */

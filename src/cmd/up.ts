@@ -3,8 +3,20 @@
 import type { ChildProcess } from "node:child_process";
 import { LATEST_VERSION } from "../api/version.ts";
 import { checkMemberOptions } from "../cluster/control-plane/machines/membership.ts";
+import type { NodeFacts } from "../cluster/doctor/node-facts.ts";
+import { preflight } from "../cluster/doctor/preflight.ts";
 import { addKubeconfig, checkKubeconfig } from "../cluster/kubeconfig/kubeconfig.ts";
 import { enableRuntimeFs } from "../cluster/machine/runtime-fs.ts";
+import {
+  answers,
+  detach,
+  isReleased,
+  type MainProcess,
+  preloadDetached,
+  redirectErrorsToLog,
+  runAsDetachedChild,
+  runInForeground,
+} from "../cluster/main-process.ts";
 import { LOCAL } from "../cluster/model/bind-address.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
@@ -15,6 +27,7 @@ import { checkNetwork, checkWireGuard, networkSettings } from "../cluster/model/
 import { isRoot } from "../cluster/model/owner.ts";
 import { remedy } from "../cluster/model/remedy.ts";
 import { checkChanges } from "../cluster/model/setting-changes.ts";
+import { checkMayChange, needsRoot } from "../cluster/model/sudo.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { isRootless } from "../cluster/model/user.ts";
@@ -26,25 +39,12 @@ import { setVerbosity } from "../platform/log.ts";
 import { interpretUntilReady } from "../platform/runtime/jit.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { isLinux } from "../platform/system.ts";
-import type { NodeFacts } from "./doctor/node-facts.ts";
-import { preflight } from "./doctor/preflight.ts";
 import { connectKubectl } from "./model/connect-kubectl.ts";
 import { consoleLine } from "./model/console-line.ts";
 import { clusterToStart } from "./model/find-cluster.ts";
 import type { FlagValues } from "./model/flags.ts";
 import { command, parseFlags, UsageError } from "./model/flags.ts";
-import {
-  answers,
-  detach,
-  isReleased,
-  type MainProcess,
-  preloadDetached,
-  redirectErrorsToLog,
-  runAsDetachedChild,
-  runInForeground,
-} from "./model/main-process.ts";
 import { checkLinux } from "./model/needs-linux.ts";
-import { checkMayChange, needsRoot } from "./model/sudo.ts";
 import { checked, flags } from "./up/flags.ts";
 import { checkGates, checkSettings, settingsToStore } from "./up/settings.ts";
 import { upgradeOf, versionHint } from "./up/version.ts";

@@ -2,8 +2,8 @@
 import type { KubeObject } from "../../api/object.ts";
 import { kindNamed, rowsOf } from "../../calico/ctl/kinds.ts";
 import { resource } from "../../client/resources.ts";
+import { columns } from "../../platform/text-table.ts";
 import { bool, choice, command, UsageError } from "../model/flags.ts";
-import { columns } from "../model/text-table.ts";
 import { clusterFlags, openCluster, placeOf } from "./common.ts";
 
 export default command({

@@ -1,10 +1,10 @@
 // `kubun fault list`
 import { ruleOfMessage } from "../../client/fault-rule.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
+import { columns } from "../../platform/text-table.ts";
 import { command } from "../model/flags.ts";
 import { clusterConfig, output } from "../model/shared-flags.ts";
 import { withTestServices } from "../model/test-services.ts";
-import { columns } from "../model/text-table.ts";
 
 export default command({
   name: "fault list",

@@ -4,7 +4,7 @@ import { encodeYaml } from "../../api/codec/yaml.ts";
 import { type Change, Change_Type, type Gap } from "../../client/services.ts";
 import { diffLines, hunks } from "../../platform/diff.ts";
 import { singleLine } from "../../platform/output.ts";
-import { columns } from "../model/text-table.ts";
+import { columns } from "../../platform/text-table.ts";
 import { localTime } from "../model/time.ts";
 
 const MAX_FIELDS = 3;

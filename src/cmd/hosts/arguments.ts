@@ -1,10 +1,10 @@
 // What the commands of `kubun hosts` share.
 import { type ClusterHost, hostCalled, openHosts } from "../../cluster/hosts/hosts.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
+import { needsRoot } from "../../cluster/model/sudo.ts";
 import { isRoot } from "../../cluster/model/user.ts";
 import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
-import { needsRoot } from "../model/sudo.ts";
 
 /** "vm-2,vm-3" as hosts, each once. Throws a UsageError for one that there is not. */
 export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHost[] {

@@ -3,10 +3,10 @@
 import { describeFaults } from "../../cluster/hosts/faults.ts";
 import { readFaults } from "../../cluster/hosts/hosts.ts";
 import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
+import { columns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
-import { columns } from "../model/text-table.ts";
 import { findHosts } from "./arguments.ts";
 
 export default command({

@@ -1,9 +1,9 @@
 // `kubun image list`
 import { listEvery } from "../../cluster/images/nodes.ts";
+import { columns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
-import { columns } from "../model/text-table.ts";
 import { describeTransfers, mib } from "./progress.ts";
 import { openTarget } from "./targets.ts";
 

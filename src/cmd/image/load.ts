@@ -1,9 +1,9 @@
 // `kubun image load`
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { type Program, waysToRun } from "../../cluster/images/builders/program.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { choice, command, UsageError } from "../model/flags.ts";
-import { type Program, waysToRun } from "./builders/program.ts";
 import { checkedName } from "./names.ts";
 import { importAndPrint, spool } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";

@@ -1,8 +1,9 @@
 // `kubun image prune`
+
+import { Buildah } from "../../cluster/images/builders/buildah.ts";
+import { Docker } from "../../cluster/images/builders/docker.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command } from "../model/flags.ts";
-import { Buildah } from "./builders/buildah.ts";
-import { Docker } from "./builders/docker.ts";
 import { openTarget } from "./targets.ts";
 
 export default command({

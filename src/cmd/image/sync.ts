@@ -2,10 +2,10 @@
 import { copyImage } from "../../cluster/images/copy.ts";
 import { importedImages } from "../../cluster/images/imported.ts";
 import { nodeHome } from "../../cluster/model/node-layout.ts";
+import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { isBuiltIn } from "../../runtime/targets/runtime.ts";
 import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
-import { checkMayChange } from "../model/sudo.ts";
 import { openFirstNode, openTarget } from "./targets.ts";
 
 export default command({

@@ -3,13 +3,13 @@ import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PROGRAM } from "../../cluster/service/service.ts";
+import { openrcScript, systemdUnit } from "../../cluster/service/units.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { withConfigFlag } from "../model/flag-file.ts";
 import { services } from "../services.ts";
 import up from "../up.ts";
-import { PROGRAM } from "./service.ts";
 import { flagsIn, settingsText } from "./settings-file.ts";
-import { openrcScript, systemdUnit } from "./units.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-root-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

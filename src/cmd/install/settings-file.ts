@@ -3,10 +3,10 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { at, folderOf, settingsOf } from "../../cluster/service/service.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { withFile } from "../model/flag-file.ts";
 import { type AnyCommand, type Flag, parseFlags } from "../model/flags.ts";
-import { at, folderOf, settingsOf } from "./service.ts";
 
 /** As the flag, with what was written for it in place of its value. */
 function written(flag: Flag<unknown>): Flag<unknown> {

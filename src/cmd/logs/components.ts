@@ -1,6 +1,6 @@
 // Which lines of a cluster's log are a component's. Names are those of `kubun status`
 // and of the commands; a component's parts, and earlier releases, log under other names too.
-import { componentNames } from "../model/component-names.ts";
+import { componentNames } from "../../cluster/model/component-names.ts";
 
 export const components: Readonly<Record<string, readonly string[]>> = {
   "kube-apiserver": ["kube-apiserver"],

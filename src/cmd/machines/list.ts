@@ -1,10 +1,10 @@
 // `kubun machines list`
 import { nodeName } from "../../cluster/model/node-layout.ts";
 import type { ClusterStatus } from "../../cluster/processes/status-socket.ts";
+import { columns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
-import { columns } from "../model/text-table.ts";
 import { runningControlPlane } from "./common.ts";
 
 interface MachineRow {

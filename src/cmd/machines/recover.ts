@@ -4,10 +4,10 @@ import { hasQuorum } from "../../cluster/control-plane/machines/admin.ts";
 import { readMembership } from "../../cluster/control-plane/machines/membership.ts";
 import { BEFORE_RECOVERY, recoverStore } from "../../cluster/control-plane/machines/recover.ts";
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
+import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { endMainProcess } from "../../cluster/processes/supervisor.ts";
 import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { bool, command, UsageError } from "../model/flags.ts";
-import { checkMayChange } from "../model/sudo.ts";
 
 export default command({
   name: "machines recover",

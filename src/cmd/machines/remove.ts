@@ -4,10 +4,10 @@ import { deleteRecord, readRecords } from "../../cluster/control-plane/machines/
 import { removeMember, untilEndpointGone } from "../../cluster/control-plane/machines/removal.ts";
 import { nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
+import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { removeNode } from "../../controllers/nodejoin/removal.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { checkMayChange } from "../model/sudo.ts";
 import { runningControlPlane } from "./common.ts";
 
 export default command({

@@ -8,10 +8,10 @@ import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { isMachineRoot } from "../../cluster/model/owner.ts";
 import { remedy, setSubject, startRemedy, storedCluster } from "../../cluster/model/remedy.ts";
 import { namedDir, parseClusterName } from "../../cluster/model/state-dir.ts";
+import { isUsersCluster } from "../../cluster/model/sudo.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { type Flag, optionalText, UsageError } from "./flags.ts";
 import { dataDir } from "./shared-flags.ts";
-import { isUsersCluster } from "./sudo.ts";
 
 export const clusterName = (help: string): Flag<string | undefined> => ({ ...optionalText("NAME", help), parse: parseClusterName });
 

@@ -6,7 +6,7 @@ import { nearest } from "../../api/options/nearest.ts";
 import { integer, type Option } from "../../api/options/option.ts";
 import { flagsOf, type Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { displayName } from "./component-names.ts";
+import { displayName } from "../../cluster/model/component-names.ts";
 
 export { bool, choice, duration, integer, list, optionalText, text } from "../../api/options/option.ts";
 export { UsageError };

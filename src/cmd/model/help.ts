@@ -1,5 +1,5 @@
 // The text of `--help`.
-import { displayName } from "./component-names.ts";
+import { displayName } from "../../cluster/model/component-names.ts";
 import type { AnyCommand, Flag } from "./flags.ts";
 import { namesOf, type Row } from "./row.ts";
 

@@ -1,7 +1,7 @@
 import { ROOTLESS_VARIABLE } from "../../cluster/model/user.ts";
+import { runForwardingSignals } from "../../cluster/processes/foreground.ts";
 import { openUserNamespace } from "../../cluster/rootless/id-map.ts";
 import { selfCommand } from "../../platform/program.ts";
-import { runForwardingSignals } from "./foreground.ts";
 
 /** Runs a command of kubun that sees the files of a rootless cluster with the owners that its pods see. Resolves with the exit code. */
 export async function runAsMappedRoot(argv: readonly string[]): Promise<number> {

@@ -5,10 +5,10 @@ import { dirname } from "node:path";
 import { repairStore } from "../../cluster/backup/repair.ts";
 import { giveTree, isMachineRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
+import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { DirectoryLocked } from "../../store/wal/lock.ts";
 import { chosenCluster, clusterName, whyMissing } from "../model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "../model/flags.ts";
-import { checkMayChange } from "../model/sudo.ts";
 
 export default command({
   name: "store repair",

@@ -15,13 +15,13 @@ import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { machinesProblem } from "../../cluster/model/cluster-settings.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
+import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { fetchSettings, publishClusterInfo } from "../../cluster/tokens/published.ts";
 import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
 import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
 import { closedChains } from "../../network/firewall/firewall.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, optionalText, text, UsageError } from "../model/flags.ts";
-import { checkMayChange } from "../model/sudo.ts";
 import { openAdmin } from "./api.ts";
 
 /** Milliseconds that the API server has to begin listening on the address, and between checks. */

@@ -2,10 +2,10 @@
 import { CONTROL_PLANE_GROUP } from "../../cluster/control-plane/machines/bundle.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { listTokens } from "../../cluster/tokens/secrets.ts";
+import { columns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
-import { columns } from "../model/text-table.ts";
 import { openAdmin } from "./api.ts";
 
 export default command({

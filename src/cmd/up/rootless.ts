@@ -1,5 +1,8 @@
 // `kubun up` for an ordinary user: creates the namespaces in which that user is root, and runs the same command in them.
 import { closeSync, existsSync, openSync } from "node:fs";
+import { renderChecks } from "../../cluster/doctor/finding.ts";
+import { packagesByRuntime } from "../../cluster/doctor/packages.ts";
+import { gatherRootlessFacts, rootlessProblems } from "../../cluster/doctor/rootless.ts";
 import { freePort } from "../../cluster/machine/free-port.ts";
 import { boundAddress, LOCAL } from "../../cluster/model/bind-address.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
@@ -7,18 +10,15 @@ import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { chooseRuntime } from "../../cluster/model/kept-settings.ts";
 import { nodeHomes } from "../../cluster/model/node-layout.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
+import { needsRoot } from "../../cluster/model/sudo.ts";
 import type { UpOptions } from "../../cluster/model/up-options.ts";
+import { runForwardingSignals } from "../../cluster/processes/foreground.ts";
 import { cancelRestart } from "../../cluster/processes/supervisor.ts";
 import { createNamespaces, hasNamespaces, inNamespaces, removeNamespaces } from "../../cluster/rootless/namespaces.ts";
 import { settle } from "../../cluster/settle.ts";
 import { tryLock } from "../../platform/ffi.ts";
 import { selfCommand } from "../../platform/program.ts";
-import { renderChecks } from "../doctor/finding.ts";
-import { packagesByRuntime } from "../doctor/packages.ts";
-import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
 import { UsageError } from "../model/flags.ts";
-import { runForwardingSignals } from "../model/foreground.ts";
-import { needsRoot } from "../model/sudo.ts";
 
 const USAGE_EXIT_CODE = 2;
 

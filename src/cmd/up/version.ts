@@ -3,11 +3,11 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type KubernetesVersion, LATEST_VERSION, minorOf } from "../../api/version.ts";
 import { readMembership } from "../../cluster/control-plane/machines/membership.ts";
+import { answers } from "../../cluster/main-process.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { checkUpgrade, type PeerVersions, versionOf, versionToFollow } from "../../cluster/model/upgrade.ts";
 import { isRestarting, isSupervised } from "../../cluster/processes/supervisor.ts";
-import { answers } from "../model/main-process.ts";
 
 async function peersOf(dir: DataDir, cluster: ClusterFile): Promise<PeerVersions> {
   if (!readMembership(dir)) return new Map();

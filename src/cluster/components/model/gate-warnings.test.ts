@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { UsageError } from "../../../cmd/model/flags.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
 import { gateWarnings } from "./gate-warnings.ts";
 
 test("a gate that can't be so ends the command, in upstream's words", async () => {

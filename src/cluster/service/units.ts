@@ -1,14 +1,12 @@
 // The texts of systemd's units and OpenRC's scripts.
-import type { Service } from "../model/row.ts";
+import type { Service } from "./service.ts";
 import { folderOf, leavesPrograms, MARK, PROGRAM, settingsOf, unitOf } from "./service.ts";
-
-type Unit = Pick<Service, "name" | "service">;
 
 /** Seconds that a component may take to end. `up` ends the systems that it runs one after another. */
 const STOP = 90;
 
 /** A unit for systemd 232 or later. */
-export function systemdUnit({ name: command, service }: Unit): string {
+export function systemdUnit({ name: command, service }: Service): string {
   return `${MARK}
 # Flags are in ${settingsOf(command)}. For settings of the unit: systemctl edit ${unitOf(command)}
 [Unit]
@@ -38,7 +36,7 @@ WantedBy=multi-user.target
 }
 
 /** A script for OpenRC 0.21 or later, which has supervise-daemon. */
-export function openrcScript({ name: command, service }: Unit): string {
+export function openrcScript({ name: command, service }: Service): string {
   const unit = unitOf(command);
   return `#!/sbin/openrc-run
 ${MARK}

@@ -2,10 +2,10 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, realpathSync } from "node:fs";
 import { basename, join } from "node:path";
+import { UsageError } from "../../api/options/usage-error.ts";
 import { cgroups } from "../../platform/linux/cgroup.ts";
 import { systemDirectories, which } from "../../platform/runtime/which.ts";
 import { runtimeOptions } from "../../runtime/settings.ts";
-import { UsageError } from "../model/flags.ts";
 import { findPackageManager, type ManagerName, type PackageManager } from "./package-managers.ts";
 
 export interface SystemPackage {

@@ -2,13 +2,13 @@
 import { existsSync, statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Family } from "../../api/rules/ip.ts";
-import { isCgroupRootOccupied } from "../../cluster/machine/cgroup-root.ts";
-import { supportsDiskImage } from "../../cluster/machine/runtime-fs.ts";
-import type { DataDir } from "../../cluster/model/data-dir.ts";
-import { isRoot } from "../../cluster/model/owner.ts";
 import { readText } from "../../platform/files.ts";
 import { cgroups, hasController } from "../../platform/linux/cgroup.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { isCgroupRootOccupied } from "../machine/cgroup-root.ts";
+import { supportsDiskImage } from "../machine/runtime-fs.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { isRoot } from "../model/owner.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { installCommand, missingOf, packagesByRuntime } from "./packages.ts";
 import {

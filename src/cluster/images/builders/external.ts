@@ -2,6 +2,7 @@
 
 import { statSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { UsageError } from "../../../api/options/usage-error.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { baseImages } from "../../../runtime/build/base-images.ts";
 import { exclusionsOf } from "../../../runtime/build/exclusions.ts";
@@ -11,7 +12,6 @@ import { parseConfig } from "../../../runtime/images/oci.ts";
 import { historyOf } from "../../../runtime/targets/export.ts";
 import type { ImageTarget } from "../../../runtime/targets/target.ts";
 import { buildah, installPackages } from "../../doctor/packages.ts";
-import { UsageError } from "../../model/flags.ts";
 import { Buildah } from "./buildah.ts";
 import { type BaseImage, type Builder, type BuildRequest, inputsDir } from "./builder.ts";
 import { Docker } from "./docker.ts";

@@ -1,8 +1,8 @@
 // What `kubun image build` needs of a program that builds any Dockerfile.
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { isRoot } from "../../../cluster/model/owner.ts";
 import type { ExportedImage } from "../../../runtime/build/archive.ts";
+import { isRoot } from "../../model/owner.ts";
 
 /** An image that the Dockerfile names. */
 export interface BaseImage {

@@ -1,11 +1,11 @@
 // Whether an ordinary user can run a node on this machine, and what an administrator has to do if not.
 import { accessSync, constants, existsSync } from "node:fs";
-import { chosenParent, controllersOf, hasUserManager, userManagerGroup } from "../../cluster/rootless/delegation.ts";
-import { subordinateIds, userName } from "../../cluster/rootless/id-map.ts";
 import { readText } from "../../platform/files.ts";
 import { cgroupDirs, cgroups } from "../../platform/linux/cgroup.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { chosenParent, controllersOf, hasUserManager, userManagerGroup } from "../rootless/delegation.ts";
+import { subordinateIds, userName } from "../rootless/id-map.ts";
 import { applyRules, type Check, missing, ok, type Rule } from "./finding.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { installCommand, missingOf, type SystemPackage } from "./packages.ts";

@@ -2,12 +2,12 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { normalise } from "../../../api/rules/image-reference.ts";
-import { invokingHome, isRoot, sudoUser } from "../../../cluster/model/owner.ts";
 import { cgroups } from "../../../platform/linux/cgroup.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
 import { hex } from "../../../runtime/images/oci.ts";
+import { invokingHome, isRoot, sudoUser } from "../../model/owner.ts";
 import { type BaseImage, type Builder, type BuildRequest, buildCacheDir, buildFailed, inputsDir } from "./builder.ts";
 import { Program } from "./program.ts";
 

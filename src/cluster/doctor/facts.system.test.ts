@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { DataDir } from "../../cluster/model/data-dir.ts";
 import { lacks } from "../../testing/needs.ts";
+import { DataDir } from "../model/data-dir.ts";
 import { gather } from "./facts.ts";
 
 test.skipIf(lacks("root"))("a data folder that nobody can write to carries no images", async () => {

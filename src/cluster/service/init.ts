@@ -2,9 +2,9 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
+import { UsageError } from "../../api/options/usage-error.ts";
 import { readText } from "../../platform/files.ts";
-import { UsageError } from "../model/flags.ts";
-import type { Service } from "../model/row.ts";
+import type { Service } from "./service.ts";
 import { openrcScript, systemdUnit } from "./units.ts";
 
 export interface Init {

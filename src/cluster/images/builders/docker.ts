@@ -3,11 +3,11 @@ import { randomUUID } from "node:crypto";
 import { chownSync, copyFileSync, createWriteStream, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { giveTree } from "../../../cluster/model/owner.ts";
 import { removeTree } from "../../../platform/remove-tree.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import { unpackArchive } from "../../../runtime/images/archive.ts";
 import { hex, type Index } from "../../../runtime/images/oci.ts";
+import { giveTree } from "../../model/owner.ts";
 import { type BaseImage, type Builder, type BuildRequest, buildCacheDir, buildFailed, inputsDir } from "./builder.ts";
 import { type Program, waysToRun } from "./program.ts";
 

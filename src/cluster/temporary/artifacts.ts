@@ -11,8 +11,8 @@ import { defaultConfig } from "../../client/kubeconfig.ts";
 import { builtin, pods } from "../../client/resources.ts";
 import { connectServices } from "../../client/services.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
-import { giveTree, makeDirectories, sudoUser } from "../../cluster/model/owner.ts";
-import { columns } from "../model/text-table.ts";
+import { columns } from "../../platform/text-table.ts";
+import { giveTree, makeDirectories, sudoUser } from "../model/owner.ts";
 import type { Started } from "./protocol.ts";
 
 /** Milliseconds. A cluster that has stopped responding may be why the command failed. */

@@ -1,7 +1,7 @@
 // Runs a program as the user who ran sudo.
 import { existsSync } from "node:fs";
-import { invokingHome, type Owner } from "../../cluster/model/user.ts";
 import { parentOf, procFile } from "../../platform/process-table.ts";
+import { invokingHome, type Owner } from "./user.ts";
 
 /** The words in front of the program. */
 export const becomeUser = ({ uid, gid }: Owner): string[] => ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--init-groups", "--"];

@@ -1,4 +1,4 @@
-import { singleLine } from "../../platform/output.ts";
+import { singleLine } from "./output.ts";
 /** Rows of the same length, as columns for a terminal. */
 export function columns(table: string[][]): string {
   const rows = table.map((row) => row.map(singleLine));

@@ -2,8 +2,14 @@
 // below another root they are looked for with `at`.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { SYSTEM_STATE_DIR } from "../../cluster/model/state-dir.ts";
-import type { Service } from "../model/row.ts";
+import { SYSTEM_STATE_DIR } from "../model/state-dir.ts";
+
+/** A command that can run as a service. */
+export interface Service {
+  readonly name: string;
+  /** The description of its unit. */
+  readonly service: string;
+}
 
 /** Begins every file that `install` makes for an init system: all others are the user's. */
 export const MARK = "# Made by 'kubun install', which writes it anew; 'kubun uninstall' removes it."; // wording-ignore: installed files have it

@@ -1,6 +1,7 @@
 // What `up` does before it starts a node.
-import type { DataDir } from "../../cluster/model/data-dir.ts";
-import { UsageError } from "../model/flags.ts";
+
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { DataDir } from "../model/data-dir.ts";
 import { applyRules, canStart, renderChecks } from "./finding.ts";
 import { nodeRules } from "./node-checks.ts";
 import { gatherNodeFacts, type NodeFacts, type NodeNeeds } from "./node-facts.ts";

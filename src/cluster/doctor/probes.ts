@@ -3,7 +3,6 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Family } from "../../api/rules/ip.ts";
 import { policyBase } from "../../calico/felix/rules/base.ts";
-import { PROBE_PREFIX } from "../../cluster/model/data-dir.ts";
 import { Nft } from "../../network/nft.ts";
 import { type NftBase, NftTable } from "../../network/table.ts";
 import { createCgroup, removeCgroup } from "../../platform/linux/cgroup.ts";
@@ -11,6 +10,7 @@ import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { needsChainPerService, proxyBase } from "../../proxy/table.ts";
 import { findOciRuntime } from "../../runtime/oci/runtime.ts";
+import { PROBE_PREFIX } from "../model/data-dir.ts";
 
 /** Milliseconds after which a program counts as hung. */
 const TIMEOUT = 60_000;

@@ -1,9 +1,9 @@
 // Runs Docker, Podman and Buildah, as this user or as the one who called sudo.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { type Owner, sudoUser } from "../../../cluster/model/owner.ts";
 import { run } from "../../../platform/process.ts";
 import { which } from "../../../platform/runtime/which.ts";
+import { type Owner, sudoUser } from "../../model/owner.ts";
 import { becomeUser, loginVariables } from "../../model/sudo-user.ts";
 
 /** Milliseconds that a daemon has to answer a question. */

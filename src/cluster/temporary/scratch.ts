@@ -2,10 +2,10 @@
 import { closeSync, existsSync, lstatSync, mkdtempSync, openSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Access, shareOpenFile, sudoUser } from "../../cluster/model/owner.ts";
 import { tryLock } from "../../platform/ffi.ts";
 import { run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
+import { Access, shareOpenFile, sudoUser } from "../model/owner.ts";
 
 const PREFIX = "kubun-run-";
 

@@ -1,9 +1,9 @@
 // How a command that needs root tells the user to run it again.
 
-import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { isMachineRoot, isRoot } from "../../cluster/model/owner.ts";
-import { commandLine, currentSubject, runsAsRoot, selectorOf, storedCluster } from "../../cluster/model/remedy.ts";
-import { UsageError } from "./flags.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { ClusterFile } from "./cluster-file.ts";
+import { isMachineRoot, isRoot } from "./owner.ts";
+import { commandLine, currentSubject, runsAsRoot, selectorOf, storedCluster } from "./remedy.ts";
 import { nameLength, typedWords } from "./typed-words.ts";
 
 /** What the user typed, with the cluster that it was taken to mean. */

@@ -10,7 +10,7 @@ test("a process that was spawned before its data directory existed logs there", 
     const file = join(dir, "kubun.log");
     const script = `
       import { openSync } from "node:fs";
-      import { logger } from "../../platform/log.ts";
+      import { logger } from "../platform/log.ts";
       import { redirectErrorsToLog } from "./main-process.ts";
       redirectErrorsToLog({ openLog: () => openSync(${JSON.stringify(file)}, "a") });
       logger("kube-apiserver").warn("A warning");
