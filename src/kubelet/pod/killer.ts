@@ -116,19 +116,17 @@ export async function killContainers(ctx: KillContext, pod: coreV1.Pod, rt: Runt
   await Promise.all(kills);
 }
 
-/** Stops all of a pod's containers, then its sandboxes. */
+/** Stops all of a pod's containers, then all its sandboxes: one that is not ready, as after a reboot, may still hold its IP. */
 export async function killPod(ctx: KillContext, pod: coreV1.Pod, rt: RuntimePod, grace: Grace): Promise<void> {
   await killContainers(ctx, pod, rt, grace);
   await Promise.all(
-    rt.sandboxes
-      .filter((s) => s.ready || s === rt.sandboxes[0])
-      .map(async (s) => {
-        try {
-          await ctx.cri.runtime.stopPodSandbox({ podSandboxId: s.id });
-        } catch (error) {
-          if (!isRpcNotFound(error)) throw error;
-        }
-      }),
+    rt.sandboxes.map(async (s) => {
+      try {
+        await ctx.cri.runtime.stopPodSandbox({ podSandboxId: s.id });
+      } catch (error) {
+        if (!isRpcNotFound(error)) throw error;
+      }
+    }),
   );
 }
 

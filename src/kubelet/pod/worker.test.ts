@@ -135,3 +135,32 @@ test("a container that is being replaced is shown as ended only if that takes lo
     jest.useRealTimers();
   }
 });
+
+test("after a reboot, every old sandbox is stopped before a new one is created", async () => {
+  const { context } = troubledNode();
+  const rt = runtimePod([sandbox({ id: "s1", attempt: 1, ready: false }), sandbox({ id: "s0", ready: false })], []);
+  const stopped: string[] = [];
+  const stoppedAtCreation = Promise.withResolvers<string[]>();
+  const nothing = async (): Promise<void> => {};
+  Object.assign(context, {
+    pleg: { get: () => rt, refresh: async () => rt },
+    images: { ensure: nothing },
+    starts: { add() {} },
+    volumes: { podDir: () => dir, renewal() {} },
+    claims: { prepare: nothing },
+    cgroups: { account: nothing, create: nothing },
+    statuses: { set() {} },
+    node: { ...context.node, users: { of() {} } },
+  });
+  Object.assign(context.cri.runtime, {
+    stopPodSandbox: async ({ podSandboxId }: { podSandboxId: string }) => stopped.push(podSandboxId),
+    runPodSandbox: () => new Promise(() => stoppedAtCreation.resolve([...stopped])),
+  });
+  const worker = new PodWorker(context, makePod(), () => {});
+  try {
+    worker.wake();
+    expect(await stoppedAtCreation.promise).toEqual(["s1", "s0"]);
+  } finally {
+    await worker.stop();
+  }
+});

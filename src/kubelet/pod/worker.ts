@@ -398,11 +398,9 @@ export class PodWorker {
       if (rt.sandboxes.length > 0 || rt.containers.some(isLive)) {
         if (actions.createSandbox && actions.sandboxId)
           recorder(ctx, pod)("Normal", "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.");
-        if (rt.sandboxes.some((s) => s.ready) || rt.containers.some(isLive)) {
-          await this.#kill(gracePeriod(pod), (grace) => killPod(ctx, pod, rt, grace));
-          rt = await ctx.pleg.refresh(this.uid);
-          acted = true;
-        }
+        acted = rt.sandboxes.some((s) => s.ready) || rt.containers.some(isLive);
+        await this.#kill(gracePeriod(pod), (grace) => killPod(ctx, pod, rt, grace));
+        rt = await ctx.pleg.refresh(this.uid);
       }
       if (!actions.createSandbox) {
         this.publish();
