@@ -1,11 +1,11 @@
 // What the apiserver keeps in the cluster while it runs, and how soon it sees that it is gone.
 
-import { setTimeout as delay } from "node:timers/promises";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import type { Network } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { logger } from "../platform/log.ts";
+import { waitAtMost } from "../platform/wait.ts";
 import { hostPortOf, type PeerAddress, PeerLease } from "./aggregation/peer-lease.ts";
 import { authenticationConfig } from "./aggregation/trust.ts";
 import { keepSystemObjects, namespaces } from "./bootstrap.ts";
@@ -94,6 +94,6 @@ export class OwnObjects {
     const left = leave().catch((error: unknown) =>
       log.warn("Failed to release the API server identity lease; it will expire", { err: error as Error }),
     );
-    await Promise.race([left, delay(RELEASE)]);
+    await waitAtMost(left, RELEASE);
   }
 }

@@ -7,6 +7,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { ComponentGroup, type Member } from "../platform/component-group.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
+import { waitAtMost } from "../platform/wait.ts";
 import { PolicyStatus } from "./admission/policies/status.ts";
 import { type PeerAddress, peerLeases } from "./aggregation/peer-lease.ts";
 import { remoteServiceOf } from "./aggregation/reach.ts";
@@ -70,7 +71,7 @@ export class ApiServer implements Component {
     await this.#base.start(loop("service allocation", services));
     const written = this.#writers.startTogether(this.#ownWriters());
     // A webhook may run in a pod that cannot start before this server is ready.
-    await (hasWebhooks(registry.resources) ? Promise.race([written, delay(WEBHOOK_WAIT)]) : written);
+    await (hasWebhooks(registry.resources) ? waitAtMost(written, WEBHOOK_WAIT) : written);
     await this.#writers.startTogether([
       loop("APIService availability", availability),
       loop("APIService registration", new Registration(registry)),

@@ -6,6 +6,7 @@ import type * as authorizationV1 from "../api/gen/authorization/v1.ts";
 import { duration, lenient } from "../api/options/option.ts";
 import type { Settings } from "../api/options/settings.ts";
 import { subjectOf } from "../platform/crypto/x509/subject.ts";
+import { LruCache } from "../platform/lru-cache.ts";
 import type { Peer } from "../rpc/model/peer.ts";
 import type { ApiTransport } from "./transport.ts";
 
@@ -37,7 +38,7 @@ export class DelegatedAuth {
   readonly #transport: ApiTransport;
   readonly #tokenReviews: ApiTransport;
   readonly #settings: CacheSettings;
-  readonly #decisions = new Map<string, { allowed: boolean; until: number }>();
+  readonly #decisions = new LruCache<boolean>(MAX_DECISIONS);
 
   constructor(transport: ApiTransport, settings: CacheSettings, tokenReviews: ApiTransport = transport) {
     this.#settings = settings;
@@ -76,7 +77,7 @@ export class DelegatedAuth {
     if (user.groups.includes("system:masters")) return true;
     const key = JSON.stringify([user, access]);
     const known = this.#decisions.get(key);
-    if (known && known.until > performance.now()) return known.allowed;
+    if (known !== undefined) return known;
     const review = await this.#transport.create<authorizationV1.SubjectAccessReview>(
       { group: "authorization.k8s.io", version: "v1", resource: "subjectaccessreviews" },
       {
@@ -87,9 +88,7 @@ export class DelegatedAuth {
       },
     );
     const allowed = review.status?.allowed ?? false;
-    if (this.#decisions.size >= MAX_DECISIONS) this.#decisions.clear();
     const { authorizationWebhookCacheAuthorizedTtl: ifAllowed, authorizationWebhookCacheUnauthorizedTtl: ifDenied } = this.#settings;
-    this.#decisions.set(key, { allowed, until: performance.now() + (allowed ? ifAllowed : ifDenied) });
-    return allowed;
+    return this.#decisions.set(key, allowed, allowed ? ifAllowed : ifDenied);
   }
 }

@@ -1,9 +1,9 @@
 // The members of a store as one: calls go to one of them, and on to the next
 // when it can't be reached.
 
+import { Backoff } from "../platform/backoff.ts";
 import { type Channel, connect } from "../rpc/client.ts";
 import { type Address, Code, RpcError, type TlsClientOptions } from "../rpc/model/types.ts";
-import { Backoff } from "./backoff.ts";
 import { StoreError } from "./etcd.ts";
 import { Login, type StoreUser } from "./etcd-grpc-login.ts";
 

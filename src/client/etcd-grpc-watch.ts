@@ -1,11 +1,11 @@
 // All watches of a client on one stream, which is opened again when it breaks:
 // each watch then goes on with the revision after the last it has seen.
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { Backoff } from "../platform/backoff.ts";
 import { logger } from "../platform/log.ts";
 import { streamWith } from "../rpc/client.ts";
 import { type WatchRequestSchema, type WatchResponse, WatchResponseSchema, Watch as WatchService } from "../rpc/gen/etcd/rpc_pb.ts";
 import { fromBinary } from "../rpc/model/protobuf.ts";
-import { Backoff } from "./backoff.ts";
 import { StoreError, type Watch, type WatchEvent, type WatchHandler, type WatchOptions } from "./etcd.ts";
 import { type Endpoints, isUnreachable, Requests, requireLeader } from "./etcd-grpc-endpoints.ts";
 import { storeError, watchEvent } from "./etcd-grpc-messages.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
+import { SimulatedClock } from "../platform/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
-import { SimulatedClock } from "./clock.ts";
 import { EventRecorder, SeriesRecorder } from "./events.ts";
 import { coreEvents, events, resource } from "./resources.ts";
 import type { Target } from "./transport.ts";

@@ -8,12 +8,12 @@ import type { GroupVersionKind, KubeObject } from "../api/object.ts";
 import { apiVersion } from "../api/object.ts";
 import { microTimestamp, timestamp } from "../api/rules/time.ts";
 import { isNotFound, StatusError } from "../api/status.ts";
+import { type Clock, realClock, wait } from "../platform/clock.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import { type Clock, realClock, wait } from "./clock.ts";
-import { Recent } from "./recent.ts";
+import { LruCache } from "../platform/lru-cache.ts";
+import { TokenBucket } from "../platform/token-bucket.ts";
 import { coreEvents, events } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
-import { BucketLimiter } from "./workqueue.ts";
 
 export type EventType = "Normal" | "Warning";
 
@@ -152,6 +152,7 @@ function laneOf(id: string): number {
 /** Distinct messages of one reason about one object after which they become one event. */
 const AGGREGATE_AFTER = 10;
 const AGGREGATE_INTERVAL = 600_000;
+const CACHE_SIZE = 4096;
 /** Milliseconds that the apiserver keeps an event which nothing changes. */
 const EVENT_LIFETIME = 3_600_000;
 
@@ -164,10 +165,9 @@ interface Written {
 
 /** Records core v1 events, with client-go's correlator: spam filter, aggregation, count. */
 export class EventRecorder extends Writer implements EventSink {
-  /** Two hours fill a bucket again. */
-  readonly #spam = new Recent<BucketLimiter>(2 * 3_600_000, this.clock);
-  readonly #groups = new Recent<Set<string>>(AGGREGATE_INTERVAL, this.clock);
-  readonly #written = new Recent<Written>(EVENT_LIFETIME, this.clock);
+  readonly #spam = new LruCache<TokenBucket>(CACHE_SIZE, () => this.clock.now());
+  readonly #groups = new LruCache<Set<string>>(CACHE_SIZE, () => this.clock.now());
+  readonly #written = new LruCache<Written>(CACHE_SIZE, () => this.clock.now());
   #sequence = 0n;
 
   event(regarding: coreV1.ObjectReference, type: EventType, reason: string, message: string, details: EventDetails = {}): void {
@@ -175,19 +175,19 @@ export class EventRecorder extends Writer implements EventSink {
     const { component, host } = this.options;
     const about = [component, host, regarding.kind, regarding.namespace, regarding.name, regarding.uid, regarding.apiVersion].join("\0");
 
-    const bucket = this.#spam.get(about) ?? new BucketLimiter(1 / 300, 25, this.clock);
-    this.#spam.set(about, bucket);
+    // After two hours a bucket is nearly full again, and can be dropped.
+    const bucket = this.#spam.set(about, this.#spam.get(about) ?? new TokenBucket(1 / 300, 25), 2 * 3_600_000);
 
     const group = [about, type, reason].join("\0");
     const messages = this.#groups.get(group) ?? new Set<string>();
     messages.add(message);
-    this.#groups.set(group, messages);
+    this.#groups.set(group, messages, AGGREGATE_INTERVAL);
     const combined = messages.size > AGGREGATE_AFTER;
     if (combined) messages.delete(messages.values().next().value!);
     const text = combined ? `(combined from similar events): ${message}` : message;
     const key = combined ? group : [group, regarding.fieldPath, message].join("\0");
 
-    if (!bucket.tryTake()) return;
+    if (!bucket.tryTake(this.clock.elapsed())) return;
     const time = timestamp(now);
     const namespace = regarding.namespace ?? "default";
     const name = `${regarding.name}.${(BigInt(now) * 1_000_000n + (this.#sequence++ % 1_000_000n)).toString(16)}`;
@@ -197,7 +197,7 @@ export class EventRecorder extends Writer implements EventSink {
         try {
           const patch = { count: before.count + 1, lastTimestamp: time, message: text };
           await this.transport.patch({ ...coreEvents, namespace: before.namespace, name: before.name }, "strategic", patch);
-          this.#written.set(key, { ...before, count: before.count + 1 });
+          this.#written.set(key, { ...before, count: before.count + 1 }, EVENT_LIFETIME);
           return;
         } catch (error) {
           if (!isNotFound(error)) throw error;
@@ -220,7 +220,7 @@ export class EventRecorder extends Writer implements EventSink {
         reportingInstance: host ?? "",
       };
       await this.transport.create({ ...coreEvents, namespace }, event);
-      this.#written.set(key, { name, namespace, count: 1, first: time });
+      this.#written.set(key, { name, namespace, count: 1, first: time }, EVENT_LIFETIME);
     });
   }
 }
@@ -230,7 +230,7 @@ const SERIES_END = 360_000;
 
 /** Records events.k8s.io/v1 events; what repeats becomes a series. */
 export class SeriesRecorder extends Writer implements EventSink {
-  readonly #written = new Recent<{ name: string; namespace: string; count: number; last: number }>(SERIES_END, this.clock);
+  readonly #written = new LruCache<{ name: string; namespace: string; count: number; last: number }>(CACHE_SIZE, () => this.clock.now());
   #sequence = 0n;
 
   event(regarding: coreV1.ObjectReference, type: EventType, reason: string, note: string, details: EventDetails = {}): void {
@@ -249,7 +249,7 @@ export class SeriesRecorder extends Writer implements EventSink {
         try {
           const patch = { series: { count, lastObservedTime: microTimestamp(now) } };
           await this.transport.patch({ ...events, namespace: before.namespace, name: before.name }, "merge", patch);
-          this.#written.set(key, { ...before, count, last: now });
+          this.#written.set(key, { ...before, count, last: now }, SERIES_END);
           return;
         } catch (error) {
           if (!isNotFound(error)) throw error;
@@ -270,7 +270,7 @@ export class SeriesRecorder extends Writer implements EventSink {
         type,
       };
       await this.transport.create({ ...events, namespace }, event);
-      this.#written.set(key, { name, namespace, count: 1, last: now });
+      this.#written.set(key, { name, namespace, count: 1, last: now }, SERIES_END);
     });
   }
 }

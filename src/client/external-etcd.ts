@@ -1,10 +1,10 @@
 // The store of others, as the commands that use one see it.
 
 import { readFileSync } from "node:fs";
-import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../api/options/usage-error.ts";
 import { StatusError } from "../api/status.ts";
 import { logger } from "../platform/log.ts";
+import { retry } from "../platform/wait.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
 import { type StoreClient, StoreError } from "./etcd.ts";
 
@@ -39,20 +39,15 @@ export const askStore = (store: StoreClient) => store.range(Uint8Array.of(0), { 
  * @throws Error with the store's last words after a minute
  */
 export async function storeThere(store: StoreClient, ended: Promise<void>): Promise<boolean> {
-  const deadline = performance.now() + PATIENCE;
-  for (;;) {
-    const outcome = await Promise.race([
-      ended.then(() => "ended" as const),
-      askStore(store).then(
-        () => "there" as const,
-        (error: Error) => error,
-      ),
-    ]);
-    if (outcome === "there" || outcome === "ended") return outcome === "there";
-    if (performance.now() > deadline) throw new Error(`error waiting for etcd connection: ${outcome.message}`);
-    logger("kube-apiserver").warn("Waiting for etcd connection", { err: outcome.message });
-    if ((await Promise.race([ended.then(() => true), delay(INTERVAL)])) === true) return false;
-  }
+  const stop = new AbortController();
+  void ended.then(() => stop.abort());
+  const read = () =>
+    askStore(store).catch((error: Error) => {
+      logger("kube-apiserver").warn("Waiting for etcd connection", { err: error.message });
+      throw new Error(`error waiting for etcd connection: ${error.message}`);
+    });
+  await Promise.race([ended, retry(read, { interval: INTERVAL, timeout: PATIENCE, signal: stop.signal })]);
+  return !stop.signal.aborted;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import { SimulatedClock } from "../platform/clock.ts";
 import { until } from "../testing/until.ts";
-import { SimulatedClock } from "./clock.ts";
 import { ServerPool } from "./failover.ts";
 import { HttpTransport } from "./http.ts";
 import { configMaps } from "./resources.ts";

@@ -2,9 +2,9 @@
 // one watch for each collection, shared by all who want to know of it.
 import type { GroupVersionResource, KubeObject } from "../api/object.ts";
 import { isForbidden, isGone, isNotFound, isReason, StatusError } from "../api/status.ts";
+import { Backoff, reflectorBackoff } from "../platform/backoff.ts";
+import { type Clock, realClock } from "../platform/clock.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import { Backoff, reflectorBackoff } from "./backoff.ts";
-import { type Clock, realClock } from "./clock.ts";
 import { keyOf } from "./resources.ts";
 import { waitToRetry } from "./retry-now.ts";
 import { type IndexFunction, type Lister, Store } from "./store.ts";

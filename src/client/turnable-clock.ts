@@ -1,6 +1,6 @@
 // Time that passes by itself, and that a test can turn forward.
 import { setImmediate } from "node:timers/promises";
-import { type Clock, realClock, type Timer } from "./clock.ts";
+import { type Clock, realClock, type Timer } from "../platform/clock.ts";
 
 interface Waiting {
   readonly due: number;

@@ -1,8 +1,10 @@
 // The work queue of controllers (k8s.io/client-go/util/workqueue): a key waits
 // at most once, is never worked on twice at a time, and failures come back later.
 import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
+import { backoffDelay } from "../platform/backoff.ts";
+import { type Clock, realClock, type Timer } from "../platform/clock.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import { type Clock, realClock, type Timer } from "./clock.ts";
+import { TokenBucket } from "../platform/token-bucket.ts";
 
 export interface RateLimiter {
   /** Milliseconds that this key should wait now. */
@@ -21,7 +23,7 @@ export class ExponentialLimiter implements RateLimiter {
   when(key: string): number {
     const n = this.#failures.get(key) ?? 0;
     this.#failures.set(key, n + 1);
-    return Math.min(this.max, this.base * 2 ** n);
+    return backoffDelay({ initial: this.base, max: this.max }, n);
   }
   forget(key: string): void {
     this.#failures.delete(key);
@@ -34,31 +36,13 @@ export class ExponentialLimiter implements RateLimiter {
 /** A token bucket over all keys: `qps` tokens a second, `burst` at most. */
 export class BucketLimiter implements RateLimiter {
   readonly #clock: Clock;
-  #tokens: number;
-  #at: number;
-  constructor(
-    readonly qps = 10,
-    readonly burst = 100,
-    clock: Clock = realClock,
-  ) {
+  readonly #bucket: TokenBucket;
+  constructor(qps: number, burst: number, clock: Clock) {
     this.#clock = clock;
-    this.#tokens = burst;
-    this.#at = clock.elapsed();
+    this.#bucket = new TokenBucket(qps, burst);
   }
   when(): number {
-    const now = this.#clock.elapsed();
-    this.#tokens = Math.min(this.burst, this.#tokens + ((now - this.#at) / 1000) * this.qps) - 1;
-    this.#at = now;
-    return this.#tokens >= 0 ? 0 : (-this.#tokens / this.qps) * 1000;
-  }
-  /** Takes a token if there is one. */
-  tryTake(): boolean {
-    const now = this.#clock.elapsed();
-    this.#tokens = Math.min(this.burst, this.#tokens + ((now - this.#at) / 1000) * this.qps);
-    this.#at = now;
-    if (this.#tokens < 1) return false;
-    this.#tokens--;
-    return true;
+    return this.#bucket.reserve(this.#clock.elapsed());
   }
   forget(): void {}
   requeues(): number {

@@ -2,8 +2,8 @@
 
 import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
-import { realClock } from "../client/clock.ts";
 import { bridgeName } from "../network/bridge.ts";
+import { realClock } from "../platform/clock.ts";
 import { tryLock } from "../platform/ffi.ts";
 import { logger, watchProblems } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";

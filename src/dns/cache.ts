@@ -1,4 +1,6 @@
 // Caches upstream responses, with negative caching (RFC 2308) and serve-stale (RFC 8767). Callers pass the time, in milliseconds.
+
+import { LruCache } from "../platform/lru-cache.ts";
 import { type CacheConfig, isWithin } from "./model/config.ts";
 import { Rcode, RecordType, type ScannedRecord, scan, u32, withoutOpt } from "./wire.ts";
 
@@ -30,11 +32,13 @@ export function defaultCacheConfig(ttl: number): CacheConfig {
 export class AnswerCache {
   readonly #config: CacheConfig;
   /** As in CoreDNS, "denial" covers NXDOMAIN and NODATA. */
-  readonly #success = new Map<string, CacheEntry>();
-  readonly #denial = new Map<string, CacheEntry>();
+  readonly #success: LruCache<CacheEntry>;
+  readonly #denial: LruCache<CacheEntry>;
 
   constructor(config: CacheConfig) {
     this.#config = config;
+    this.#success = new LruCache(config.success.capacity);
+    this.#denial = new LruCache(config.denial.capacity);
   }
 
   get size(): number {
@@ -67,7 +71,7 @@ export class AnswerCache {
   /** Expires all entries. They can still be served as stale. */
   expire(now: number): void {
     for (const entries of [this.#success, this.#denial])
-      for (const [key, entry] of entries) if (entry.expires > now) entries.set(key, { ...entry, expires: now });
+      for (const [key, entry] of entries.entries()) if (entry.expires > now) entries.set(key, { ...entry, expires: now });
   }
 
   /** Builds the entry for a response, and stores it if it is cacheable. Throws a WireError if it is malformed. */
@@ -87,9 +91,7 @@ export class AnswerCache {
     const hasStale = failed && this.get(key, now, true) !== undefined;
     if (seconds > 0 && capacity > 0 && !truncated && !hasStale && !isWithin(name, except)) {
       for (const entries of [this.#success, this.#denial]) entries.delete(key);
-      const entries = negative ? this.#denial : this.#success;
-      entries.set(key, entry);
-      if (entries.size > capacity) entries.delete(entries.keys().next().value!);
+      (negative ? this.#denial : this.#success).set(key, entry);
     }
     return entry;
   }

@@ -1,6 +1,7 @@
 // The forward and cache plugins: sends queries to upstream servers, merges identical concurrent queries, and serves
 // stale responses while the servers are down.
 import type { Logger } from "../platform/log.ts";
+import { waitAtMost } from "../platform/wait.ts";
 import { AnswerCache, type CacheEntry } from "./cache.ts";
 import { exchange, type Question } from "./exchange.ts";
 import type { Metrics } from "./metrics.ts";
@@ -81,7 +82,7 @@ export class Forwarder {
     // If all upstream servers are down, serve the stale entry at once. The query still refreshes it.
     const timeout = this.#upstreams.allDown() ? 0 : (cache.stale?.clientTimeout ?? 0);
     if (timeout === 0) return this.#serveStale(stale);
-    const answer = await Promise.race([pending, ...(timeout === Number.POSITIVE_INFINITY ? [] : [sleep(timeout)])]);
+    const answer = await waitAtMost(pending, timeout);
     return answer && !isFailure(answer) ? { cached: answer, stale: false, hit: false } : this.#serveStale(stale);
   }
 
@@ -133,4 +134,3 @@ const isFailure = (cached: CacheEntry) => {
   const rcode = cached.message[3]! & 15;
   return rcode !== Rcode.NOERROR && rcode !== Rcode.NXDOMAIN;
 };
-const sleep = (ms: number) => new Promise<undefined>((resolve) => setTimeout(resolve, ms));

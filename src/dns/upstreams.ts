@@ -1,4 +1,6 @@
 // Tracks the health of upstream servers, orders them by policy, and detects forwarding loops.
+
+import { backoffDelay } from "../platform/backoff.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { exchange } from "./exchange.ts";
 import type { ForwardConfig } from "./model/config.ts";
@@ -17,8 +19,7 @@ export interface UpstreamsOptions {
 }
 
 /** Milliseconds between health checks of a failing server. */
-const INITIAL_BACKOFF = 500;
-const MAX_BACKOFF = 15_000;
+const failureBackoff = { initial: 500, max: 15_000 };
 /** Milliseconds. */
 const PROBE_TIMEOUT = 2000;
 
@@ -123,7 +124,7 @@ export class Upstreams {
   }
 
   #backOff(health: Health): void {
-    const delay = health.loops ? MAX_BACKOFF : Math.min(MAX_BACKOFF, INITIAL_BACKOFF * 2 ** (health.failures - 1));
+    const delay = health.loops ? failureBackoff.max : backoffDelay(failureBackoff, health.failures - 1);
     health.until = this.#options.now() + delay;
   }
 

@@ -2,9 +2,9 @@
 // to other hosts in line with their leases.
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { formatNetwork, type Network } from "../api/rules/ip.ts";
-import { type Clock, realClock, wait } from "../client/clock.ts";
 import { Resync } from "../network/resync.ts";
 import { StaticTables } from "../network/static-tables.ts";
+import { type Clock, realClock, wait } from "../platform/clock.ts";
 import type { Component } from "../platform/component.ts";
 import { endLostConnections } from "../platform/linux/lost-connections.ts";
 import { type Logger, logger } from "../platform/log.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { create } from "@bufbuild/protobuf";
 import { FeatureGates } from "../api/features/gates.ts";
-import { SimulatedClock } from "../client/clock.ts";
+import { SimulatedClock } from "../platform/clock.ts";
 import { logger } from "../platform/log.ts";
 import { DeviceHealthSchema, DRAResourceHealth, HealthStatus } from "../rpc/gen/kubelet/dra_health_pb.ts";
 import { DRAResourceHealth as OlderHealth } from "../rpc/gen/kubelet/dra_health_v1alpha1_pb.ts";

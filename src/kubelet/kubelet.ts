@@ -21,6 +21,7 @@ import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { logger } from "../platform/log.ts";
 import type { Histogram } from "../platform/metrics.ts";
 import { realPath } from "../platform/real-path.ts";
+import { retry } from "../platform/wait.ts";
 import type { RpcListener } from "../rpc/server.ts";
 import { DeviceDrivers } from "./claims/drivers.ts";
 import { ObjectCache } from "./config/objects.ts";
@@ -392,20 +393,14 @@ export class Kubelet implements Component {
   async #connect() {
     const streamsLists = gatesOf(this.#options).enabled("CRIListStreaming");
     const cri = await dial(this.#options.containerRuntimeEndpoint, { streamsLists });
-    const deadline = Date.now() + DIAL_TIMEOUT;
-    for (;;) {
-      try {
-        const version = await cri.runtime.version({ version: "0.1.0" }, { timeout: 2000 });
-        return [cri, version] as const;
-      } catch (error) {
-        this.#runtimeTrouble = rpcMessage(error);
-        if (this.#stopped || Date.now() > deadline)
-          throw new Error(`the container runtime at ${this.#options.containerRuntimeEndpoint} is not responding: ${rpcMessage(error)}`, {
-            cause: error,
-          });
-        await new Promise((resolve) => setTimeout(resolve, DIAL_PERIOD));
-      }
-    }
+    const version = () =>
+      cri.runtime.version({ version: "0.1.0" }, { timeout: 2000 }).catch((cause: unknown) => {
+        this.#runtimeTrouble = rpcMessage(cause);
+        throw new Error(`the container runtime at ${this.#options.containerRuntimeEndpoint} is not responding: ${rpcMessage(cause)}`, {
+          cause,
+        });
+      });
+    return [cri, await retry(version, { interval: DIAL_PERIOD, timeout: DIAL_TIMEOUT, isRetriable: () => !this.#stopped })] as const;
   }
 
   #runtimeState(text: string | undefined): void {

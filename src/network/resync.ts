@@ -1,5 +1,5 @@
 // Schedules the syncs that repair drift in the kernel.
-import { type Clock, wait } from "../client/clock.ts";
+import { type Clock, wait } from "../platform/clock.ts";
 
 export interface ResyncOptions {
   clock: Clock;

@@ -1,17 +1,113 @@
-// A clock that is never set and never stands still.
-import { libc, ptr } from "./ffi.ts";
+// Time as an input, so that everything that waits can be run by a test.
 
-const CLOCK_BOOTTIME = 7;
+export interface Timer {
+  cancel(): void;
+}
 
-const time = new BigInt64Array(2);
-let address: ReturnType<typeof ptr> | undefined;
+export interface Clock {
+  /** Milliseconds since the epoch, which jump when the machine's clock is set. */
+  now(): number;
+  /** Milliseconds since some moment, for how long things take: they never jump, and stand still while the machine sleeps. */
+  elapsed(): number;
+  /** Calls `fn` once, `ms` milliseconds from now at the earliest. */
+  after(ms: number, fn: () => void): Timer;
+}
 
-/**
- * Milliseconds since the machine started. Unlike performance.now(), it goes on
- * while the machine sleeps (clock_gettime(2), CLOCK_BOOTTIME).
- */
-export function bootTime(): number {
-  address ??= ptr(time);
-  libc().clock_gettime(CLOCK_BOOTTIME, address);
-  return Number(time[0]) * 1000 + Number(time[1]) / 1e6;
+/** setTimeout fires at once past this many milliseconds (about 24.8 days). */
+const LONGEST = 2 ** 31 - 1;
+
+export const realClock: Clock = {
+  now: () => Date.now(),
+  elapsed: () => performance.now(),
+  after(ms, fn) {
+    let handle: ReturnType<typeof setTimeout>;
+    const due = performance.now() + ms;
+    const arm = (left: number) => {
+      handle = left > LONGEST ? setTimeout(() => arm(due - performance.now()), LONGEST) : setTimeout(fn, Math.max(0, left));
+    };
+    arm(ms);
+    return { cancel: () => clearTimeout(handle) };
+  },
+};
+
+/** A clock that stands still until a test moves it. */
+export class SimulatedClock implements Clock {
+  #now: number;
+  /** How far somebody has set it. */
+  #set = 0;
+  #sequence = 0;
+  #timers: { due: number; sequence: number; fn: () => void }[] = [];
+
+  constructor(start = Date.UTC(2026, 0, 1)) {
+    this.#now = start;
+  }
+
+  now(): number {
+    return this.#now + this.#set;
+  }
+
+  elapsed(): number {
+    return this.#now;
+  }
+
+  /** Sets it forward by `ms`, or back, as an administrator or NTP does: no time passes. */
+  set(ms: number): void {
+    this.#set += ms;
+  }
+
+  after(ms: number, fn: () => void): Timer {
+    const timer = { due: this.#now + Math.max(0, ms), sequence: this.#sequence++, fn };
+    this.#timers.push(timer);
+    return {
+      cancel: () => {
+        const at = this.#timers.indexOf(timer);
+        if (at >= 0) this.#timers.splice(at, 1);
+      },
+    };
+  }
+
+  /** Milliseconds until the next timer is due; undefined without one. */
+  get next(): number | undefined {
+    const due = Math.min(...this.#timers.map((t) => t.due));
+    return Number.isFinite(due) ? due - this.#now : undefined;
+  }
+
+  /** Moves time on by `ms`, running what falls due in order, at its own time. */
+  advance(ms: number): void {
+    const end = this.#now + ms;
+    for (;;) {
+      let first = this.#timers[0];
+      for (const t of this.#timers) if (first && (t.due < first.due || (t.due === first.due && t.sequence < first.sequence))) first = t;
+      if (!first || first.due > end) break;
+      this.#timers.splice(this.#timers.indexOf(first), 1);
+      this.#now = Math.max(this.#now, first.due);
+      first.fn();
+    }
+    this.#now = end;
+  }
+}
+
+/** Resolves after `ms`, or at once when the signal aborts. */
+export function wait(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted) return resolve();
+    const done = () => {
+      timer.cancel();
+      signal?.removeEventListener("abort", done);
+      resolve();
+    };
+    const timer = clock.after(ms, done);
+    signal?.addEventListener("abort", done, { once: true });
+  });
+}
+
+/** Runs `work` with a signal that aborts after `ms`. */
+export async function withDeadline<T>(clock: Clock, ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const timeout = new AbortController();
+  const timer = clock.after(ms, () => timeout.abort(new Error(`timed out after ${ms / 1000}s`)));
+  try {
+    return await work(timeout.signal);
+  } finally {
+    timer.cancel();
+  }
 }

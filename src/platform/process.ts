@@ -5,6 +5,7 @@ import { processInfo } from "./darwin/processes.ts";
 import { procStat } from "./process-table.ts";
 import { runtime } from "./runtime/runtime.ts";
 import { isLinux } from "./system.ts";
+import { pollUntil } from "./wait.ts";
 
 /** A process by pid and start time, which together are unique until the machine boots again. */
 export interface ProcessId {
@@ -47,6 +48,14 @@ export function signal(id: ProcessId, name: NodeJS.Signals | number): boolean {
     if ((error as NodeJS.ErrnoException).code === "ESRCH") return false;
     throw error;
   }
+}
+
+/** Gives the processes `grace` milliseconds to exit, and kills the rest. Resolves when all are gone. */
+export async function killAfter(processes: readonly ProcessId[], grace: number): Promise<void> {
+  const haveExited = (): boolean => !processes.some(alive);
+  await pollUntil(haveExited, { interval: 5, timeout: grace });
+  for (const id of processes) signal(id, "SIGKILL");
+  await pollUntil(haveExited, { interval: 5 });
 }
 
 /**

@@ -9,7 +9,6 @@ import type { FlagValues } from "../api/options/settings.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { serviceOf } from "../api/rules/endpoint-slices.ts";
 import { ZONE_LABEL } from "../api/rules/well-known.ts";
-import { type Clock, realClock, type Timer } from "../client/clock.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { endpointSlices, keyOf, nodes, serviceCidrs, services } from "../client/resources.ts";
@@ -19,11 +18,14 @@ import { Firewall } from "../network/firewall/firewall.ts";
 import { Maglev } from "../network/maglev/maglev.ts";
 import { Nft } from "../network/nft.ts";
 import type { PortClaims } from "../network/port-claims.ts";
+import { backoffDelay } from "../platform/backoff.ts";
+import { type Clock, realClock, type Timer } from "../platform/clock.ts";
 import type { Component } from "../platform/component.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import type { HttpServer } from "../platform/runtime/serve-http.ts";
+import { TokenBucket } from "../platform/token-bucket.ts";
 import { cleanStaleEntries } from "./conntrack.ts";
 import { familySyntax } from "./family.ts";
 import { FamilyTable } from "./family-table.ts";
@@ -82,7 +84,7 @@ export interface ProxyOptions extends Partial<ProxySettings> {
 const DEBOUNCE = 3;
 /** The number of syncs that may ignore the minimum sync period. */
 const BURST = 2;
-const MAX_RETRY_DELAY = 30_000;
+const retryBackoff = { initial: 100, max: 30_000 };
 const LIST_DELAY = 2_000;
 /** Milliseconds between checks of the host's routes. */
 const ROUTE_PERIOD = 1_000;
@@ -113,8 +115,7 @@ export class KubeProxy implements Component, Status {
   readonly #dirty = new Set<string>();
   readonly #removeHandlers: (() => void)[] = [];
   #changedAt: number[] = [];
-  #tokens = BURST;
-  #tokensAt = 0;
+  readonly #syncLimit: TokenBucket;
   #timer: Timer | undefined;
   #resync: Timer | undefined;
   #busy: Promise<void> | undefined;
@@ -136,6 +137,7 @@ export class KubeProxy implements Component, Status {
     const transport = this.metrics.requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(proxyOptions, options), transport };
     this.#clock = options.clock ?? realClock;
+    this.#syncLimit = new TokenBucket(1000 / this.#options.nftablesMinSyncPeriod, BURST);
     this.#log = options.log ?? logger("kube-proxy");
     this.#informers = options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });
     this.#nft = new Nft(options.commandPrefix);
@@ -291,13 +293,9 @@ export class KubeProxy implements Component, Status {
   /** Schedules a sync, subject to the rate limit and to the backoff after failures. */
   #schedule(): void {
     if (this.#timer || this.#busy || this.#stopped) return;
-    const period = this.#options.nftablesMinSyncPeriod;
+    const backoff = this.#failures === 0 ? 0 : backoffDelay(retryBackoff, this.#failures);
     // Use monotonic time, so that setting the clock back does not delay the sync.
-    const now = this.#clock.elapsed();
-    this.#tokens = Math.min(BURST, this.#tokens + (now - this.#tokensAt) / period);
-    this.#tokensAt = now;
-    const backoff = this.#failures === 0 ? 0 : Math.min(MAX_RETRY_DELAY, 100 * 2 ** this.#failures);
-    const delay = Math.max(backoff, this.#tokens >= 1 ? DEBOUNCE : (1 - this.#tokens) * period);
+    const delay = Math.max(backoff, this.#syncLimit.delay(this.#clock.elapsed()) || DEBOUNCE);
     this.#timer = this.#clock.after(delay, () => {
       this.#timer = undefined;
       // The running sync schedules the next one when it ends.
@@ -308,7 +306,7 @@ export class KubeProxy implements Component, Status {
 
   /** Runs one sync, and schedules another if changes arrived meanwhile. */
   async #run(): Promise<void> {
-    this.#tokens--;
+    this.#syncLimit.reserve(this.#clock.elapsed());
     this.#syncCount++;
     this.#busy = this.#syncAndReport();
     await this.#busy;

@@ -3,7 +3,6 @@
 
 import { chmodSync, closeSync, mkdirSync, openSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import type { CniPrograms } from "../network/cni.ts";
 import type { Component } from "../platform/component.ts";
 import { tryLock } from "../platform/ffi.ts";
@@ -13,6 +12,7 @@ import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { logger } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
 import { VERSION } from "../platform/version.ts";
+import { waitAtMost } from "../platform/wait.ts";
 import { createRpcServer, type RpcListener } from "../rpc/server.ts";
 import { InstalledPlugins, type InstalledPluginsOptions } from "./cni/installed-plugins.ts";
 import { Containers } from "./container/containers.ts";
@@ -171,7 +171,7 @@ export class EmbeddedRuntime implements Component {
     running.containers.close();
     running.plugins?.stop();
     await Promise.all([running.listener.close(), running.streaming.stop()]);
-    await Promise.race([running.images.settled(), delay(DISK_PATIENCE, undefined, { ref: false })]);
+    await waitAtMost(running.images.settled(), DISK_PATIENCE);
     rmSync(this.#options.socketPath, { force: true });
     closeSync(running.lock);
   }

@@ -4,7 +4,6 @@
 
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { withDefaults } from "../api/options/settings.ts";
 import type { CniPrograms } from "../network/cni.ts";
 import { IpRoute } from "../network/iproute.ts";
@@ -12,7 +11,7 @@ import { readJson, readText } from "../platform/files.ts";
 import { killCgroup, removeCgroup } from "../platform/linux/cgroup.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
 import { logger } from "../platform/log.ts";
-import { alive, identify, type ProcessId, signal } from "../platform/process.ts";
+import { identify, killAfter, type ProcessId } from "../platform/process.ts";
 import { realPath } from "../platform/real-path.ts";
 import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
 import { loadConfig } from "./cni/config.ts";
@@ -61,13 +60,6 @@ function monitors(paths: layout.RuntimePaths): ProcessId[] {
     if (process && readFileSync(`/proc/${process.pid}/cmdline`, "utf8").includes(id)) found.push(process);
   }
   return found;
-}
-
-async function endMonitors(list: readonly ProcessId[]): Promise<void> {
-  const deadline = Date.now() + CONMON_PATIENCE;
-  while (list.some(alive) && Date.now() < deadline) await delay(5);
-  for (const process of list) signal(process, "SIGKILL");
-  while (list.some(alive)) await delay(5);
 }
 
 /** Without its record a sandbox's plugins can't be called, and the kernel removes the links of a released namespace only some time later. */
@@ -143,7 +135,7 @@ export async function removeAll(given: RemoveAllOptions): Promise<void> {
     const oci = new OciRuntime(set.ociRuntime ?? findOciRuntime(), layout.runcRoot(options));
     await Promise.all(known.map((id) => oci.delete(id)));
   }
-  await endMonitors(conmons);
+  await killAfter(conmons, CONMON_PATIENCE);
   for (const id of [...entries(layout.containers(options)), ...entries(layout.sandboxes(options))]) closeRoot(id);
   const sandboxes = new Set([...entries(layout.sandboxes(options)), ...entries(join(options.runDir, "ns"))]);
   for (const id of entries(layout.sandboxes(options))) await leaveNetwork(options, id, binDirs);

@@ -4,10 +4,10 @@ import { evaluated, evaluationOf } from "../api/rules/deferred-resize.ts";
 import { disruptionTarget } from "../api/rules/pods.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { isConflict, isNotFound } from "../api/status.ts";
-import type { Clock } from "../client/clock.ts";
 import { type EventSink, referenceTo } from "../client/events.ts";
 import { pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import type { Clock } from "../platform/clock.ts";
 import type { Logger } from "../platform/log.ts";
 import type { PodInfo } from "./pod-info.ts";
 

@@ -1,7 +1,7 @@
 // The scheduling queue: activeQ has the pods that are ready, backoffQ those that wait out a backoff, and
 // unschedulablePods those that wait for a cluster event. It has no clock: callers pass the time in milliseconds.
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { Heap } from "./heap.ts";
+import { Heap } from "../platform/heap.ts";
 import { type ClusterEvent, isPodWorthRequeuing } from "./hints.ts";
 import { isResize, type PodInfo } from "./pod-info.ts";
 

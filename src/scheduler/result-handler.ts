@@ -1,7 +1,7 @@
 // Acts on the result of a scheduling cycle: binds the pod, or reports the failure, preempts and requeues.
 import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
-import type { Clock } from "../client/clock.ts";
 import { type EventSink, referenceTo } from "../client/events.ts";
+import type { Clock } from "../platform/clock.ts";
 import type { Logger } from "../platform/log.ts";
 import { Binder, Rejected } from "./binder.ts";
 import type { Cache } from "./cache.ts";

@@ -1,10 +1,10 @@
 // The scheduling loop: pops pods from the queue in batches, runs the scheduling cycle, and starts their bindings.
 import { type Described, describe } from "../api/features/z-pages.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
-import { type Clock, realClock, type Timer } from "../client/clock.ts";
 import { type EventSink, referenceTo, SeriesRecorder } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { type Clock, realClock, type Timer } from "../platform/clock.ts";
 import type { Component } from "../platform/component.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { type Logger, logger } from "../platform/log.ts";

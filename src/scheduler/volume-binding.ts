@@ -1,10 +1,10 @@
 // VolumeBinding's PreBind: binds or provisions a pod's WaitForFirstConsumer PVCs.
 import type * as core from "../api/gen/core/v1.ts";
 import { volumeAnnotations } from "../api/rules/volumes.ts";
-import type { Clock } from "../client/clock.ts";
 import type { Informer } from "../client/informer.ts";
 import { keyOf, persistentVolumeClaims, persistentVolumes } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import type { Clock } from "../platform/clock.ts";
 import type { BindingInfo } from "./volumes.ts";
 
 export class VolumeBinding {

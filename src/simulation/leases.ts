@@ -3,9 +3,9 @@ import type * as coordination from "../api/gen/coordination/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import { microTimestamp } from "../api/rules/time.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
-import type { Clock, Timer } from "../client/clock.ts";
 import { leases } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import type { Clock, Timer } from "../platform/clock.ts";
 import type { Logger } from "../platform/log.ts";
 import { inParallel } from "./parallel.ts";
 

@@ -2,12 +2,12 @@
 import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { isNotFound } from "../api/status.ts";
-import type { Clock } from "../client/clock.ts";
 import { type EventSink, type EventType, referenceTo } from "../client/events.ts";
 import type { Informer } from "../client/informer.ts";
 import { type Collection, keyOf } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { type Outcome, WorkQueue } from "../client/workqueue.ts";
+import type { Clock } from "../platform/clock.ts";
 import type { Logger } from "../platform/log.ts";
 import { collectionOf } from "./kinds.ts";
 import { MAX_REQUESTS } from "./parallel.ts";

@@ -2,6 +2,8 @@
 // is full of them.
 import type * as core from "../../api/gen/core/v1.ts";
 import { tooManyRequests } from "../../api/status.ts";
+import { LruCache } from "../../platform/lru-cache.ts";
+import { TokenBucket } from "../../platform/token-bucket.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import type { MakePlugin } from "./model/admission.ts";
 import type { EventLimit } from "./model/configuration.ts";
@@ -23,23 +25,17 @@ const keys: Readonly<Record<EventLimit["type"], (request: AdmissionRequest) => s
 /** Buckets of tokens: an event takes one, and they fill up again with time. */
 export class Buckets {
   readonly #limit: EventLimit;
-  /** The one that was asked last comes last. */
-  readonly #buckets = new Map<string, { tokens: number; at: number }>();
+  readonly #buckets: LruCache<TokenBucket>;
 
   constructor(limit: EventLimit) {
     this.#limit = limit;
+    this.#buckets = new LruCache(limit.cacheSize || CACHE_SIZE);
   }
 
   /** Whether there was a token left. @param now milliseconds */
   take(key: string, now: number): boolean {
-    const { qps, burst, cacheSize } = this.#limit;
-    const before = this.#buckets.get(key) ?? { tokens: burst, at: now };
-    this.#buckets.delete(key);
-    const tokens = Math.min(burst, before.tokens + ((now - before.at) / 1000) * qps);
-    const isAllowed = tokens >= 1;
-    this.#buckets.set(key, { tokens: isAllowed ? tokens - 1 : tokens, at: now });
-    if (this.#buckets.size > (cacheSize || CACHE_SIZE)) this.#buckets.delete(this.#buckets.keys().next().value!);
-    return isAllowed;
+    const { qps, burst } = this.#limit;
+    return (this.#buckets.get(key) ?? this.#buckets.set(key, new TokenBucket(qps, burst))).tryTake(now);
   }
 }
 

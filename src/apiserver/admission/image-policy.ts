@@ -2,6 +2,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { forbidden } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
+import { LruCache } from "../../platform/lru-cache.ts";
 import type { MakePlugin } from "./model/admission.ts";
 import type { ImagePolicy } from "./model/configuration.ts";
 
@@ -13,16 +14,16 @@ type Verdict = Awaited<ReturnType<ImagePolicy["review"]>>;
 
 export const imagePolicyWebhook: MakePlugin = (_source, _settings, { ImagePolicyWebhook: policy }) => {
   if (!policy) return {};
-  const known = new Map<string, { verdict: Verdict; until: number }>();
+  const cache = new LruCache<Verdict>(MOST_CACHED);
 
   /** Undefined where the webhook can't be asked, and need not be. */
   async function verdictOn(spec: object): Promise<Verdict | undefined> {
     const key = JSON.stringify(spec);
-    const before = known.get(key);
-    if (before && before.until > performance.now()) return before.verdict;
-    let verdict: Verdict;
+    const cached = cache.get(key);
+    if (cached) return cached;
     try {
-      verdict = await policy!.review(spec);
+      const verdict = await policy!.review(spec);
+      return cache.set(key, verdict, verdict.allowed ? policy!.allowTtl : policy!.denyTtl);
     } catch (error) {
       if (!policy!.defaultAllow) throw error;
       log.warn("Failed to call the image policy webhook; allowing the images because defaultAllow is set", {
@@ -30,10 +31,6 @@ export const imagePolicyWebhook: MakePlugin = (_source, _settings, { ImagePolicy
       });
       return undefined;
     }
-    known.delete(key);
-    known.set(key, { verdict, until: performance.now() + (verdict.allowed ? policy!.allowTtl : policy!.denyTtl) });
-    if (known.size > MOST_CACHED) known.delete(known.keys().next().value!);
-    return verdict;
   }
 
   return {

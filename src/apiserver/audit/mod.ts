@@ -3,6 +3,7 @@
 import { internalError } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { labelText, MetricSet } from "../../platform/metrics.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { LogFile, type LogFileOptions } from "./file.ts";
 import { legacyLine } from "./legacy.ts";
 import { keptOf, type Policy } from "./policy.ts";
@@ -117,7 +118,7 @@ export class Audit {
   /** Resolves when the webhook has been told of all, or takes too long. */
   async close(): Promise<void> {
     this.#file?.close();
-    if (this.#webhook) await Promise.race([this.#webhook.flush(), new Promise((resolve) => setTimeout(resolve, PATIENCE).unref())]);
+    if (this.#webhook) await waitAtMost(this.#webhook.flush(), PATIENCE);
   }
 }
 

@@ -2,6 +2,7 @@
 // or for certain requests with constrained impersonation (KEP-5284).
 import { dns1123Label, dns1123Subdomain } from "../../api/names.ts";
 import { StatusError } from "../../api/status.ts";
+import { LruCache } from "../../platform/lru-cache.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import { forbiddenFor } from "./rbac.ts";
 
@@ -52,7 +53,7 @@ export class Impersonation {
   readonly #check: Check;
   readonly #modes: readonly Mode[];
   /** The mode that last allowed each user. It is tried first, which saves calls of authorization webhooks. */
-  readonly #last = new Map<string, Mode>();
+  readonly #last = new LruCache<Mode>(MAX_USERS);
 
   /** @param isConstrained whether the gate ConstrainedImpersonation is on */
   constructor(check: Check, isConstrained: boolean) {
@@ -77,7 +78,6 @@ export class Impersonation {
         refusal ??= error;
         continue;
       }
-      if (this.#last.size >= MAX_USERS) this.#last.clear();
       this.#last.set(user.name, mode);
       return { user: { ...wanted, groups: groupsOf(wanted, mode) }, ...(mode !== "legacy" && { constraint: `impersonate:${mode}` }) };
     }

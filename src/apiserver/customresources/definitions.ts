@@ -6,6 +6,7 @@ import { twinOf } from "../../api/rules/calico-groups.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
+import { backoffDelay } from "../../platform/backoff.ts";
 import { logger } from "../../platform/log.ts";
 import { loopback, type RequestContext } from "../model/request.ts";
 import { fresh } from "../registry/patch.ts";
@@ -39,8 +40,7 @@ const isSame = (a: CustomResourceDefinition, b: CustomResourceDefinition): boole
   (a.spec.versions.some((v) => v.served) || a.metadata.deletionTimestamp === b.metadata.deletionTimestamp);
 
 /** Milliseconds before what has failed is tried again: twice as long each time, up to a minute. */
-const RETRY_AFTER = 1000;
-const LONGEST_RETRY = 60_000;
+const retryBackoff = { initial: 1000, max: 60_000 };
 /** For which a conversion is waited for. */
 const CONVERSION_SECONDS = 30;
 
@@ -106,7 +106,7 @@ export class Definitions {
       log.error("Failed to sync CustomResourceDefinition", error, { name });
       const failures = this.#failures.get(name) ?? 0;
       this.#failures.set(name, failures + 1);
-      setTimeout(() => void this.#reconcile(name), Math.min(RETRY_AFTER * 2 ** failures, LONGEST_RETRY)).unref();
+      setTimeout(() => void this.#reconcile(name), backoffDelay(retryBackoff, failures)).unref();
     }
   }
 

@@ -2,8 +2,8 @@
 // (--encryption-provider-config). What upstream's apiserver has written is read, and the
 // other way round.
 
-import { type Clock, realClock, wait } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
+import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import { type ReloadOptions, readConfigText, reloadOnChange } from "../model/config-reloader.ts";
 import { resourceAt } from "../storage/paths.ts";

@@ -1,6 +1,5 @@
 // A store whose values are encrypted: what stands on it reads and writes them as they are.
 
-import { realClock, waitAtMost } from "../../client/clock.ts";
 import {
   type Compare,
   type KeyValue,
@@ -17,6 +16,7 @@ import {
   type WatchOptions,
   withValue,
 } from "../../client/etcd.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { resourceAt } from "../storage/paths.ts";
 import { type Rules, type Sealings, sealingsFor } from "./providers.ts";
 
@@ -158,7 +158,7 @@ export class EncryptedStore implements RenewingStore {
     let before: Promise<unknown> | undefined;
     const inOrder = (wait: Promise<unknown> | undefined, deliver: () => void) => {
       if (!before && !wait) return deliver();
-      const mine: Promise<unknown> = Promise.all([before, wait && waitAtMost(realClock, MAX_EVENT_DELAY, wait)]).then(() => {
+      const mine: Promise<unknown> = Promise.all([before, wait && waitAtMost(wait, MAX_EVENT_DELAY)]).then(() => {
         if (before === mine) before = undefined;
         deliver();
       });

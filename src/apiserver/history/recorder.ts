@@ -2,8 +2,8 @@
 // a failed write it continues from its last block, as long as etcd has not compacted that revision.
 import type { KubeObject } from "../../api/object.ts";
 import { serviceUnavailable } from "../../api/status.ts";
-import { type Clock, realClock, type Timer } from "../../client/clock.ts";
 import type { StoreClient, Watch, WatchEvent } from "../../client/etcd.ts";
+import { type Clock, realClock, type Timer } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import type { Encryption } from "../encryption/mod.ts";
 import { AUTHOR_KEY, authorOp, hasHistory, parseAuthor, TOMBSTONE_PREFIX, type Writer } from "../storage/author.ts";

@@ -1,6 +1,7 @@
 // The time that a request gives itself by ?timeout= (k8s.io/apiserver/pkg/endpoints/filters/request_deadline.go).
 import { parseDuration } from "../../api/codec/time.ts";
 import { badRequest, timeout } from "../../api/status.ts";
+import { withTimeout } from "../../platform/wait.ts";
 
 /** Milliseconds; undefined where it leaves that to the server. Throws a Status for what is no duration. */
 export function askedTimeout(query: URLSearchParams): number | undefined {
@@ -16,13 +17,5 @@ export function askedTimeout(query: URLSearchParams): number | undefined {
 
 /** An answer, or a Status once its time is over. What was asked for may still be done then. */
 export async function inTime<T>(limit: number | undefined, answer: Promise<T>): Promise<T> {
-  // Timers know no more; the server's own limit is far below.
-  if (limit === undefined || limit > 2 ** 31 - 1) return answer;
-  const { promise, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => reject(timeout("request did not complete within the allotted timeout")), limit);
-  try {
-    return await Promise.race([answer, promise]);
-  } finally {
-    clearTimeout(timer);
-  }
+  return limit === undefined ? answer : withTimeout(answer, limit, () => timeout("request did not complete within the allotted timeout"));
 }

@@ -1,4 +1,6 @@
 // Go's HTTP server adds a Content-Type to a response without one (net/http.DetectContentType), and some clients need it.
+
+import { waitAtMost } from "../../platform/wait.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { RelayedResponse } from "../../rpc/proxy/relay.ts";
 
@@ -33,9 +35,7 @@ export async function withContentType(response: RelayedResponse): Promise<Relaye
   if (fieldValue(headers, "content-type") !== undefined || fieldValue(headers, "content-encoding")) return response;
   const reader = response.body.getReader();
   let peeked: ReturnType<typeof reader.read> | undefined = reader.read();
-  const silence = Promise.withResolvers<undefined>();
-  const timer = fieldValue(headers, "content-length") ? undefined : setTimeout(silence.resolve, FLUSH_INTERVAL);
-  const first = await Promise.race([peeked, silence.promise]).finally(() => clearTimeout(timer));
+  const first = await (fieldValue(headers, "content-length") ? peeked : waitAtMost(peeked, FLUSH_INTERVAL));
   const body = new ReadableStream<Uint8Array>({
     async pull(out) {
       const { done, value } = await (peeked ?? reader.read());

@@ -1,6 +1,6 @@
 // Applies the changes of a configuration file while the API server runs.
 import { readFile } from "node:fs/promises";
-import { type Clock, realClock } from "../../client/clock.ts";
+import { type Clock, realClock } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import type { MetricSet } from "../../platform/metrics.ts";
 import { decodeText } from "../../platform/text-file.ts";

@@ -2,7 +2,7 @@
 // `up`, runs the whole cluster; work on it cannot be interrupted, but a worker can be.
 import { pathToFileURL } from "node:url";
 import { type Status, StatusError, timeout } from "../../api/status.ts";
-import { type Clock, realClock, type Timer } from "../../client/clock.ts";
+import { type Clock, realClock, type Timer } from "../../platform/clock.ts";
 import { isDeno } from "../../platform/runtime/runtime.ts";
 import { threadFile } from "../../platform/threads.ts";
 

@@ -1,11 +1,8 @@
-// Which apiservers pods can reach: each holds a lease in the store under its
-// address, and all keep the endpoints of the service "kubernetes" to those that
-// hold one (k8s.io/kubernetes/pkg/controlplane/reconcilers, the "lease" reconciler).
-import { setTimeout as delay } from "node:timers/promises";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import { logger } from "../../platform/log.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { Bucket } from "../storage/bucket.ts";
 import { ensure, service } from "./kubernetes.ts";
@@ -80,7 +77,7 @@ export class EndpointLeases {
     const left = leave().catch((error: unknown) =>
       log.warn("Failed to remove this API server from the kubernetes service endpoints; its lease will expire", { err: error as Error }),
     );
-    await Promise.race([left, delay(RELEASE)]);
+    await waitAtMost(left, RELEASE);
   }
 
   #plan(delay: number): void {

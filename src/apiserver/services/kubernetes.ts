@@ -1,9 +1,8 @@
-// The service "kubernetes" by which pods reach the apiservers.
-import { setTimeout as delay } from "node:timers/promises";
 import { deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { formatAddress, formatNetwork, type Network, nthAddress } from "../../api/rules/ip.ts";
 import { isAlreadyExists, isConflict, isNotFound, isReason } from "../../api/status.ts";
+import { retry } from "../../platform/wait.ts";
 import type { Fresh } from "../model/object.ts";
 import { loopback } from "../model/request.ts";
 import { get } from "../registry/read.ts";
@@ -46,17 +45,13 @@ export async function ensure(
       await create(registry, resource, context, namespace, inViewOf() as Fresh);
     }
   };
-  const deadline = performance.now() + PATIENCE;
-  for (;;) {
-    try {
-      return await once();
-    } catch (error) {
-      // Another server that starts now does the same, or has half done it.
-      const taken = isAlreadyExists(error) || isConflict(error) || (isReason(error, "Invalid") && /already allocated/.test(String(error)));
-      if (!taken || performance.now() > deadline) throw error;
-      await delay(20 + Math.random() * 80);
-    }
-  }
+  await retry(once, {
+    interval: () => 20 + Math.random() * 80,
+    timeout: PATIENCE,
+    // Another API server that is starting writes the same objects.
+    isRetriable: (error) =>
+      isAlreadyExists(error) || isConflict(error) || (isReason(error, "Invalid") && /already allocated/.test(String(error))),
+  });
 }
 
 /** Sees to the service network and the service. */

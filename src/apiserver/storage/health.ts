@@ -1,4 +1,5 @@
 import type { StoreClient } from "../../client/etcd.ts";
+import { withTimeout } from "../../platform/wait.ts";
 
 /**
  * Reads the key that upstream's health check reads, which takes a quorum.
@@ -6,17 +7,8 @@ import type { StoreClient } from "../../client/etcd.ts";
  * @returns what is wrong, or undefined
  */
 export async function checkStore(client: StoreClient, prefix: string, timeout: number): Promise<string | undefined> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<string>((resolve) => {
-    timer = setTimeout(() => resolve("error getting data from etcd: context deadline exceeded"), timeout);
-  });
-  const read = client.range(Buffer.from(`${prefix}health`)).then(
+  return await withTimeout(client.range(Buffer.from(`${prefix}health`)), timeout, () => new Error("context deadline exceeded")).then(
     () => undefined,
     (error: Error) => `error getting data from etcd: ${error.message}`,
   );
-  try {
-    return await Promise.race([read, late]);
-  } finally {
-    clearTimeout(timer);
-  }
 }

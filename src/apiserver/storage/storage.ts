@@ -14,6 +14,7 @@ import {
   type Watch,
   type WatchEvent,
 } from "../../client/etcd.ts";
+import { Backoff, backoffDelay } from "../../platform/backoff.ts";
 import { logger } from "../../platform/log.ts";
 import { AUTHOR_KEY, authorOp, hasHistory, type Writer } from "./author.ts";
 import { type Bucket, spanOf } from "./bucket.ts";
@@ -65,7 +66,7 @@ export class Storage {
   readonly #authorKey: Uint8Array | undefined;
   readonly #undecrypted = new Set<(bucket: Bucket) => void>();
   #isDecrypting = false;
-  #delay = 100;
+  readonly #backoff = new Backoff({ initial: 100, max: 10_000 });
 
   constructor(client: StoreClient, prefix: string, protobuf: ProtobufForm, options: StorageOptions = {}) {
     this.client = client;
@@ -159,8 +160,8 @@ export class Storage {
   /** A KMS plugin may come back, and a reload may bring the key. */
   async #keepDecrypting(store: RenewingStore): Promise<void> {
     this.#isDecrypting = true;
-    for (let pause = decryptionBackoff.initial; this.#collections.hasUndecrypted; pause = Math.min(pause * 2, decryptionBackoff.max)) {
-      await sleep(pause, undefined, { ref: false });
+    for (let retries = 0; this.#collections.hasUndecrypted; retries++) {
+      await sleep(backoffDelay(decryptionBackoff, retries), undefined, { ref: false });
       if (this.#stopped) return;
       await this.#collections.decryptAgain(store, () => this.revision);
     }
@@ -178,7 +179,7 @@ export class Storage {
       { end: prefixEnd(this.#prefix), startRevision: this.revision + 1, progressNotify: true },
       {
         created: () => {
-          this.#delay = 100;
+          this.#backoff.reset();
         },
         events: (events, revision) => this.#apply(events, revision),
         progress: (revision) => this.#advance(revision),
@@ -202,8 +203,7 @@ export class Storage {
   #lost(reason: { error?: Error; compacted?: number }): void {
     if (this.#stopped) return;
     log.warn("Watch on etcd closed; restarting it", { compacted: reason.compacted, err: reason.error });
-    const delay = this.#delay;
-    this.#delay = Math.min(this.#delay * 2, 10_000);
+    const delay = this.#backoff.next();
     setTimeout(() => void this.#resume(reason.compacted !== undefined), delay * (0.5 + Math.random()));
   }
 

@@ -2,11 +2,12 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
-import { type Clock, type Timer, wait } from "../../client/clock.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { endpointSlices, keyOf } from "../../client/resources.ts";
 import { Conntrack } from "../../network/conntrack.ts";
 import { Resync } from "../../network/resync.ts";
+import { backoffDelay } from "../../platform/backoff.ts";
+import { type Clock, type Timer, wait } from "../../platform/clock.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import type { Logger } from "../../platform/log.ts";
 import { watchClusterDns } from "./cluster-dns.ts";
@@ -35,8 +36,7 @@ export interface EnforcementOptions extends DataplaneOptions {
 
 /** In milliseconds. */
 const DEBOUNCE = 2;
-const FIRST_RETRY = 100;
-const MAX_RETRY = 30_000;
+const retryBackoff = { initial: 100, max: 30_000 };
 /** The delay before conntrack is scanned, which batches several changes. */
 const FLOWS_DELAY = 20;
 /** Milliseconds between checks of which interface has a host endpoint's address. */
@@ -202,7 +202,7 @@ export class Enforcement {
   #sync(): Promise<void> {
     this.#next ??= (async () => {
       await this.#running;
-      const backoff = this.#failures === 0 ? DEBOUNCE : Math.min(MAX_RETRY, FIRST_RETRY * 2 ** this.#failures);
+      const backoff = this.#failures === 0 ? DEBOUNCE : backoffDelay(retryBackoff, this.#failures);
       await wait(this.#o.clock, backoff, this.#end.signal);
       this.#next = undefined;
       if (this.#end.signal.aborted) return;

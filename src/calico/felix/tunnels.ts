@@ -1,10 +1,10 @@
 // The tunnels between nodes, which host endpoints let through whatever their policies say, as upstream's do.
 // The pod traffic in them is subject to the pods' own policies.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import type { Clock } from "../../client/clock.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { keyOf, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import type { Clock } from "../../platform/clock.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type IpPool, ipPools } from "../ipam/model/resources.ts";
 import { annotated } from "../model/annotations.ts";

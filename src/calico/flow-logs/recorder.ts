@@ -1,11 +1,11 @@
 // Records the connections of a node's pods. It changes no packet's fate, and works with or without policies.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import type { Clock, Timer } from "../../client/clock.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { Conntrack } from "../../network/conntrack.ts";
 import { Nft } from "../../network/nft.ts";
 import { NftTable } from "../../network/table.ts";
+import type { Clock, Timer } from "../../platform/clock.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { PacketLog } from "../../platform/linux/packet-log.ts";
 import type { Logger } from "../../platform/log.ts";

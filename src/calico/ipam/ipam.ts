@@ -10,9 +10,9 @@ import {
   overlaps,
   parseNetwork,
 } from "../../api/rules/ip.ts";
-import { type Clock, realClock } from "../../client/clock.ts";
 import { namespaces, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { type Clock, realClock } from "../../platform/clock.ts";
 import { allocate, allocationsOf, expireCooldowns, freeAddresses, isEmpty, release } from "./block.ts";
 import { Blocks } from "./blocks.ts";
 import { Datastore } from "./datastore.ts";

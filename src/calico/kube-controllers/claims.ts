@@ -1,10 +1,10 @@
 // Shows kubun's own LoadBalancer controller which Services are Calico's, so that none gets an address from both.
 // It has its own watches, because the two controllers may lead in different processes.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import type { Clock } from "../../client/clock.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { namespaces } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import type { Clock } from "../../platform/clock.ts";
 import { ipPools } from "../ipam/model/resources.ts";
 import { followServed } from "../model/served-kinds.ts";
 import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";

@@ -1,8 +1,9 @@
 // What Calico's controllers share.
-import type { Clock } from "../../client/clock.ts";
+
 import type { EventSink } from "../../client/events.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { type Collection, collection } from "../../client/resources.ts";
+import type { Clock } from "../../platform/clock.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { CalicoHostEndpoint } from "../felix/convert/calico.ts";
 

@@ -1,10 +1,11 @@
 // calico-kube-controllers: the parts of Calico that run once in a cluster, with permissions that no node has.
-import { type Clock, realClock } from "../../client/clock.ts";
+
 import { EventRecorder } from "../../client/events.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import type { Collection } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { WorkQueue } from "../../client/workqueue.ts";
+import { type Clock, realClock } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { ipamBlocks, ipPools } from "../ipam/model/resources.ts";

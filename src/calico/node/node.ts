@@ -3,10 +3,10 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseAddress } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
-import { type Clock, realClock, wait } from "../../client/clock.ts";
 import { Informer } from "../../client/informer.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { BgpNode, ClusterSource } from "../bgp/mod.ts";

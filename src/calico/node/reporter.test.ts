@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SimulatedClock } from "../../client/clock.ts";
+import { SimulatedClock } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { type CalicoNodeStatus, calicoNodeStatuses, type ReportClass } from "../resources/node-status.ts";

@@ -2,7 +2,6 @@
 // use none of them.
 
 import { type Address, type Family, formatAddress, formatNetwork, type Network, parseNetwork, widthOf } from "../../api/rules/ip.ts";
-import type { Clock } from "../../client/clock.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -13,6 +12,7 @@ import { forwardingChanges, type ListedForwarding, type ListedNeighbor, neighbor
 import { type ListedRoute, routeChanges } from "../../network/kernel/routes.ts";
 import { deviceChanges, type ListedDevice } from "../../network/kernel/vxlan.ts";
 import { Resync } from "../../network/resync.ts";
+import type { Clock } from "../../platform/clock.ts";
 import { RouteEvents } from "../../platform/linux/route-events.ts";
 import type { Logger } from "../../platform/log.ts";
 import { allocationsOf } from "../ipam/block.ts";

@@ -2,8 +2,8 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SimulatedClock } from "../../client/clock.ts";
 import { Cluster } from "../../library/mod.ts";
+import { SimulatedClock } from "../../platform/clock.ts";
 import { until } from "../../testing/until.ts";
 import { Manifests } from "./manifests.ts";
 

@@ -3,9 +3,9 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import type { KubeObject } from "../../api/object.ts";
-import { type Clock, realClock, wait } from "../../client/clock.ts";
 import { applyManifests, objectsOf } from "../../client/manifests.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";

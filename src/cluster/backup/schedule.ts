@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { withDefaults } from "../../api/options/settings.ts";
 import { parseSchedule, type Schedule } from "../../api/validation/cron.ts";
-import { type Clock, realClock, type Timer } from "../../client/clock.ts";
+import { type Clock, realClock, type Timer } from "../../platform/clock.ts";
 import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";

@@ -2,9 +2,9 @@
 // scheduler, in one process, joined by direct calls.
 
 import { UsageError } from "../../api/options/usage-error.ts";
-import type { Clock } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import type { Clock } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { ADMIN, adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";

@@ -1,8 +1,8 @@
 // Keeps connections open to every API server, through which it reaches this node's kubelet and pods (rpc/tunnel.ts).
 import { connect } from "node:net";
-import { Backoff } from "../../client/backoff.ts";
-import { realClock, wait } from "../../client/clock.ts";
 import type { ServerPool } from "../../client/failover.ts";
+import { Backoff } from "../../platform/backoff.ts";
+import { realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";

@@ -1,7 +1,8 @@
 // Runs the daemon of a pod network, and replaces it when another interface leads to the other nodes.
 // Pods are not affected: their links and addresses do not depend on the daemon.
-import { realClock, wait } from "../../client/clock.ts";
+
 import type { Uplink } from "../../network/pod-network.ts";
+import { realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 

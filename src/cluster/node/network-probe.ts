@@ -1,7 +1,7 @@
 // Finds out whether the pod network leads to another machine. A blocked overlay has no other symptom on
 // the node: it is Ready, and its pods run without DNS.
 
-import { realClock, wait } from "../../client/clock.ts";
+import { realClock, wait } from "../../platform/clock.ts";
 import { canConnect } from "../../platform/runtime/can-connect.ts";
 import type { Peer } from "./peers.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { internalError } from "../../api/status.ts";
-import { SimulatedClock } from "../../client/clock.ts";
+import { SimulatedClock } from "../../platform/clock.ts";
 import { until } from "../../testing/until.ts";
 import { Progress, type StepEvent } from "../progress/progress.ts";
 import { SetupStep } from "./setup-step.ts";

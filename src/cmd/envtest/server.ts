@@ -1,9 +1,9 @@
 // kube-apiserver for envtest: with the clock, fault injection and, if asked, the rest of a control plane.
 import { featuresOf } from "../../api/features/gates.ts";
 import { ApiServer, type ApiServerOptions } from "../../apiserver/mod.ts";
-import type { Clock } from "../../client/clock.ts";
 import { testParts } from "../../cluster/control-plane/test-controls.ts";
 import { ControllerManager } from "../../controllers/mod.ts";
+import type { Clock } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { type EnvtestSettings, envtestSettings } from "./mode.ts";

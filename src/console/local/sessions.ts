@@ -1,6 +1,6 @@
 // Who may use `kubun console`'s port: a sign-in code is exchanged once for a session token.
 import { createHash, randomBytes } from "node:crypto";
-import type { Clock } from "../../client/clock.ts";
+import type { Clock } from "../../platform/clock.ts";
 
 /** Milliseconds. */
 export const CODE_LIFETIME = 300_000;

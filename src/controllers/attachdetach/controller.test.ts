@@ -1,8 +1,8 @@
 // Runs against the in-memory API. The test acts as the scheduler, the external attacher and the kubelet.
 import { afterEach, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
-import { SimulatedClock } from "../../client/clock.ts";
 import { csiDrivers, nodes, persistentVolumeClaims, persistentVolumes, pods, resource, volumeAttachments } from "../../client/resources.ts";
+import { SimulatedClock } from "../../platform/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";

@@ -1,7 +1,8 @@
 // Deletes old CertificateSigningRequests.
-import type { Timer } from "../../client/clock.ts";
+
 import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
+import type { Timer } from "../../platform/clock.ts";
 import { endOf } from "../../platform/crypto/certificate-request.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { remove } from "../framework/write.ts";

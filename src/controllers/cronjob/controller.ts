@@ -2,11 +2,11 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import { isAlreadyExists, isNamespaceTerminating, isNotFound } from "../../api/status.ts";
-import type { Timer } from "../../client/clock.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, cronJobs, jobs, keyOf } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import type { Timer } from "../../platform/clock.ts";
 import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
 import { byController, controllerOf, isControlledBy } from "../framework/controller-ref-manager.ts";
 import { Expectations } from "../framework/expectations.ts";

@@ -2,12 +2,12 @@
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isNotFound, isReason } from "../../api/status.ts";
-import type { Clock } from "../../client/clock.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import type { Collection } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { QueueMetrics, QueueOptions } from "../../client/workqueue.ts";
+import type { Clock } from "../../platform/clock.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Claimed } from "./controller-ref-manager.ts";
 import type { Write } from "./write.ts";

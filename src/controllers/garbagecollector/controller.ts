@@ -3,11 +3,12 @@
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
-import type { Timer } from "../../client/clock.ts";
 import type { EventSink } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import type { Collection } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import { backoffDelay } from "../../platform/backoff.ts";
+import type { Timer } from "../../platform/clock.ts";
 import type { Controller, ControllerContext } from "../framework/context.ts";
 import { FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { type ApiResource, discover } from "../framework/discovery.ts";
@@ -107,7 +108,7 @@ class GarbageCollector implements Controller {
   /** Resyncs the monitors with discovery, retrying until that succeeds, and schedules the next resync. */
   async #discover(): Promise<boolean> {
     [this.#isIdle, this.#crdsChanged] = [false, false];
-    for (let delay = 500; !this.#stopped; delay = Math.min(delay * 2, DISCOVERY_PERIOD)) {
+    for (let retries = 0; !this.#stopped; retries++) {
       try {
         await this.#resyncMonitors();
         if (this.#stopped) break;
@@ -119,7 +120,7 @@ class GarbageCollector implements Controller {
         });
         if (this.#stopped) break;
         await new Promise<void>((resolve) => {
-          this.#timer = this.#ctx.clock.after(delay, resolve);
+          this.#timer = this.#ctx.clock.after(backoffDelay({ initial: 500, max: DISCOVERY_PERIOD }, retries), resolve);
         });
       }
     }

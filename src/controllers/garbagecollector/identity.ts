@@ -1,6 +1,7 @@
 // Identifies an object. A UID is not enough, because an owner reference may pair it with the wrong name, kind or namespace.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type GroupVersionKind, type KubeObject } from "../../api/object.ts";
+import { LruCache } from "../../platform/lru-cache.ts";
 
 export interface Identity {
   readonly apiVersion: string;
@@ -49,20 +50,14 @@ export const formatIdentity = (i: Identity): string =>
 
 /** Caches the owners that do not exist, so that a burst of deletions looks each up once. */
 export class AbsentOwnerCache {
-  readonly #keys = new Set<string>();
-  readonly #limit: number;
-
-  constructor(limit = 500) {
-    this.#limit = limit;
-  }
+  readonly #keys = new LruCache<true>(500);
 
   has(identity: Identity): boolean {
-    return this.#keys.has(identityKey(identity));
+    return this.#keys.get(identityKey(identity)) ?? false;
   }
 
   add(identity: Identity): void {
-    this.#keys.add(identityKey(identity));
-    if (this.#keys.size > this.#limit) this.#keys.delete(this.#keys.values().next().value!);
+    this.#keys.set(identityKey(identity), true);
   }
 
   /** An absent object can return when etcd is restored. */

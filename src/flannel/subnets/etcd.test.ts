@@ -1,9 +1,9 @@
 // Leases over several days of simulated time.
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { formatNetwork, parseNetwork } from "../../api/rules/ip.ts";
-import { SimulatedClock } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import { StoreError } from "../../client/etcd.ts";
+import { SimulatedClock } from "../../platform/clock.ts";
 import { setLogWriter } from "../../platform/log.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import type { Lease } from "../model/types.ts";

@@ -1,10 +1,10 @@
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { formatNetwork } from "../../api/rules/ip.ts";
-import { SimulatedClock } from "../../client/clock.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { defaultConfig } from "../../client/kubeconfig.ts";
 import { nodes, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { SimulatedClock } from "../../platform/clock.ts";
 import { setLogWriter } from "../../platform/log.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";

@@ -1,7 +1,7 @@
 // Many hosts acquire leases at once, over a network that loses requests and responses.
 import { expect, test } from "bun:test";
 import { overlaps } from "../../api/rules/ip.ts";
-import { SimulatedClock } from "../../client/clock.ts";
+import { SimulatedClock } from "../../platform/clock.ts";
 import { setLogWriter } from "../../platform/log.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { Random } from "../../store/raft/sim/random.ts";

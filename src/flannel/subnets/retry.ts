@@ -1,7 +1,7 @@
 // Retries an operation with backoff, for example while etcd is down or a node has no podCIDR. The current reason is
 // exposed for readiness, and logged when it changes.
-import { Backoff } from "../../client/backoff.ts";
-import { type Clock, wait } from "../../client/clock.ts";
+import { Backoff } from "../../platform/backoff.ts";
+import { type Clock, wait } from "../../platform/clock.ts";
 import type { Logger } from "../../platform/log.ts";
 
 /** An attempt throws this to be retried, whatever `isRetryable` says. */

@@ -2,8 +2,8 @@
 // keys. Each seed is one history.
 import { expect, test } from "bun:test";
 import { formatNetwork } from "../../api/rules/ip.ts";
-import { SimulatedClock } from "../../client/clock.ts";
 import { type StoreClient, StoreError, type Watch } from "../../client/etcd.ts";
+import { SimulatedClock } from "../../platform/clock.ts";
 import { setLogWriter } from "../../platform/log.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { Random } from "../../store/raft/sim/random.ts";

@@ -7,6 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { userAgentOf } from "../../api/version.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
+import { backoffDelay } from "../../platform/backoff.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
@@ -116,7 +117,7 @@ export class ClientCertificate {
 
   async #bootstrap(): Promise<RestConfig> {
     const { bootstrapKubeconfig, kubeconfig, signal } = this.#o;
-    for (let wait = FIRST_RETRY; ; wait = Math.min(PERIOD, 2 * wait)) {
+    for (let retries = 0; ; retries++) {
       // Each time, since somebody may have put a new token there.
       const config = await loadKubeconfig(bootstrapKubeconfig);
       const pair = await this.#ask(config).catch((error: unknown) =>
@@ -126,7 +127,7 @@ export class ClientCertificate {
         if (!existsSync(kubeconfig)) writePrivate(kubeconfig, kubeconfigText(config, this.#file));
         return withPair(config, pair);
       }
-      await delay(wait, undefined, { signal });
+      await delay(backoffDelay({ initial: FIRST_RETRY, max: PERIOD }, retries), undefined, { signal });
     }
   }
 

@@ -9,6 +9,7 @@ import { Informer, type Selection } from "../../client/informer.ts";
 import { type Collection, clusterTrustBundles, configMaps, podCertificateRequests, secrets } from "../../client/resources.ts";
 import type { Lister } from "../../client/store.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { withTimeout } from "../../platform/wait.ts";
 
 interface Entry {
   informer: Informer<KubeObject>;
@@ -72,11 +73,8 @@ export class ObjectCache {
     }
     entry.users.add(pod.metadata.uid ?? "");
     if (!entry.informer.hasSynced) {
-      let timer: ReturnType<typeof setTimeout> | undefined;
-      const late = new Promise<never>((_, reject) => {
-        timer = setTimeout(() => reject(new Error(`failed to sync ${of.resource} cache: timed out waiting for the condition`)), FIRST_LOOK);
-      });
-      await Promise.race([entry.informer.synced, late]).finally(() => clearTimeout(timer));
+      const error = () => new Error(`failed to sync ${of.resource} cache: timed out waiting for the condition`);
+      await withTimeout(entry.informer.synced, FIRST_LOOK, error);
     }
     return entry.informer.lister as Lister<T>;
   }

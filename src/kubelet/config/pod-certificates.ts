@@ -2,9 +2,9 @@
 // the pod's tmpfs, so a restarted kubelet requests new certificates, as upstream's does.
 import type * as certificatesV1 from "../../api/gen/certificates/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type Clock, realClock } from "../../client/clock.ts";
 import { nodes, podCertificateRequests, serviceAccounts } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { type Clock, realClock } from "../../platform/clock.ts";
 import { encodePem, pemBlocks } from "../../platform/crypto/x509/pem.ts";
 import type { ObjectCache } from "./objects.ts";
 

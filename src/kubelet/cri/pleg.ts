@@ -4,6 +4,7 @@
 // pod concerned is read at once, so no tick stands in the path of a start.
 
 import type { Logger } from "../../platform/log.ts";
+import { retry } from "../../platform/wait.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { ContainerEventType, PodSandboxState } from "../../rpc/gen/cri/runtime_pb.ts";
 import { POD_UID_LABEL } from "../model/labels.ts";
@@ -89,16 +90,7 @@ export class Pleg {
 
   /** Reads all pods once, then follows the runtime. Rejects when the first list keeps failing. */
   async start(): Promise<void> {
-    const deadline = Date.now() + START_TIME;
-    for (let listed = false; !listed; ) {
-      try {
-        await this.relist();
-        listed = true;
-      } catch (error) {
-        if (this.#stop.signal.aborted || Date.now() > deadline) throw error;
-        await new Promise((resolve) => setTimeout(resolve, START_PERIOD));
-      }
-    }
+    await retry(() => this.relist(), { interval: START_PERIOD, timeout: START_TIME, signal: this.#stop.signal });
     void this.#follow();
     this.#schedule();
   }

@@ -9,6 +9,7 @@ import type { EventSink, EventType } from "../../client/events.ts";
 import { leases, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { type Cri, isTooLate, rpcMessage } from "../cri/client.ts";
 import { fileSystem, type Machine } from "./machine.ts";
 import { type NodeInput, nodeLabels, nodeObject, nodeStatus, statusChanged } from "./status.ts";
@@ -117,7 +118,7 @@ export class NodeAgent {
   async stop(): Promise<void> {
     this.#stop.abort();
     for (const t of this.#timers) clearTimeout(t);
-    await Promise.race([this.#updating, delay(200)]);
+    await waitAtMost(this.#updating, 200);
   }
 
   #every(ms: number, work: () => Promise<void>): void {

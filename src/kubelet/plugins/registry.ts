@@ -4,8 +4,8 @@
 
 import { lstat, mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { realClock, waitAtMost } from "../../client/clock.ts";
 import type { Logger } from "../../platform/log.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { watchFolder } from "../../platform/watch-folder.ts";
 import { Registration } from "../../rpc/gen/kubelet/registration_pb.ts";
 import { rpcMessage } from "../cri/client.ts";
@@ -123,7 +123,7 @@ export class PluginRegistry {
     let isMissing = false;
     for (const [path, identity] of there) {
       if (this.#known.has(path)) continue;
-      if (!this.#registering.has(path)) await waitAtMost(realClock, MAX_DELAY, this.#register(path, identity));
+      if (!this.#registering.has(path)) await waitAtMost(this.#register(path, identity), MAX_DELAY);
       isMissing ||= !this.#known.has(path);
     }
     clearTimeout(this.#timer);

@@ -1,13 +1,13 @@
 // What is known of the tries to start a pod's containers: the image of each,
 // why the last try failed, and when another makes sense.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { backoffDelay } from "../../platform/backoff.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type ImageFound, WaitError } from "../images/manager.ts";
 import type { WaitReason } from "./container-status.ts";
 
 /** After a failure that nothing else would end the wait of, in milliseconds. */
-const FIRST_RETRY = 500;
-const MAX_RETRY = 10_000;
+const retryBackoff = { initial: 500, max: 10_000 };
 /** After ErrImagePull the status soon says ImagePullBackOff. */
 const SHOW_BACKOFF_AFTER = 1000;
 /** During a backoff its event comes again this often, up to half as much later (upstream's backOffPeriod). */
@@ -19,7 +19,7 @@ export class Attempts {
   readonly reasons = new Map<string, WaitReason>();
   readonly #due = new Map<string, number>();
   readonly #images = new Map<string, { image: string; found: Promise<ImageFound> }>();
-  #retry = FIRST_RETRY;
+  #retries = 0;
 
   /** Asks for a container's image once, however often its pod has to wait for something else. */
   image(container: coreV1.Container, ensure: () => Promise<ImageFound>): Promise<ImageFound> {
@@ -36,7 +36,7 @@ export class Attempts {
     this.#images.delete(container.name);
     this.#due.delete(container.name);
     this.reasons.delete(container.name);
-    this.#retry = FIRST_RETRY;
+    this.#retries = 0;
   }
 
   /** Notes a failure; the milliseconds until another try. */
@@ -45,10 +45,10 @@ export class Attempts {
     const wait = error instanceof WaitError ? error : undefined;
     const reason = wait?.reason ?? "CreateContainerError";
     this.reasons.set(container.name, { reason, message: wait?.message ?? rpcMessage(error) });
-    let after = wait?.retryAfter ?? this.#retry;
+    let after = wait?.retryAfter ?? backoffDelay(retryBackoff, this.#retries);
     if (reason === "ErrImagePull") after = Math.min(SHOW_BACKOFF_AFTER, after);
     else if (isBackoff(reason)) after = Math.min(after, REPEAT_BACKOFF * (1 + Math.random() / 2));
-    else if (wait?.retryAfter === undefined) this.#retry = Math.min(MAX_RETRY, this.#retry * 2);
+    else if (wait?.retryAfter === undefined) this.#retries++;
     this.#due.set(container.name, performance.now() + after);
     return { reason, after };
   }
@@ -61,12 +61,12 @@ export class Attempts {
   /** The pod changed: what failed may work now. */
   forgive(): void {
     this.#due.clear();
-    this.#retry = FIRST_RETRY;
+    this.#retries = 0;
   }
 
   /** An object that the pod refers to changed. */
   forgiveConfig(): void {
     for (const [name, { reason }] of this.reasons) if (reason === "CreateContainerConfigError") this.#due.delete(name);
-    this.#retry = FIRST_RETRY;
+    this.#retries = 0;
   }
 }

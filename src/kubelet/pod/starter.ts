@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { withPathInside } from "../../platform/linux/inside.ts";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { unlessAborted } from "../../platform/wait.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type DockerConfig, dockerConfig } from "../images/credentials.ts";
 import { goDuration, type ImageFound, WaitError } from "../images/manager.ts";
@@ -25,7 +26,6 @@ import { HookError, runHook } from "./lifecycle-hooks.ts";
 import { removedForRestart } from "./restart-all.ts";
 import { serviceEnv } from "./service-env.ts";
 import { unenforced } from "./unenforced.ts";
-import { unlessAborted } from "./unless-aborted.ts";
 
 export interface Sandbox {
   id: string;

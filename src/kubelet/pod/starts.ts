@@ -1,12 +1,12 @@
 // Starting a pod's containers, in a sandbox that may have to be made first.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { unlessAborted } from "../../platform/wait.ts";
 import { WaitError } from "../images/manager.ts";
 import type { RuntimePod } from "../model/runtime-pod.ts";
 import type { PodActions } from "./actions.ts";
 import type { Attempts } from "./attempts.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { checkCrashLoop, createSandbox, ensureImage, makeSandboxConfig, type Sandbox, startContainer, writeHosts } from "./starter.ts";
-import { unlessAborted } from "./unless-aborted.ts";
 import type { PodVolumes } from "./volumes.ts";
 
 export interface StartsOptions {

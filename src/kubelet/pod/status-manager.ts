@@ -4,10 +4,11 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { revived, statusLists } from "../../api/rules/restarts.ts";
 import { isConflict, isForbidden, isNotFound } from "../../api/status.ts";
-import { Backoff } from "../../client/backoff.ts";
 import { pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { Backoff } from "../../platform/backoff.ts";
 import type { Logger } from "../../platform/log.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { isStaticPod } from "../model/labels.ts";
 import { statusPatch } from "./status-patch.ts";
 
@@ -97,7 +98,7 @@ export class StatusManager {
 
   async stop(): Promise<void> {
     const writing = [...this.#entries.values()].map((e) => e.writing);
-    await Promise.race([Promise.all(writing), new Promise((resolve) => setTimeout(resolve, 1000))]);
+    await waitAtMost(Promise.all(writing), 1000);
     this.#stop.abort();
   }
 

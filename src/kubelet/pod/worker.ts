@@ -6,6 +6,8 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { evaluationOf } from "../../api/rules/deferred-resize.ts";
 import { isSidecar, isTerminalPhase } from "../../api/rules/pods.ts";
+import { Backoff } from "../../platform/backoff.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { metrics } from "../model/metrics.ts";
 import { isLive, type RuntimeContainer } from "../model/runtime-pod.ts";
@@ -27,8 +29,7 @@ import { isOwn, podStatus } from "./status.ts";
 import { PodVolumes } from "./volumes.ts";
 
 /** After a failure that nothing else would wake the worker from, in milliseconds. */
-const FIRST_RETRY = 500;
-const MAX_RETRY = 10_000;
+const retryBackoff = { initial: 500, max: 10_000 };
 /** Milliseconds within which a container is replaced before anybody is told that the one before ended: upstream looks as often. */
 const REPLACED_WITHIN = 1000;
 /** Milliseconds between two restarts of all containers, which have no backoff. Upstream is as slow by polling its runtime. */
@@ -69,7 +70,7 @@ export class PodWorker {
   #running: Promise<void> | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #due = Number.POSITIVE_INFINITY;
-  #retry = FIRST_RETRY;
+  readonly #retry = new Backoff(retryBackoff);
   #stopped = false;
   #onHold = false;
   readonly #firstSeen = performance.now();
@@ -172,7 +173,7 @@ export class PodWorker {
   objectChanged(): void {
     this.#volumes.invalidate();
     this.#attempts.forgiveConfig();
-    this.#retry = FIRST_RETRY;
+    this.#retry.reset();
     this.wake();
   }
 
@@ -200,7 +201,7 @@ export class PodWorker {
     clearTimeout(this.#timer);
     clearTimeout(this.#replacingTimer);
     this.#abort.abort();
-    await Promise.race([this.#running, new Promise((resolve) => setTimeout(resolve, 200))]);
+    await waitAtMost(this.#running, 200);
   }
 
   /** What the runtime holds of the pod changed: told at once, even while the worker is busy with something long. */
@@ -284,14 +285,13 @@ export class PodWorker {
         this.#due = Number.POSITIVE_INFINITY;
         try {
           await this.#sync();
-          this.#retry = FIRST_RETRY;
+          this.#retry.reset();
         } catch (error) {
           if (this.#stopped) return;
           if (error instanceof AttachLimitError) this.end({ reason: "VolumeAttachmentLimitExceeded", message: error.message });
           if (!this.#abort.signal.aborted || this.#stage !== "running")
             this.#ctx.log.error("Error syncing pod, skipping", rpcMessage(error), { pod: podTitle(this.#pod) });
-          this.#wakeIn(this.#retry);
-          this.#retry = Math.min(MAX_RETRY, this.#retry * 2);
+          this.#wakeIn(this.#retry.next());
         }
       }
     } finally {
@@ -418,7 +418,7 @@ export class PodWorker {
     }
 
     if (!actions.killPod && (await this.#resizes.carryOut(ctx, pod, rt))) this.publish();
-    if (this.#resizes.failure) this.#wakeIn(MAX_RETRY);
+    if (this.#resizes.failure) this.#wakeIn(retryBackoff.max);
     const wanted: coreV1.Container[] = [
       ...(actions.ephemeralContainers as coreV1.Container[]),
       ...actions.initContainers,

@@ -6,6 +6,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { systemBus } from "../../platform/linux/dbus/bus.ts";
 import type { Logger } from "../../platform/log.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import type { Refusal } from "../pod/admission.ts";
 import type { Ended } from "../pod/lifecycle.ts";
 import { inGroups, type ShutdownGroup } from "./groups.ts";
@@ -120,9 +121,7 @@ export class NodeShutdown {
       log.info("Shutdown manager terminating pods", { pods: pods.length, priority: group.priority, seconds: group.seconds });
       const why = { reason: "Terminated", message: MESSAGE, disruption: true, grace: group.seconds };
       const all = Promise.all(pods.map((pod) => this.#o.end(pod, why)));
-      const over = new AbortController();
-      await Promise.race([all, delay(group.seconds * 1000, undefined, { signal: over.signal }).catch(() => {})]);
-      over.abort();
+      await waitAtMost(all, group.seconds * 1000);
     }
     this.#note({ startTime, endTime: new Date().toISOString() });
   }

@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { toBytes } from "../../api/quantity.ts";
+import { pollUntil } from "../../platform/wait.ts";
 import { VolumeUsage_Unit as Unit } from "../../rpc/gen/csi/v1_pb.ts";
 import { Code } from "../../rpc/model/types.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";
@@ -80,8 +81,7 @@ const stagingPath = (host: VolumeHost, driver: string, handle: string): string =
 async function attached({ driver, object, handle }: Found, { host, signal }: VolumePlace): Promise<Record<string, string>> {
   if (object?.spec.attachRequired === false) return {};
   const name = attachmentName(handle, driver.name, host.csi.nodeName);
-  const deadline = Date.now() + TIMEOUT;
-  for (;;) {
+  const metadata = async (): Promise<Record<string, string> | undefined> => {
     signal?.throwIfAborted();
     const attachment = await host.csi.attachment(name);
     if (attachment?.metadata.deletionTimestamp) throw new VolumeError("volume attachment is being deleted");
@@ -92,10 +92,10 @@ async function attached({ driver, object, handle }: Found, { host, signal }: Vol
       throw new AttachLimitError(message);
     }
     if (message) throw new VolumeError(message);
-    if (Date.now() > deadline)
-      throw new VolumeError(`timed out waiting for external-attacher of ${driver.name} CSI driver to attach volume ${handle}`);
-    await new Promise((resolve) => setTimeout(resolve, ATTACH_PERIOD));
-  }
+  };
+  const found = await pollUntil(metadata, { interval: ATTACH_PERIOD, timeout: TIMEOUT });
+  if (!found) throw new VolumeError(`timed out waiting for external-attacher of ${driver.name} CSI driver to attach volume ${handle}`);
+  return found;
 }
 
 async function secretOf(host: VolumeHost, ref: coreV1.SecretReference | undefined): Promise<Record<string, string>> {

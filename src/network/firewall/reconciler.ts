@@ -1,5 +1,5 @@
 // Periodically restores a cluster's firewall rules and network settings, which other programs may reset at any time.
-import { type Clock, realClock, type Timer } from "../../client/clock.ts";
+import { type Clock, realClock, type Timer } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import type { StaticTables } from "../static-tables.ts";

@@ -1,6 +1,6 @@
 // Control groups, v1 (one hierarchy a controller, hybrid layouts too) and v2.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
-import { setTimeout as delay } from "node:timers/promises";
+import { retry } from "../wait.ts";
 
 const ROOT = "/sys/fs/cgroup";
 
@@ -90,11 +90,8 @@ export function cgroupPids(path: string): number[] {
 
 /** Sends SIGKILL to every process in a group and below, until none is left. Rejects after `timeout` ms. */
 export async function killCgroup(path: string, timeout = 5000): Promise<void> {
-  const deadline = Date.now() + timeout;
-  for (;;) {
+  const kill = (): void => {
     const pids = cgroupPids(path).filter((pid) => pid > 1 && pid !== process.pid);
-    if (pids.length === 0) return;
-    if (Date.now() > deadline) throw new Error(`processes in cgroup ${path} did not exit: ${pids.join(", ")}`);
     for (const pid of pids) {
       try {
         process.kill(pid, "SIGKILL");
@@ -102,25 +99,21 @@ export async function killCgroup(path: string, timeout = 5000): Promise<void> {
         if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
       }
     }
-    await delay(5);
-  }
+    if (pids.length > 0) throw new Error(`processes in cgroup ${path} did not exit: ${pids.join(", ")}`);
+  };
+  await retry(kill, { interval: 5, timeout });
 }
 
 /** Removes a group with all below it in every hierarchy. Processes must have ended; waits for the kernel to notice. */
 export async function removeCgroup(path: string, timeout = 2000): Promise<void> {
-  const deadline = Date.now() + timeout;
-  for (const top of cgroupDirs(path)) {
-    while (existsSync(top)) {
-      try {
-        for (const dir of tree(top)) rmdirSync(dir);
-      } catch (error) {
-        const code = (error as NodeJS.ErrnoException).code;
-        if (code === "ENOENT") continue;
-        if (code !== "EBUSY" || Date.now() > deadline) throw error;
-        await delay(5);
-      }
-    }
-  }
+  const remove = (): void => {
+    for (const top of cgroupDirs(path)) while (existsSync(top)) for (const dir of tree(top)) rmdirSync(dir);
+  };
+  await retry(remove, {
+    interval: 5,
+    timeout,
+    isRetriable: (error) => ["EBUSY", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? ""),
+  });
 }
 
 /** Creates a group in every hierarchy. */

@@ -1,3 +1,4 @@
+import { unlessAborted } from "../wait.ts";
 import { fetchLongRunning } from "./long-requests.ts";
 import { needsLookup, withAddress } from "./lookup.ts";
 import { isBun } from "./runtime.ts";
@@ -29,15 +30,12 @@ export async function fetchByAddress(input: string | URL, init: BunFetchRequestI
   const headers = new Headers(init.headers);
   if (!headers.has("host")) headers.set("host", url.host);
   const tls = isSecure ? { ...init.tls, serverName: init.tls?.serverName ?? url.hostname.replace(/\.$/, "") } : undefined;
-  const { promise: aborted, reject } = Promise.withResolvers<never>();
-  const abort = (): void => reject(signal?.reason);
-  signal?.addEventListener("abort", abort);
   const sent = withAddress(url.hostname, Number(url.port) || (isSecure ? 443 : 80), (address) => {
     const target = new URL(url);
     target.hostname = address.includes(":") ? `[${address}]` : address;
     return fetchByName(target, { ...init, headers, tls, redirect: redirect === "follow" ? "manual" : redirect });
   });
-  const response = await Promise.race([sent, aborted]).finally(() => signal?.removeEventListener("abort", abort));
+  const response = await unlessAborted(sent, signal);
   if (redirect !== "follow" || ![301, 302, 303, 307, 308].includes(response.status)) return response;
   // The runtime would keep the Host header and the server name for the next host.
   await response.body?.cancel();

@@ -3,6 +3,7 @@
 // two lookups that a DNS server does not answer can stop every write. getent
 // makes the same call, with /etc/hosts and nsswitch.conf, and holds nothing up.
 import type { LookupFunction } from "node:net";
+import { waitAtMost } from "../wait.ts";
 import { canConnect } from "./can-connect.ts";
 import { isBun, runtime } from "./runtime.ts";
 
@@ -93,11 +94,8 @@ async function fastest(addresses: readonly string[], port: number): Promise<stri
   for (const host of addresses) {
     const attempt = canConnect({ host, port }, CONNECT_TIMEOUT).then((connects) => (connects ? host : Promise.reject()));
     attempts.push(attempt);
-    const isNextDue = new Promise<undefined>((resolve) => {
-      attempt.catch(resolve);
-      setTimeout(() => resolve(undefined), ATTEMPT_DELAY).unref();
-    });
-    const winner = await Promise.race([Promise.any(attempts), isNextDue]).catch(() => undefined);
+    // The next attempt starts when this one fails or is slow.
+    const winner = await waitAtMost(Promise.race([Promise.any(attempts), attempt]), ATTEMPT_DELAY).catch(() => undefined);
     if (winner) return winner;
   }
   return await Promise.any(attempts).catch(() => addresses[0]!);

@@ -3,10 +3,10 @@
 // `output`, which the owner of the socket takes away. Frames are read by
 // FrameParser and written by Sender; here is what they mean.
 
+import { TokenBucket } from "../../platform/token-bucket.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
 import { Stream, type StreamFailure, type StreamListener, type StreamOwner } from "../model/stream.ts";
-import { TokenBucket } from "./bucket.ts";
 import { isToBeTold } from "./closed.ts";
 import { DEFAULT_WINDOW, Flag, FrameType, frameHeader, MAX_WINDOW, wordFrame } from "./frame.ts";
 import { Goaway, keepalive, pingFrame } from "./goaway.ts";
@@ -46,7 +46,7 @@ export class Connection implements StreamOwner, FrameTarget {
   readonly #inflow: Inflow;
   readonly #now: () => number;
   /** Cheap for the peer and dear for us: resets, and frames that carry nothing. */
-  readonly #nuisance: TokenBucket;
+  readonly #nuisance = new TokenBucket(2000, 4000);
   readonly #pings: PingGuard | undefined;
   #peerInitialWindow = DEFAULT_WINDOW;
 
@@ -66,7 +66,6 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#inflow = new Inflow(this.output, connectionWindow, streamWindow, () => this.#sender.wake());
     this.#decoder = new HpackDecoder(4096, maxHeaderListSize);
     this.#now = options.now ?? Date.now;
-    this.#nuisance = new TokenBucket(4000, 2000, this.#now);
     this.#pings = options.pings && !this.client ? new PingGuard(options.pings) : undefined;
     this.#parser = new FrameParser(this, this.client, OUR_FRAME_SIZE, maxHeaderListSize);
     greet(this.output, this.client, { maxStreams: this.#maxStreams, streamWindow, connectionWindow, maxHeaderListSize });
@@ -235,7 +234,7 @@ export class Connection implements StreamOwner, FrameTarget {
   // FrameTarget
 
   onIgnored(): void {
-    if (!this.#nuisance.take()) throw new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "too many resets or empty frames");
+    if (!this.#nuisance.tryTake(this.#now())) throw new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "too many resets or empty frames");
   }
 
   /** DATA or HEADERS of a stream that is not open: an error unless they may have been on their way when it closed. */

@@ -1,6 +1,7 @@
 // Joins an upgrade on one side to one that is dialled on the other: the
 // apiserver to a kubelet, a kubelet to a runtime's streaming server.
 import { spoken } from "../../api/status.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { type ByteChannel, type ByteStream, copy } from "../model/bytes.ts";
 import { acceptWebSocket, kindOf, queryOf, refuse, spdyProtocols, type Upgrade, websocketProtocol } from "./accept.ts";
 import { type DialTarget, dialUpgrade, UpgradeRefused } from "./dial.ts";
@@ -42,17 +43,10 @@ export async function proxyExec(upgrade: Upgrade, target: DialTarget, streams: E
   const finished = Promise.all([readStatus(far.protocol, far.streams.error!.readable), ...output]).then(([status]) =>
     sendStatus(near, status),
   );
-  await Promise.race([finished, near.closed.then(() => flushed(input))]);
+  // What the client sent before it closed is still copied, but the pod may never read it.
+  await Promise.race([finished, near.closed.then(() => waitAtMost(input, STREAM_TIMEOUT))]);
   near.close();
   far.close();
-}
-
-/** Waits for the copy of what a client sent before it closed, but not forever: the pod may never read it. */
-async function flushed(input: Promise<unknown>): Promise<void> {
-  const { promise: timeout, resolve } = Promise.withResolvers<void>();
-  const timer = setTimeout(resolve, STREAM_TIMEOUT);
-  await Promise.race([input, timeout]);
-  clearTimeout(timer);
 }
 
 /** Tells the client how the command ended, in the form of the protocol that it speaks. */
@@ -90,7 +84,7 @@ async function proxyChannels(upgrade: Upgrade, target: DialTarget): Promise<void
     // Whoever told it has put the same words before it.
     if (error) throw new Error(error.replace(`error forwarding port ${port}: `, ""));
   });
-  await flushed(Promise.allSettled(inputs));
+  await waitAtMost(Promise.allSettled(inputs), STREAM_TIMEOUT);
   far.close();
 }
 

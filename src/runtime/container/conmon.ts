@@ -3,10 +3,10 @@
 import { closeSync, constants, existsSync, openSync, readFileSync, symlinkSync, writeSync } from "node:fs";
 import net from "node:net";
 import { basename, dirname, join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { connectSeqpacket } from "../../platform/ffi.ts";
 import { spawnWithChannel } from "../../platform/runtime/spawn.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { pollUntil } from "../../platform/wait.ts";
 import { lastMessage, type OciRuntime } from "../oci/runtime.ts";
 
 export interface ConmonOptions {
@@ -141,10 +141,7 @@ const REOPEN_PATIENCE = 10_000;
 
 /** Makes conmon open the log file anew, after it was renamed; resolves when the new one is there. Rejects with ENXIO if conmon is gone. */
 export async function reopenLog(bundle: string, path: string): Promise<void> {
-  const deadline = Date.now() + REOPEN_PATIENCE;
   control(bundle, REOPEN, 0, 0);
-  while (!existsSync(path)) {
-    if (Date.now() > deadline) throw new Error(`conmon did not reopen the log at ${path}`);
-    await delay(1);
-  }
+  if (!(await pollUntil(() => existsSync(path), { interval: 1, timeout: REOPEN_PATIENCE })))
+    throw new Error(`conmon did not reopen the log at ${path}`);
 }

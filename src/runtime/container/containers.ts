@@ -8,6 +8,7 @@ import { hasController, killCgroup, oomKills } from "../../platform/linux/cgroup
 import type { Logger } from "../../platform/log.ts";
 import { alive, bootId, identify, signal } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { type ContainerConfig, ContainerEventType, type LinuxContainerResources, Signal } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { ImageStore } from "../images/store.ts";
@@ -443,10 +444,9 @@ export class Containers {
 
   async #endsWithin(entry: Entry, timeout: number): Promise<boolean> {
     const timer = new AbortController();
-    const deadline = delay(timeout, false, { signal: timer.signal }).catch(() => false);
-    const ended = await Promise.race([entry.ended.promise.then(() => true), this.#watch(entry, timer.signal), deadline]);
+    const ended = await waitAtMost(Promise.race([entry.ended.promise.then(() => true), this.#watch(entry, timer.signal)]), timeout);
     timer.abort();
-    return ended;
+    return ended ?? false;
   }
 
   /** Looks after the process itself now and then, for the day conmon is killed. */

@@ -21,12 +21,13 @@ import { readText, writeAtomic } from "../../platform/files.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { logger } from "../../platform/log.ts";
-import { alive, identify, type ProcessId, signal } from "../../platform/process.ts";
+import { alive, identify, killAfter, type ProcessId, signal } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import type { HttpServer } from "../../platform/runtime/serve-http.ts";
 import { spawnToFiles } from "../../platform/runtime/spawn.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { retry } from "../../platform/wait.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";
@@ -36,7 +37,6 @@ import { message } from "../model/errors.ts";
 import { type ContainerdOptions, containerdConfig, PAUSE_IMAGE, rootFor } from "./config.ts";
 import { endedContainers } from "./events.ts";
 import { isBunCurrent, type MadeImage, putBun, putPause } from "./images.ts";
-
 import { servePrograms } from "./programs.ts";
 
 export type { ContainerdOptions } from "./config.ts";
@@ -103,20 +103,15 @@ function failure(o: ContainerdOptions): string {
 }
 
 async function answers(o: ContainerdOptions, process: ProcessId): Promise<void> {
-  const deadline = Date.now() + START_PATIENCE;
-  for (;;) {
+  const status = async (): Promise<void> => {
+    if (!existsSync(o.socket)) throw new Error(`containerd has no socket after ${START_PATIENCE / 1000} s (log: ${logFile(o)})`);
+    await withClients(o, ({ runtime }) => runtime.status({}, { timeout: 2000 })).catch((cause: unknown) => {
+      throw new Error(`containerd is not responding: ${message(cause)} (log: ${logFile(o)})`, { cause });
+    });
+  };
+  await retry(status, { interval: 10, timeout: START_PATIENCE, isRetriable: () => alive(process) }).finally(() => {
     if (!alive(process)) throw new Error(failure(o));
-    if (existsSync(o.socket)) {
-      try {
-        return await withClients(o, async ({ runtime }) => void (await runtime.status({}, { timeout: 2000 })));
-      } catch (error) {
-        if (Date.now() > deadline)
-          throw new Error(`containerd is not responding: ${message(error)} (log: ${logFile(o)})`, { cause: error });
-      }
-    }
-    if (Date.now() > deadline) throw new Error(`containerd has no socket after ${START_PATIENCE / 1000} s (log: ${logFile(o)})`);
-    await delay(10);
-  }
+  });
 }
 
 /** Ends one that was started with another configuration, as that of an earlier version: it reads it only once. Its containers don't notice. */
@@ -284,25 +279,20 @@ async function removePod(runtime: Clients["runtime"], podSandboxId: string): Pro
 
 async function removePods(o: ContainerdOptions): Promise<void> {
   await withClients(o, async ({ runtime }) => {
-    const deadline = Date.now() + STOP_PATIENCE;
-    for (;;) {
+    const remove = async (): Promise<void> => {
       const { items } = await runtime.listPodSandbox({});
       const results = await Promise.allSettled(items.map(({ id }) => removePod(runtime, id)));
       const failed = results.find((r) => r.status === "rejected");
-      if (failed === undefined) return;
-      // A container that a killed kubelet was starting can be stopped only once it runs.
-      if (Date.now() > deadline) throw failed.reason;
-      await delay(20);
-    }
+      if (failed) throw failed.reason;
+    };
+    // A container that a killed kubelet was starting can be stopped only once it runs.
+    await retry(remove, { interval: 20, timeout: STOP_PATIENCE });
   });
 }
 
 async function end(process: ProcessId): Promise<void> {
   signal(process, "SIGTERM");
-  const deadline = Date.now() + STOP_PATIENCE;
-  while (alive(process) && Date.now() < deadline) await delay(10);
-  signal(process, "SIGKILL");
-  while (alive(process)) await delay(10);
+  await killAfter([process], STOP_PATIENCE);
 }
 
 /** Shims name their containerd's socket on the command line. */

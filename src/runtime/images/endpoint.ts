@@ -1,6 +1,6 @@
 // Authenticated requests for one repository to one host: a registry or a mirror of it.
 import { connect } from "node:net";
-import type { Clock } from "../../client/clock.ts";
+import type { Clock } from "../../platform/clock.ts";
 import { type Hop, isLoopback, proxyFor } from "../../platform/outside-fetch.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import { Authorizer, type Credentials, type SendTokenRequest } from "./authorizer.ts";

@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Clock, SimulatedClock } from "../../client/clock.ts";
+import { type Clock, SimulatedClock } from "../../platform/clock.ts";
 import { issue } from "../../platform/crypto/certificate.ts";
 import { until } from "../../testing/until.ts";
 import { type Intercept, MockRegistry, type Received } from "../testing/registry.ts";

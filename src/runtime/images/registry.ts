@@ -5,7 +5,7 @@ import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { formatReference, parseReference, type Reference, repository } from "../../api/rules/image-reference.ts";
-import { type Clock, realClock } from "../../client/clock.ts";
+import { type Clock, realClock } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import { message } from "../model/errors.ts";
 import type { Credentials } from "./authorizer.ts";

@@ -1,5 +1,7 @@
 // When a failed request to a registry is repeated.
-import { type Clock, wait } from "../../client/clock.ts";
+
+import { backoffDelay } from "../../platform/backoff.ts";
+import { type Clock, wait } from "../../platform/clock.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 
 /** Consecutive attempts without progress, as in containerd. */
@@ -54,7 +56,7 @@ export async function withRetries<T>(attempt: () => Promise<T>, { clock, isLastH
       }
       const minimum = minimumDelay(error, isLastHost, clock.now());
       if (minimum === undefined || ++failures === MAX_ATTEMPTS) throw error;
-      await wait(clock, Math.max(minimum, FIRST_DELAY * 2 ** (failures - 1)), signal);
+      await wait(clock, Math.max(minimum, backoffDelay({ initial: FIRST_DELAY, max: MAX_RETRY_AFTER }, failures - 1)), signal);
     }
   }
 }

@@ -2,6 +2,7 @@
 import { compileSelector, deviceValue, selects } from "../../api/cel/devices.ts";
 import type { Compiled } from "../../api/cel/mod.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
+import { LruCache } from "../../platform/lru-cache.ts";
 import { AllocationError, type Candidate } from "./model.ts";
 
 /** A cluster has few distinct selectors; those of many claims are the same. */
@@ -9,7 +10,7 @@ const MAX_CACHED = 256;
 
 export class Selectors {
   readonly #shared: boolean;
-  readonly #compiled = new Map<string, Compiled | { error: string }>();
+  readonly #compiled = new LruCache<Compiled | { error: string }>(MAX_CACHED);
   /** Slices of different drivers share a device that is equal in both. */
   readonly #values = new WeakMap<resource.Device, { driver: string; value: ReturnType<typeof deviceValue> }>();
 
@@ -45,7 +46,6 @@ export class Selectors {
     let compiled = this.#compiled.get(expression);
     if (!compiled) {
       compiled = compileSelector(expression, this.#shared);
-      if (this.#compiled.size >= MAX_CACHED) this.#compiled.clear();
       this.#compiled.set(expression, compiled);
     }
     return compiled;

@@ -2,6 +2,7 @@
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { jwtVerify, SignJWT } from "jose";
+import { LruCache } from "../../platform/lru-cache.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { JwtOptions } from "./options.ts";
 import type { AuthInfo } from "./types.ts";
@@ -13,8 +14,8 @@ export class JwtTokens {
   readonly #ttl: number;
   readonly #verifying: KeyObject | Uint8Array;
   readonly #signing: KeyObject | Uint8Array | undefined;
-  /** Verified tokens, oldest first. */
-  readonly #cache = new Map<string, { author: AuthInfo; expiry: number }>();
+  /** Verified tokens. */
+  readonly #cache = new LruCache<AuthInfo>(MAX_CACHED_TOKENS, () => Date.now());
 
   private constructor(options: JwtOptions, verifying: KeyObject | Uint8Array, signing: KeyObject | Uint8Array | undefined) {
     this.#method = options.method;
@@ -52,19 +53,13 @@ export class JwtTokens {
 
   /** Returns undefined for an invalid or expired token. */
   find(token: string): AuthInfo | undefined | Promise<AuthInfo | undefined> {
-    const known = this.#cache.get(token);
-    if (known && known.expiry > Date.now()) return known.author;
-    if (known) this.#cache.delete(token);
-    return this.#verify(token).catch(() => undefined);
+    return this.#cache.get(token) ?? this.#verify(token).catch(() => undefined);
   }
 
   async #verify(token: string): Promise<AuthInfo | undefined> {
     const { payload } = await jwtVerify(token, this.#verifying, { algorithms: [this.#method] });
     const { username, revision, exp } = payload;
     if (typeof username !== "string" || typeof revision !== "number") return undefined;
-    const author = { user: username, revision };
-    if (this.#cache.size >= MAX_CACHED_TOKENS) this.#cache.delete(this.#cache.keys().next().value!);
-    this.#cache.set(token, { author, expiry: exp === undefined ? Number.POSITIVE_INFINITY : exp * 1000 });
-    return author;
+    return this.#cache.set(token, { user: username, revision }, exp === undefined ? undefined : exp * 1000 - Date.now());
   }
 }

@@ -1,5 +1,5 @@
 // Expires leases on the leader, with one timer for the next expiry.
-import type { Clock, Timer } from "../../client/clock.ts";
+import type { Clock, Timer } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Lease, Lessor } from "./lessor.ts";

@@ -1,6 +1,7 @@
 // Holds the leases. Grants and revocations come from the log, and are the same on every member. Only the leader tracks
 // expiry, and proposes a revocation for each expired lease. Callers supply the time.
-import { Heap } from "../model/heap.ts";
+
+import { Heap } from "../../platform/heap.ts";
 import { Refused } from "../mvcc/errors.ts";
 
 /** The shortest TTL that is granted, in seconds: one and a half of etcd's default election timeouts, rounded up. */
@@ -94,7 +95,7 @@ export class Lessor {
   /** Pops up to `limit` expired leases. The caller must remove or requeue each. */
   expired(now: number, limit: number): Lease[] {
     const found: Lease[] = [];
-    for (let top = this.#heap.first; top && top.at <= now && found.length < limit; top = this.#heap.first) {
+    for (let top = this.#heap.peek(); top && top.at <= now && found.length < limit; top = this.#heap.peek()) {
       this.#heap.pop();
       const { lease } = top;
       if (this.#leases.get(lease.id) !== lease) continue;
@@ -111,6 +112,6 @@ export class Lessor {
 
   /** When expired() may next find one, in milliseconds. */
   nextExpiry(): number | undefined {
-    return this.#heap.first?.at;
+    return this.#heap.peek()?.at;
   }
 }

@@ -2,7 +2,7 @@
 
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { bootTime } from "../../platform/clock.ts";
+import { bootTime } from "../../platform/boot-time.ts";
 import { logger } from "../../platform/log.ts";
 import { shellWord } from "../../platform/shell-word.ts";
 import { RaftConsensus } from "../consensus/driver.ts";

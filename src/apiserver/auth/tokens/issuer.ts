@@ -2,9 +2,10 @@
 import { createPublicKey, type JsonWebKey, type KeyObject } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { compactVerify } from "jose/jws/compact/verify";
-import { type Clock, waitAtMost, withTimeout } from "../../../client/clock.ts";
+import { type Clock, withDeadline } from "../../../platform/clock.ts";
 import { logger } from "../../../platform/log.ts";
 import { outsideFetch } from "../../../platform/outside-fetch.ts";
+import { waitAtMost } from "../../../platform/wait.ts";
 import type { Issuer } from "./config.ts";
 
 const log = logger("kube-apiserver");
@@ -86,7 +87,7 @@ export class IssuerClient {
     const { alg = "", kid, b64 } = decodeProtectedHeader(token);
     if (!algorithms.includes(alg) || b64 === false)
       throw new Error(`oidc: id token signed with unsupported algorithm ${JSON.stringify(alg)}`);
-    if (!this.#keysUrl) await waitAtMost(this.#clock, DISCOVERY_WAIT, this.discover());
+    if (!this.#keysUrl) await waitAtMost(this.discover(), DISCOVERY_WAIT, this.#clock);
     if (!this.#keysUrl) throw new Error("oidc: authenticator not initialized");
     if (await this.#isSigned(token, kid)) {
       if (this.#clock.elapsed() >= this.#refreshAt)
@@ -118,7 +119,7 @@ export class IssuerClient {
 
   /** A GET that trusts the issuer's CA. Rejects unless it succeeds. */
   get(url: string, accessToken?: string): Promise<{ text: string; headers: Headers }> {
-    return withTimeout(this.#clock, REQUEST_TIMEOUT, async (signal) => {
+    return withDeadline(this.#clock, REQUEST_TIMEOUT, async (signal) => {
       // Bun's fetch also reads file: and s3: URLs.
       if (!/^https?:/i.test(url)) throw new Error(`unsupported protocol scheme in ${JSON.stringify(url)}`);
       const response = await outsideFetch(url, {

@@ -1,7 +1,8 @@
 // Authenticates the ID tokens of one OIDC issuer (k8s.io/apiserver/plugin/pkg/authenticator/token/oidc).
 import { createHash } from "node:crypto";
 import { Errors } from "../../../api/validation/errors.ts";
-import type { Clock } from "../../../client/clock.ts";
+import type { Clock } from "../../../platform/clock.ts";
+import { LruCache } from "../../../platform/lru-cache.ts";
 import type { Histogram } from "../../../platform/metrics.ts";
 import { type ClaimReader, type Claims, claimReader } from "./claims.ts";
 import { type JwtConfig, refuse } from "./config.ts";
@@ -25,7 +26,7 @@ export class JwtAuthenticator implements TokenSource {
   readonly #latency: Histogram;
   readonly #known = new Map<string, { vouched: Vouched; until: number }>();
   /** The other issuers that sign distributed claims, by URL. */
-  readonly #claimIssuers = new Map<string, IssuerClient>();
+  readonly #claimIssuers = new LruCache<IssuerClient>(MAX_CACHED);
 
   /** Throws an Error for expressions that can't be compiled. */
   constructor(config: JwtConfig, at: string, clock: Clock, latency: Histogram) {
@@ -67,7 +68,6 @@ export class JwtAuthenticator implements TokenSource {
   #clientOf(url: string): IssuerClient {
     if (url === this.#config.issuer.url) return this.issuer;
     const client = this.#claimIssuers.get(url) ?? new IssuerClient({ ...this.#config.issuer, url, discoveryURL: "" }, this.#clock);
-    if (this.#claimIssuers.size >= MAX_CACHED) this.#claimIssuers.clear();
     this.#claimIssuers.set(url, client);
     return client;
   }

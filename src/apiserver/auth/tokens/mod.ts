@@ -3,7 +3,7 @@
 
 import { deepEqual } from "../../../api/equal.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import { type Clock, realClock, wait } from "../../../client/clock.ts";
+import { type Clock, realClock, wait } from "../../../platform/clock.ts";
 import { defaultBounds, MetricSet } from "../../../platform/metrics.ts";
 import { type ReloadOptions, readConfigText, reloadOnChange } from "../../model/config-reloader.ts";
 import { type AnonymousConfig, type AuthenticationConfig, checkJwt, type JwtConfig, parseAuthenticationConfig, refuse } from "./config.ts";

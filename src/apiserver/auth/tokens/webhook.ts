@@ -1,6 +1,7 @@
 // Asks a webhook whom a token stands for (k8s.io/apiserver/plugin/pkg/authenticator/token/webhook).
 import { createHash } from "node:crypto";
 import type * as authentication from "../../../api/gen/authentication/v1.ts";
+import { LruCache } from "../../../platform/lru-cache.ts";
 import type { UserInfo } from "../../model/request.ts";
 import type { ReviewClient } from "../webhooks/review-client.ts";
 import type { TokenSource, Vouched } from "./source.ts";
@@ -25,24 +26,21 @@ const userOf = ({ username = "", uid, groups = [], extra }: authentication.UserI
 
 export class TokenWebhook implements TokenSource {
   readonly #options: TokenWebhookOptions;
-  readonly #known = new Map<string, { answer: Promise<Vouched | undefined>; until: number }>();
+  readonly #cache = new LruCache<Promise<Vouched | undefined>>(MOST_CACHED, () => (this.#options.now ?? Date.now)());
 
   constructor(options: TokenWebhookOptions) {
     this.#options = options;
   }
 
   vouch(token: string, audiences: readonly string[]): Promise<Vouched | undefined> {
-    const { now = Date.now, cacheTtl } = this.#options;
     // The tokens themselves are not what a dump of the memory should show.
     const key = createHash("sha256")
       .update(JSON.stringify([token, audiences]))
       .digest("base64");
-    const known = this.#known.get(key);
-    if (known && known.until > now()) return known.answer;
-    const answer = this.#ask(token, audiences);
-    if (this.#known.size >= MOST_CACHED) this.#known.clear();
-    this.#known.set(key, { answer, until: now() + cacheTtl });
-    answer.catch(() => this.#known.delete(key));
+    const cached = this.#cache.get(key);
+    if (cached) return cached;
+    const answer = this.#cache.set(key, this.#ask(token, audiences), this.#options.cacheTtl);
+    answer.catch(() => this.#cache.delete(key));
     return answer;
   }
 

@@ -1,6 +1,7 @@
 // Asks a webhook what somebody may do (k8s.io/apiserver/plugin/pkg/authorizer/webhook).
 import type * as authorization from "../../../api/gen/authorization/v1.ts";
 import { logger } from "../../../platform/log.ts";
+import { LruCache } from "../../../platform/lru-cache.ts";
 import type { Attributes, Decision } from "../../model/request.ts";
 import type { Matcher } from "./conditions.ts";
 import type { ReviewClient } from "./review-client.ts";
@@ -52,7 +53,7 @@ export function specOf({ user, verb, path, resource }: Attributes): authorizatio
 
 export class AuthorizationWebhook {
   readonly #options: AuthorizationWebhookOptions;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new LruCache<Known>(MOST_CACHED);
 
   constructor(options: AuthorizationWebhookOptions) {
     this.#options = options;
@@ -70,7 +71,6 @@ export class AuthorizationWebhook {
     const key = JSON.stringify(spec);
     const known = this.#known.get(key);
     if (known && known.until > now()) return known.decision;
-    if (this.#known.size >= MOST_CACHED) this.#known.clear();
     const decision = this.#ask(spec).then((found) => {
       this.#known.set(key, found);
       return found.decision;

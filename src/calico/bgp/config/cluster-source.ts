@@ -1,9 +1,9 @@
 // Watches the BGP resources in a cluster. Each of Calico's kinds is watched once its CRD exists.
 import type { KubeObject } from "../../../api/object.ts";
-import { type Clock, realClock } from "../../../client/clock.ts";
 import { InformerFactory } from "../../../client/informer.ts";
 import { type Collection, collection, endpointSlices, nodes, secrets, services } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
+import { type Clock, realClock } from "../../../platform/clock.ts";
 import { followServed } from "../../model/served-kinds.ts";
 import type { BgpConfiguration, Resources } from "./resources.ts";
 import type { ResourceSource } from "./source.ts";

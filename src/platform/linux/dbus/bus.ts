@@ -1,8 +1,8 @@
 // A connection to a message bus by which open files come, too: Node's sockets
 // drop them. The socket is asked now and then, which costs a system call.
 import { closeSync } from "node:fs";
-import { setTimeout as delay } from "node:timers/promises";
 import { check, Errno, errno, libc, ptr, SystemError } from "../../ffi.ts";
+import { pollUntil } from "../../wait.ts";
 import { type Call, decode, encode, type Message, type Outgoing, type Value } from "./messages.ts";
 
 const AF_UNIX = 1;
@@ -132,12 +132,13 @@ export class Bus implements Disposable {
   }
 
   async #until<T>(look: () => T | undefined): Promise<T> {
-    for (const deadline = performance.now() + PATIENCE; ; await delay(POLL)) {
+    const poll = () => {
       this.#read();
-      const found = look();
-      if (found !== undefined) return found;
-      if (performance.now() > deadline) throw new Error("the message bus is not responding");
-    }
+      return look();
+    };
+    const found = await pollUntil(poll, { interval: POLL, timeout: PATIENCE });
+    if (found === undefined) throw new Error("the message bus is not responding");
+    return found;
   }
 
   /** The next message that is whole. */

@@ -2,10 +2,10 @@
 // where the other stopped: a file for each that is taken, with the container's ID.
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { type Address, formatAddress, formatNetwork, type Network, nthAddress, parseAddress, sizeOf } from "../../../api/rules/ip.ts";
 import { tryLock } from "../../../platform/ffi.ts";
 import { readText } from "../../../platform/files.ts";
+import { pollUntil } from "../../../platform/wait.ts";
 
 /** Milliseconds that somebody else may take for an address. */
 const LOCK_PATIENCE = 10_000;
@@ -26,8 +26,8 @@ export class LocalAddresses {
     mkdirSync(this.#dir, { recursive: true, mode: 0o755 });
     const fd = openSync(join(this.#dir, "lock"), "a", 0o600);
     try {
-      for (const deadline = performance.now() + LOCK_PATIENCE; !tryLock(fd); await delay(1))
-        if (performance.now() > deadline) throw new Error(`another process holds the lock on ${this.#dir}`);
+      if (!(await pollUntil(() => tryLock(fd), { interval: 1, timeout: LOCK_PATIENCE })))
+        throw new Error(`another process holds the lock on ${this.#dir}`);
       return work();
     } finally {
       closeSync(fd);

@@ -1,6 +1,5 @@
 // An event queue in virtual time. Events with equal times run in the order of scheduling.
-
-import { Heap } from "../../model/heap.ts";
+import { Heap } from "../../../platform/heap.ts";
 
 interface Planned {
   at: number;
@@ -28,7 +27,7 @@ export class Schedule {
   /** Runs events until this time, or until `done` returns true. Returns whether it did. */
   run(until: number, done: () => boolean = () => false): boolean {
     while (!done()) {
-      const first = this.#heap.first;
+      const first = this.#heap.peek();
       if (!first || first.at > until) {
         this.#now = until;
         return false;

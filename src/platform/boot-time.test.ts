@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { bootTime } from "./clock.ts";
+import { bootTime } from "./boot-time.ts";
 
 test("the clock says how long the machine has been up, and never goes back", () => {
   const uptime = () => Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000;
