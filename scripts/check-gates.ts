@@ -1,6 +1,7 @@
 // Holds that feature gates are asked: those that fields name exist and are heeded when an
 // object is written, and those that the code is said to ask are asked there.
 import { join, resolve } from "node:path";
+import { versionChanges } from "../src/api/features/changes.ts";
 import { fieldName, keptFields, reachable } from "../src/api/features/fields.ts";
 import { askedBy, table } from "../src/api/features/table.ts";
 import { kinds } from "../src/api/kinds/mod.ts";
@@ -28,14 +29,19 @@ export function unheeded(messages: Iterable<MessageSchema>, written: ReadonlySet
   return found;
 }
 
-/** Gates of `askedBy` that no code asks. */
+/** The gates and version changes that no code reads. */
 async function unaskedInCode(): Promise<string[]> {
   let source = "";
   for await (const file of new Bun.Glob("src/**/*.ts").scan(root))
     if (!file.endsWith(".test.ts")) source += await Bun.file(join(root, file)).text();
-  return Object.entries(askedBy).flatMap(([who, gates]) =>
+  const unusedGates = Object.entries(askedBy).flatMap(([who, gates]) =>
     gates.filter((gate) => !source.includes(`enabled("${gate}")`)).map((gate) => `the ${who} is said to ask ${gate}, and no code does`),
   );
+  const changes = Object.values(versionChanges).flatMap(Object.keys);
+  return [
+    ...unusedGates,
+    ...changes.filter((name) => !source.includes(`has("${name}")`)).map((name) => `no code reads the change ${name}`),
+  ];
 }
 
 if (import.meta.main) {

@@ -7,8 +7,11 @@ export type KubernetesVersion = keyof typeof patches;
 
 export const kubernetesVersions = Object.keys(patches) as readonly KubernetesVersion[];
 
-/** What runs when no version is given, and the version of a cluster that has no record of one. */
+/** The version that runs when none is given. */
 export const DEFAULT_VERSION: KubernetesVersion = "1.35";
+
+/** The version of a cluster whose data does not record one. This is part of the stored formats, and never changes. */
+export const UNRECORDED_VERSION: KubernetesVersion = "1.35";
 
 /** The newest version whose default features all work: `latest`, and the version of new named clusters. */
 export const LATEST_VERSION: KubernetesVersion = "1.37";

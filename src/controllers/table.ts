@@ -126,14 +126,14 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "podcertificaterequest-cleaner-controller": {
     account: "podcertificaterequestcleaner",
     make: async (ctx) =>
-      ctx.gates.atLeast("1.37") && ctx.gates.enabled("PodCertificateRequest")
+      ctx.gates.has("PodCertificatesV1") && ctx.gates.enabled("PodCertificateRequest")
         ? (await import("./certificates/pod-request-cleaner.ts")).podCertificateRequestCleaner(ctx)
         : undefined,
   },
   "kube-apiserver-serving-clustertrustbundle-publisher-controller": {
     account: "kube-apiserver-serving-clustertrustbundle-publisher",
     make: async (ctx, { rootCaPem }) =>
-      rootCaPem && ctx.gates.atLeast("1.37") && ctx.gates.enabled("ClusterTrustBundle")
+      rootCaPem && ctx.gates.has("PodCertificatesV1") && ctx.gates.enabled("ClusterTrustBundle")
         ? (await import("./rootca/trust-bundle.ts")).trustBundlePublisher(ctx, rootCaPem)
         : undefined,
   },

@@ -92,7 +92,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
   const { memory, hugePages, info } = machine;
   const layout = { cgroupRoot: o.cgroupRoot, cgroupDriver: parts.cgroupDriver };
   // Only v1 of the certificate kinds is served.
-  const servesCertificates = gates.atLeast("1.37");
+  const servesCertificates = gates.has("PodCertificatesV1");
   const certificates = new PodCertificates({
     transport: o.transport,
     objects,

@@ -1,4 +1,5 @@
 // What a kubelet can be told, by upstream's names and with its defaults.
+
 import { parseDuration } from "../api/codec/time.ts";
 import { FeatureGates } from "../api/features/gates.ts";
 import { kubernetesVersion, nodeGates } from "../api/features/option.ts";
@@ -6,6 +7,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { bool, choice, duration, integer, lenient, list, type Option, optionalText, text } from "../api/options/option.ts";
 import type { Settings } from "../api/options/settings.ts";
 import { compareQuantity, toBytes } from "../api/quantity.ts";
+import { kubernetesVersions } from "../api/version.ts";
 import { cgroupDrivers } from "./model/cgroup-names.ts";
 import { type ThresholdSettings, thresholdsOf } from "./model/thresholds.ts";
 import { reservable } from "./node/reserved.ts";
@@ -56,7 +58,7 @@ const sysctls: Option<readonly string[]> = {
   parse: (s) => {
     const names = s.split(",").filter((x) => x !== "");
     // The version is not known yet. The kubelet checks them against its own when it starts.
-    new SysctlAllowlist(names, new FeatureGates({}, "1.38"));
+    new SysctlAllowlist(names, new FeatureGates({}, kubernetesVersions.at(-1)));
     return names;
   },
 };

@@ -368,7 +368,7 @@ export class KubeProxy implements Component, Status {
   #service(key: string): coreV1.Service | undefined {
     const service = this.#informers.for(services).lister.get(key);
     const { gates } = this.described;
-    const allowsExternalIPs = !gates.atLeast("1.36") || gates.enabled("AllowServiceExternalIPs");
+    const allowsExternalIPs = !gates.has("ExternalIPsDeprecated") || gates.enabled("AllowServiceExternalIPs");
     return !service || allowsExternalIPs ? service : { ...service, spec: { ...service.spec, externalIPs: [] } };
   }
 

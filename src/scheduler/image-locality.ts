@@ -9,7 +9,7 @@ const MAX_CONTAINER_THRESHOLD = 1000 * MEBIBYTE;
 
 /** Image volumes count since 1.36. */
 export function imagesOf({ pod: { spec }, profile }: PodInfo): (string | undefined)[] {
-  const volumes = profile.gates.atLeast("1.36") ? (spec.volumes ?? []).flatMap(({ image }) => image?.reference ?? []) : [];
+  const volumes = profile.gates.has("ImageVolumesScored") ? (spec.volumes ?? []).flatMap(({ image }) => image?.reference ?? []) : [];
   return [...[...(spec.initContainers ?? []), ...spec.containers].map(({ image }) => image), ...volumes];
 }
 
@@ -28,7 +28,8 @@ export function imageScores(info: PodInfo, cache: Cache): Int32Array | undefined
   const { containers, initContainers = [] } = info.pod.spec;
   // In 1.36 an image volume adds to the sum, but not to its limit.
   const maxThreshold =
-    MAX_CONTAINER_THRESHOLD * (info.profile.gates.atLeast("1.37") ? images.length : containers.length + initContainers.length);
+    MAX_CONTAINER_THRESHOLD *
+    (info.profile.gates.has("ImageVolumesInThreshold") ? images.length : containers.length + initContainers.length);
   const scores = Int32Array.from(sums, (sum) =>
     Math.trunc((100 * (Math.min(Math.max(sum, MIN_THRESHOLD), maxThreshold) - MIN_THRESHOLD)) / (maxThreshold - MIN_THRESHOLD)),
   );

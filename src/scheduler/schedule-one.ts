@@ -155,4 +155,4 @@ export class SchedulingAlgorithm {
 
 /** Before 1.37, upstream prefixes preemption's message with that of DynamicResources. */
 const withDraMessage = ({ profile }: PodInfo, why: string) =>
-  profile.on.postFilter.has(DEVICES) && !profile.gates.atLeast("1.37") ? `no new claims to deallocate, ${why}` : why;
+  profile.on.postFilter.has(DEVICES) && !profile.gates.has("NoDeallocationMessage") ? `no new claims to deallocate, ${why}` : why;

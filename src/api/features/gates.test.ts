@@ -77,8 +77,8 @@ describe("the version", () => {
     expect(() => new FeatureGates({ ImageVolume: false }, "1.36")).toThrow("feature is locked to true");
   });
 
-  test("can be compared", () =>
-    expect(kubernetesVersions.map((version) => new FeatureGates({}, "1.36").atLeast(version))).toEqual([true, true, false, false]));
+  test("has its own changes and those of earlier versions", () =>
+    expect(kubernetesVersions.map((version) => new FeatureGates({}, version).has("CSINodeStatus"))).toEqual([false, false, true, true]));
 });
 
 test("metrics tell each gate, its stage and whether it is on", () => {

@@ -1,7 +1,8 @@
 // Which features are on: the defaults of a Kubernetes version, and what --feature-gates says of them
 // (k8s.io/component-base/featuregate).
 import { MetricSet } from "../../platform/metrics.ts";
-import { DEFAULT_VERSION, type KubernetesVersion, minorOf } from "../version.ts";
+import { DEFAULT_VERSION, type KubernetesVersion } from "../version.ts";
+import { changesIn, type VersionChange } from "./changes.ts";
 import { type Asked, type Feature, type Gate, gatesIn, type Stage } from "./table.ts";
 
 /** The settings that decide which features a component has. Every component's options include them. */
@@ -44,11 +45,13 @@ export class FeatureGates {
   readonly version: KubernetesVersion;
   readonly #gates: ReadonlyMap<string, Gate>;
   readonly #given: ReadonlyMap<string, boolean>;
+  readonly #changes: ReadonlySet<string>;
   readonly #on = new Set<string>();
 
   /** Throws an Error in upstream's words for a gate that there is not, or that can't be so. */
   constructor(given: Readonly<Record<string, boolean>> = {}, version: KubernetesVersion = DEFAULT_VERSION) {
     this.version = version;
+    this.#changes = changesIn(version);
     if (!tables.has(version)) tables.set(version, gatesIn(version));
     const gates = tables.get(version)!;
     this.#gates = gates;
@@ -70,9 +73,9 @@ export class FeatureGates {
     return { kubernetesVersion: this.version, featureGates: Object.fromEntries(this.#given) };
   }
 
-  /** For behavior that changed in a version without a gate. */
-  atLeast(version: KubernetesVersion): boolean {
-    return minorOf(this.version) >= minorOf(version);
+  /** Whether this version has a change of behavior that has no gate. */
+  has(change: VersionChange): boolean {
+    return this.#changes.has(change);
   }
 
   /** False in versions before the gate. After its removal, its last default. */

@@ -30,7 +30,7 @@ const usesRestartRules = (spec: coreV1.PodSpec) =>
 
 const isUnmasked = (container: Container) => (container.securityContext?.procMount ?? "Default") !== "Default";
 
-const losesPodNetwork = (gates: FeatureGates): boolean => gates.atLeast("1.38") && !gates.allEnabled("NetworkIsolatedPods");
+const losesPodNetwork = (gates: FeatureGates): boolean => gates.has("PodNetworkGated") && !gates.allEnabled("NetworkIsolatedPods");
 
 /** Whether one of these features is off. */
 export const podSpecLoses = (gates: FeatureGates): boolean =>

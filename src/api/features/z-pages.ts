@@ -83,7 +83,7 @@ function flagz(component: Described): Content {
  */
 export async function zPage(component: Described, path: string, accept: string | null | undefined): Promise<Page> {
   const { kind, fields, lines } = path === "/flagz" ? flagz(component) : statusz(component);
-  const hasBeta = component.gates.atLeast("1.36");
+  const hasBeta = component.gates.has("ZPagesV1beta1");
   for (const { type, parameters } of parseAccept(accept?.trim() || TEXT)) {
     const { as, g, v } = parameters;
     if ([TEXT, "text/*", "*/*"].includes(type) && !as && !g && !v) {

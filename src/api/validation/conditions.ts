@@ -18,7 +18,7 @@ export function conditionReason(reason: string, field: string, errors: Errors, m
 
 export function conditions(list: readonly metaV1.Condition[] | undefined, field: string, errors: Errors): void {
   const types = new Set<string>();
-  const isDeclarative = errors.gates.atLeast("1.37");
+  const isDeclarative = errors.gates.has("DeclarativeValidation");
   list?.forEach(({ type, status, observedGeneration, lastTransitionTime, reason, message = "" }, i) => {
     const at = `${field}[${i}]`;
     if (types.has(type)) errors.duplicate(isDeclarative ? at : `${at}.type`, type);

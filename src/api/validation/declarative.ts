@@ -41,7 +41,7 @@ const covered: Readonly<Record<string, Readonly<Record<string, readonly Rule[]>>
 /** The errors of a built-in kind as the cluster's version reports them. */
 export function declarative(kind: string, errors: readonly FieldError[], gates: FeatureGates): readonly FieldError[] {
   const fields = covered[kind];
-  if (!fields || !gates.atLeast("1.37") || !gates.enabled("DeclarativeValidationBeta")) return errors;
+  if (!fields || !gates.has("DeclarativeValidation") || !gates.enabled("DeclarativeValidationBeta")) return errors;
   const handwritten: FieldError[] = [];
   const declared: FieldError[] = [];
   for (const error of errors) {

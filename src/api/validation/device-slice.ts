@@ -36,7 +36,7 @@ function entry(field: string, key: string, most = LONGEST_DOMAIN + 1 + LONGEST_N
 
 /** Where an invalid key of a map is reported. */
 const keyPath = (field: string, key: string, errors: Errors, most?: number): string =>
-  errors.gates.atLeast("1.36") ? field : entry(field, key, most);
+  errors.gates.has("DeviceKeyErrorPath") ? field : entry(field, key, most);
 
 const quoted = (names: readonly string[]) => names.map((name) => `\`${name}\``).join(", ");
 
@@ -57,7 +57,7 @@ export function poolName(name: string, field: string, errors: Errors): void {
 export function property(name: string, field: string, errors: Errors): void {
   const at = name.indexOf("/");
   if (at !== name.lastIndexOf("/")) {
-    if (errors.gates.atLeast("1.38")) errors.invalid(field, name, "must not contain more than one slash");
+    if (errors.gates.has("DeviceNameSingleSlash")) errors.invalid(field, name, "must not contain more than one slash");
     return;
   }
   const id = name.slice(at + 1);
@@ -79,7 +79,7 @@ function nonNegative(amount: string, field: string, errors: Errors): void {
 
 /** The capacity that a request asks for, or that its allocation consumes. */
 export function capacityAmounts(amounts: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
-  if (!errors.gates.atLeast("1.38")) return;
+  if (!errors.gates.has("DeviceAmountsValidated")) return;
   for (const [name, amount] of Object.entries(amounts ?? {})) {
     property(name, field, errors);
     nonNegative(amount, `${field}[${name}]`, errors);
@@ -88,7 +88,7 @@ export function capacityAmounts(amounts: Readonly<Record<string, string>> | unde
 
 function version(value: string, field: string, errors: Errors): void {
   const text = "must be a string compatible with semver.org spec 2.0.0";
-  if (!errors.gates.atLeast("1.38")) {
+  if (!errors.gates.has("DeviceVersionDigits")) {
     if (!semver.test(value)) errors.invalid(field, value, text);
   } else if (!semver.test(value) || LONG_NUMBER.test(value)) errors.invalid(field, value, `${text}, with at most 18 digits in numbers`);
 }
@@ -116,7 +116,8 @@ function counters(map: Record<string, resource.Counter> | undefined, field: stri
   if (names.length === 0) return errors.required(field);
   if (names.length > MOST_COUNTERS) return errors.tooMany(field, names.length, MOST_COUNTERS);
   for (const name of names) errors.names(keyPath(field, name, errors, 63), name, dns1123Label(name));
-  if (errors.gates.atLeast("1.38")) for (const name of names) nonNegative(map![name]!.value ?? "0", `${field}[${name}].value`, errors);
+  if (errors.gates.has("DeviceAmountsValidated"))
+    for (const name of names) nonNegative(map![name]!.value ?? "0", `${field}[${name}].value`, errors);
 }
 
 /** Each has a name that no other has. */
@@ -235,7 +236,7 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
     },
   );
   const found = placedAlone ? places(d, field, errors) : [];
-  if (placedAlone && errors.gates.atLeast("1.38")) oneTerm(d, field, errors);
+  if (placedAlone && errors.gates.has("DeviceNodeSelectorOneTerm")) oneTerm(d, field, errors);
   const one = `exactly one of ${quoted(["nodeName", "nodeSelector"])}, or \`allNodes\` is required when \`perDeviceNodeSelection\` is set to true in the ResourceSlice spec`;
   if (!placedAlone && (d.nodeName ?? d.nodeSelector ?? d.allNodes) !== undefined)
     errors.invalid(

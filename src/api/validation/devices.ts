@@ -60,7 +60,8 @@ function request(r: Request, field: string, errors: Errors): void {
   } else if (mode !== "ExactCount") errors.notSupported(`${field}.allocationMode`, mode, ["All", "ExactCount"]);
   else if (count <= 0) errors.invalid(`${field}.count`, count, "must be greater than zero");
   r.tolerations?.forEach((one, i) => toleration(one, `${field}.tolerations[${i}]`, errors));
-  if (r.capacity?.requests && errors.gates.atLeast("1.38")) capacityRequests(r.capacity.requests, `${field}.capacity.requests`, errors);
+  if (r.capacity?.requests && errors.gates.has("DeviceAmountsValidated"))
+    capacityRequests(r.capacity.requests, `${field}.capacity.requests`, errors);
 }
 
 function capacityRequests(requests: Readonly<Record<string, string>>, field: string, errors: Errors): void {
@@ -86,7 +87,7 @@ function attribute(name: string, field: string, errors: Errors): void {
 function constraint({ matchAttribute, distinctAttribute }: resource.DeviceConstraint, field: string, errors: Errors): void {
   if (matchAttribute !== undefined) attribute(matchAttribute, `${field}.matchAttribute`, errors);
   // From 1.37 on, declarative validation checks this one even beside the other.
-  if (distinctAttribute !== undefined && (matchAttribute === undefined || errors.gates.atLeast("1.37")))
+  if (distinctAttribute !== undefined && (matchAttribute === undefined || errors.gates.has("DeclarativeValidation")))
     attribute(distinctAttribute, `${field}.distinctAttribute`, errors);
   if (matchAttribute !== undefined || distinctAttribute !== undefined) return;
   if (errors.gates.allEnabled("DRAConsumableCapacity"))

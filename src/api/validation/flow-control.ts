@@ -163,13 +163,13 @@ export function priorityLevelRules({ metadata, spec }: flowcontrol.PriorityLevel
 }
 
 function unknownType(type: string | undefined, field: string, supported: readonly string[], errors: Errors): void {
-  if (!type && errors.gates.atLeast("1.36")) errors.required(field);
+  if (!type && errors.gates.has("FlowControlTypeRequired")) errors.required(field);
   else errors.notSupported(field, type ?? "", supported);
 }
 
 /** A member of a union whose type is unknown. */
 function unselected(member: object | undefined, field: string, errors: Errors): void {
-  if (member && errors.gates.atLeast("1.37")) errors.forbidden(field, "must be nil unless the type selects it");
+  if (member && errors.gates.has("FlowControlUnselectedMember")) errors.forbidden(field, "must be nil unless the type selects it");
 }
 
 /** The status of either kind. */

@@ -48,7 +48,8 @@ function times(job: batch.Job, old: batch.Job, errors: Errors): void {
   if (completionTime && before.completionTime && completionTime !== before.completionTime) errors.invalid(at, completionTime, IMMUTABLE);
   const resumes = says(old, "Suspended") && condition(job, "Suspended")?.status === "False";
   if (before.startTime && startTime !== before.startTime && !job.spec.suspend && !resumes)
-    if (errors.gates.atLeast("1.36")) errors.invalid("status.startTime", startTime, "field is immutable for unsuspended job once set");
+    if (errors.gates.has("JobStartTimeImmutableError"))
+      errors.invalid("status.startTime", startTime, "field is immutable for unsuspended job once set");
     else errors.required("status.startTime", "startTime cannot be removed for unsuspended job");
 }
 

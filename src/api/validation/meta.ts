@@ -29,7 +29,7 @@ function ownerReferences(refs: readonly metaV1.OwnerReference[] | undefined, err
   const controllers = (refs ?? []).filter((r) => r.controller);
   const at = "metadata.ownerReferences";
   // Before 1.37, upstream names the list and not the element.
-  const isIndexed = errors.gates.atLeast("1.37");
+  const isIndexed = errors.gates.has("OwnerReferenceErrorIndex");
   (refs ?? []).forEach((r, i) => {
     const own = isIndexed ? `${at}[${i}]` : at;
     const empty = (key: string) =>

@@ -135,7 +135,7 @@ export function requestStatus(status: Status, old: certificates.PodCertificateRe
   const before = errors.list.length;
   let known = 0;
   status.conditions?.forEach(({ type, status: value }, i) => {
-    const at = `status.conditions${errors.gates.atLeast("1.38") ? "" : "."}[${i}]`;
+    const at = `status.conditions${errors.gates.has("PodCertificateErrorPath") ? "" : "."}[${i}]`;
     if (!outcomes.includes(type)) return errors.notSupported(`${at}.type`, type, outcomes, true);
     if (++known > 1) errors.invalid(`${at}.type`, type, 'There may be at most one condition with type "Issued", "Denied", or "Failed"');
     if (value !== "True") errors.notSupported(`${at}.status`, value, ["True"]);

@@ -35,7 +35,7 @@ function isResizeOf(
   { resources: before, ...restBefore }: core.Container,
   errors: Errors,
 ): boolean {
-  const keepsClaims = deepEqual(errors.gates.atLeast("1.37") ? (now?.claims ?? []) : [], before?.claims ?? []);
+  const keepsClaims = deepEqual(errors.gates.has("ResizeKeepsClaims") ? (now?.claims ?? []) : [], before?.claims ?? []);
   return keepsClaims && deepEqual(rest, restBefore) && !changesOtherResources(now, before);
 }
 
@@ -68,7 +68,8 @@ function initContainer(now: core.Container, before: core.Container, field: strin
   }
   nothingRemoved(now.resources, before.resources, "resource", `${field}.resources`, errors);
   if (!isResizeOf(now, before, errors)) {
-    if (errors.gates.atLeast("1.36")) errors.forbidden(field, `${ONLY_CPU_AND_MEMORY} for init or sidecar containers are mutable`);
+    if (errors.gates.has("InitContainerResize"))
+      errors.forbidden(field, `${ONLY_CPU_AND_MEMORY} for init or sidecar containers are mutable`);
     else errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} for sidecar containers are mutable`);
   }
   if (!isSidecar(before) && !deepEqual(now, before) && now.resizePolicy?.some((p) => p.restartPolicy === "RestartContainer"))
@@ -76,7 +77,7 @@ function initContainer(now: core.Container, before: core.Container, field: strin
 }
 
 function sizeLimit(now: core.EmptyDirVolumeSource, before: core.EmptyDirVolumeSource, field: string, errors: Errors): void {
-  if (!errors.gates.atLeast("1.38") && !sizeLimitBytes(now) !== !sizeLimitBytes(before))
+  if (!errors.gates.has("ResizeAddsSizeLimit") && !sizeLimitBytes(now) !== !sizeLimitBytes(before))
     return errors.forbidden(field, "adding or removing sizeLimit on an existing volume is not allowed");
   const isSame =
     now.sizeLimit && before.sizeLimit ? compareQuantity(now.sizeLimit, before.sizeLimit) === 0 : now.sizeLimit === before.sizeLimit;

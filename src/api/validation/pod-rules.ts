@@ -126,7 +126,7 @@ function scheduling(spec: core.PodSpec, field: string, errors: Errors): void {
 function namespaces(spec: core.PodSpec, field: string, errors: Errors): void {
   if (spec.shareProcessNamespace && spec.hostPID)
     errors.invalid(
-      `${field}${errors.gates.atLeast("1.37") ? "" : ".securityContext"}.shareProcessNamespace`,
+      `${field}${errors.gates.has("ShareProcessNamespaceErrorPath") ? "" : ".securityContext"}.shareProcessNamespace`,
       true,
       "ShareProcessNamespace and HostPID cannot both be enabled",
     );

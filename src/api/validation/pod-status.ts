@@ -32,7 +32,7 @@ function claims({ spec, status }: core.Pod, errors: Errors): void {
     if (!spec.resourceClaims?.some((c) => c.name === name))
       errors.invalid(at, name, "must match the name of an entry in `spec.resourceClaims`");
     if (all.findIndex((other) => other.name === name) < i) errors.duplicate(at, name);
-    const claimField = errors.gates.atLeast("1.36") ? `status.resourceClaimStatuses[${i}].resourceClaimName` : at;
+    const claimField = errors.gates.has("ClaimStatusErrorPath") ? `status.resourceClaimStatuses[${i}].resourceClaimName` : at;
     if (claim !== undefined) errors.names(claimField, claim, dns1123Subdomain(claim));
   });
 }
@@ -123,7 +123,7 @@ function users({ spec, status = {} }: core.Pod, errors: Errors): void {
       const at = `status.${list}[${i}].user.linux`;
       if (!user?.linux) return;
       if (spec.os?.name === "windows") return errors.forbidden(at, "cannot be set for a windows pod");
-      unixId(user.linux.uid, `${at}.uid`, errors, errors.gates.atLeast("1.37") ? MAX_REPORTED_UID : undefined);
+      unixId(user.linux.uid, `${at}.uid`, errors, errors.gates.has("LargeReportedUID") ? MAX_REPORTED_UID : undefined);
       unixId(user.linux.gid, `${at}.gid`, errors);
       user.linux.supplementalGroups?.forEach((group, j) => unixId(group, `${at}.supplementalGroups[${j}]`, errors));
     });

@@ -95,7 +95,7 @@ export function ephemeralUpdate({ spec }: core.Pod, { spec: old, metadata, statu
     if (!now) errors.forbidden("spec.ephemeralContainers", `${what} removed`);
     else if (!deepEqual(now, before)) errors.forbidden("spec.ephemeralContainers", `${what} changed`);
   }
-  if (!errors.gates.atLeast("1.38")) return;
+  if (!errors.gates.has("EphemeralNameNotInStatus")) return;
   const namesOf = (...lists: (readonly { name: string }[] | undefined)[]) => new Set(lists.flatMap((list = []) => list.map((c) => c.name)));
   const reported = namesOf(status?.initContainerStatuses, status?.containerStatuses, status?.ephemeralContainerStatuses);
   const stale = reported.difference(namesOf(old.initContainers, old.containers, old.ephemeralContainers));

@@ -23,7 +23,7 @@ function restartRules({ restartPolicy, restartPolicyRules: rules = [] }: core.Co
     errors.notSupported(`${field}.restartPolicy`, restartPolicy, policies);
   const limit = (at: string, length: number, max: number) => {
     if (length <= max) return;
-    if (errors.gates.atLeast("1.36")) errors.tooMany(at, length, max);
+    if (errors.gates.has("RestartRulesTooMany")) errors.tooMany(at, length, max);
     else errors.tooLong(at, max);
   };
   const actions = errors.gates.enabled("RestartAllContainersOnContainerExits") ? ["Restart", "RestartAllContainers"] : ["Restart"];
@@ -57,7 +57,7 @@ export function restarts(spec: core.PodSpec, field: string, errors: Errors): voi
       const at = `${field}.${list}[${i}]`;
       const isSidecar = list === "initContainers" && c.restartPolicy === "Always";
       if (list === "containers" || isSidecar) stopSignal(c.lifecycle?.stopSignal, spec.os?.name, `${at}.lifecycle.stopSignal`, errors);
-      if (list === "initContainers" && !isSidecar && errors.gates.atLeast("1.36")) initResizePolicy(c, at, errors);
+      if (list === "initContainers" && !isSidecar && errors.gates.has("InitContainerResize")) initResizePolicy(c, at, errors);
       if (!isSidecar || errors.gates.enabled("RestartAllContainersOnContainerExits")) restartRules(c, at, errors);
       else if (c.restartPolicyRules?.length)
         errors.forbidden(`${at}.restartPolicyRules`, "restartPolicyRules are not allowed for init containers with restart policy Always");

@@ -121,7 +121,7 @@ export function scaler(h: autoscaling.HorizontalPodAutoscaler, errors: Errors, o
   const { minReplicas: min, maxReplicas: max = 0, metrics = [], behavior, scaleTargetRef } = h.spec ?? {};
   const least = errors.gates.enabled("HPAScaleToZero") || old?.spec.minReplicas === 0 ? 0 : 1;
   if (min !== undefined && min < least) errors.invalid("spec.minReplicas", min, `must be greater than or equal to ${least}`);
-  const isReworded = errors.gates.atLeast("1.36");
+  const isReworded = errors.gates.has("MaxReplicasRequired");
   if (max === 0 && isReworded) errors.required("spec.maxReplicas", "must be set and greater than 0");
   else if (max < 1) errors.invalid("spec.maxReplicas", max, isReworded ? "must be greater than or equal to 1" : "must be greater than 0");
   if (min !== undefined && max < min) errors.invalid("spec.maxReplicas", max, "must be greater than or equal to `minReplicas`");

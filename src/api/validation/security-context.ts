@@ -49,7 +49,8 @@ function ociProfile({ type, oci }: core.SeccompProfile, field: string, errors: E
 function common(context: core.SecurityContext | core.PodSecurityContext, field: string, errors: Errors): void {
   for (const key of ["runAsUser", "runAsGroup"] as const) unixId(context[key], `${field}.${key}`, errors);
   for (const key of ["seccompProfile", "appArmorProfile"] as const) if (context[key]) profile(key, context[key], field, errors);
-  if (context.seccompProfile && errors.gates.atLeast("1.38")) ociProfile(context.seccompProfile, `${field}.seccompProfile`, errors);
+  if (context.seccompProfile && errors.gates.has("SeccompOCIProfile"))
+    ociProfile(context.seccompProfile, `${field}.seccompProfile`, errors);
   if (context.windowsOptions) windowsOptions(context.windowsOptions, `${field}.windowsOptions`, errors);
 }
 

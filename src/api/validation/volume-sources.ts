@@ -155,7 +155,7 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   },
   image({ reference }, field, errors) {
     // Before 1.37, only pods need one, and not their templates.
-    if (!reference && errors.gates.atLeast("1.37")) errors.required(`${field}.reference`);
+    if (!reference && errors.gates.has("ImageReferenceInTemplates")) errors.required(`${field}.reference`);
   },
   iscsi(s, field, errors, isPersistent) {
     if (isPersistent) secretRef(s, field, errors, false);

@@ -152,7 +152,7 @@ const manifests =
     const fields: Fields = {
       staticManifestsDir: "string",
       ...(kind === WEBHOOKS && { kubeConfigFile: "string" }),
-      ...(kind === WEBHOOKS && gates.atLeast("1.38") && { staticOrder: "string" }),
+      ...(kind === WEBHOOKS && gates.has("StaticWebhookOrder") && { staticOrder: "string" }),
     };
     type Given = { staticManifestsDir?: string; kubeConfigFile?: string; staticOrder?: StaticOrder };
     const {

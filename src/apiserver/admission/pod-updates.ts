@@ -61,7 +61,7 @@ async function checkResize(pod: core.Pod, source: AdmissionSource): Promise<void
 
 export const podResizeValidator: MakePlugin = (source) => ({
   validate(request) {
-    const pod = request.subresource === "resize" && source.gates.atLeast("1.36") && changedPod(request);
+    const pod = request.subresource === "resize" && source.gates.has("PodResizeValidator") && changedPod(request);
     if (pod) return checkResize(pod, source);
   },
 });

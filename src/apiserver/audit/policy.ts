@@ -141,7 +141,7 @@ function checkRule(rule: Rule, errors: Errors, at: string): void {
       errors.invalid(field, url, "non-resource URL wildcards '*' must be the final character of the rule");
   }
   for (const { group = "", resources = [], resourceNames = [] } of rule.resources ?? []) {
-    const isAny = group === "*" && errors.gates.atLeast("1.36");
+    const isAny = group === "*" && errors.gates.has("AuditGroupWildcard");
     const wrong = group && !isAny ? dns1123Subdomain(group) : [];
     if (wrong.length > 0) errors.invalid(`${at}.resources.group`, group, wrong.join(","));
     if (resourceNames.length > 0 && resources.length === 0)

@@ -42,7 +42,7 @@ function objectError(format: Format, kind: string, cause: string): string {
 
 /** From 1.37 on, upstream first converts a patch to JSON for the audit log, and fails there. */
 function patchError(type: PatchType, format: Format, gates: FeatureGates, cause: string): string {
-  if (gates.atLeast("1.37")) {
+  if (gates.has("PatchDecodingErrors")) {
     if (format === "json") return "invalid JSON patch";
     return `error ${format === "yaml" ? "encoding" : "decoding"} patch: ${cause}`;
   }

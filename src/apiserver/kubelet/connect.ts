@@ -282,7 +282,7 @@ export class Connect {
   /** The ready addresses of a Service. From 1.37 on they come from its EndpointSlices, those of its primary IP family first. */
   async #subsetsOf({ metadata: { namespace = "", name = "" }, spec }: core.Service): Promise<readonly core.EndpointSubset[]> {
     const { gates, resources } = this.#api.registry;
-    if (!gates.atLeast("1.37")) return ((await this.#find("endpoints", namespace, name)) as core.Endpoints).subsets ?? [];
+    if (!gates.has("ServiceProxyEndpointSlices")) return ((await this.#find("endpoints", namespace, name)) as core.Endpoints).subsets ?? [];
     const rank = ({ addressType }: discovery.EndpointSlice) => (addressType === spec.ipFamilies?.[0] ? 0 : 1);
     return resources
       .need("discovery.k8s.io", "v1", "endpointslices")

@@ -70,7 +70,7 @@ export function applied(
   const { info, gates, context } = scope;
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw badRequest(`error decoding ${gates.atLeast("1.37") ? "patch" : "YAML"}: the configuration is not an object`);
+    throw badRequest(`error decoding ${gates.has("PatchDecodingErrors") ? "patch" : "YAML"}: the configuration is not an object`);
   const [given, kind] = ["apiVersion", "kind"]
     .map((name) => (value as Record<string, unknown>)[name])
     .map((v) => (typeof v === "string" ? v : ""));

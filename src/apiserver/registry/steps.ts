@@ -11,6 +11,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import type { MessageSchema } from "../../api/schema.ts";
 import { badRequest, conflict, type FieldError, invalid } from "../../api/status.ts";
 import { IMMUTABLE } from "../../api/validation/errors.ts";
+import { existsIn } from "../../api/version.ts";
 import type { Fresh, Stored } from "../model/object.ts";
 import { withConversions } from "./manager-versions.ts";
 import { named } from "./read.ts";
@@ -179,7 +180,7 @@ export function generation({ registry, kind, subresource, object, old }: Write):
   const isCounted =
     kind.generation &&
     (!kind.generationGate || registry.gates.enabled(kind.generationGate)) &&
-    (!kind.generationSince || registry.gates.atLeast(kind.generationSince));
+    existsIn(registry.gates.version, { since: kind.generationSince });
   if (!old) {
     if (isCounted && kind.countsFromCreation) metadata.generation = 1;
     return;

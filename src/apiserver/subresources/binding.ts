@@ -38,7 +38,7 @@ export const binding: Subresource<core.Binding> = {
     if (!node)
       throw invalid({ kind: "Binding" }, target.name, [{ reason: "FieldValueRequired", field: "target.name", message: "Required value" }]);
     const errors = new Errors();
-    if (registry.gates.atLeast("1.37")) errors.names("target.name", node, dns1123Subdomain(node));
+    if (registry.gates.has("BindingNodeNameValidated")) errors.names("target.name", node, dns1123Subdomain(node));
     const { uid, resourceVersion, name, labels = {}, annotations = {} } = object.metadata;
     checkLabels(labels, "metadata.labels", errors);
     checkAnnotations(annotations, "metadata.annotations", errors);

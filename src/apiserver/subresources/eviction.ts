@@ -64,7 +64,7 @@ async function spend(registry: Registry, context: RequestContext, budget: policy
   const broken = (why: string, cause = why): StatusError => {
     const error = forbidden({ group: "policy", resource: resource.info.plural }, name, why);
     const message = `The disruption budget ${name} does not allow evicting pods currently: ${cause}`;
-    if (registry.gates.atLeast("1.37"))
+    if (registry.gates.has("EvictionBudgetCause"))
       error.status.details = { ...error.status.details, causes: [{ reason: "DisruptionBudget", message }] };
     return error;
   };

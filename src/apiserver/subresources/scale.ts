@@ -73,7 +73,7 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
         object.metadata.managedFields = afterScale(object, replicas.path, entries);
         const asked = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
         const wanted = await admitted(registry, { ...asked, object: sent });
-        if (!registry.gates.atLeast("1.37") && !resource.info.definition)
+        if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
           checkMetadata({ ...wanted.metadata, name: target.name, namespace: target.namespace });
         const { resourceVersion } = wanted.metadata;
         if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)

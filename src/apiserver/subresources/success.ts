@@ -17,4 +17,4 @@ export function success(code: number, details?: object, metadata: object = {}): 
 
 /** The metadata of the Status that answers a deletion, an eviction or a binding. */
 export const successMeta = ({ object }: Entry, gates: FeatureGates): { resourceVersion?: string } =>
-  gates.atLeast("1.38") ? { resourceVersion: object.metadata.resourceVersion } : {};
+  gates.has("StatusResourceVersion") ? { resourceVersion: object.metadata.resourceVersion } : {};

@@ -81,7 +81,7 @@ function requirements(
 function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, ofSubject: boolean): void {
   const { resourceAttributes: r, nonResourceAttributes: n } = spec;
   const exactlyOne = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
-  if (!r === !n && errors.gates.atLeast("1.37")) errors.invalid("spec", n ?? null, exactlyOne);
+  if (!r === !n && errors.gates.has("AccessReviewUnionError")) errors.invalid("spec", n ?? null, exactlyOne);
   else if (r && n) errors.invalid("spec.nonResourceAttributes", n, "cannot be specified in combination with resourceAttributes");
   else if (!r && !n) errors.invalid("spec.resourceAttributes", null, exactlyOne);
   if (ofSubject && !spec.user && !spec.groups?.length) errors.invalid("spec.user", "", "at least one of user or group must be specified");

@@ -92,7 +92,7 @@ class DeviceTaintEviction implements Controller {
   }
 
   #devices(rules: readonly resource.DeviceTaintRule[]): Devices {
-    const evictsForExtendedResources = this.#ctx.gates.atLeast("1.37");
+    const evictsForExtendedResources = this.#ctx.gates.has("EvictForExtendedResources");
     return {
       rules,
       // Whoever can write a claim's status can name any UID in it.

@@ -39,7 +39,7 @@ function evictionTime(
 ): number | undefined {
   // Before 1.38, a toleration without an effect allows the allocation, but does not prevent the eviction.
   const limits = tolerations
-    .filter((one) => (one.effect || gates.atLeast("1.38")) && tolerates(one, taint))
+    .filter((one) => (one.effect || gates.has("DeviceTolerationAnyEffect")) && tolerates(one, taint))
     .map((one) => one.tolerationSeconds);
   if (taint.effect !== "NoExecute" || limits.includes(undefined)) return undefined;
   const seconds = limits.length === 0 ? 0 : Math.max(0, Math.min(...(limits as number[])));

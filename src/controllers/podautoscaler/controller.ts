@@ -198,7 +198,7 @@ class PodAutoscaler implements Controller {
 
   /** Since 1.36, a condition distinguishes a target that the autoscaler scaled to zero from one that a user did. */
   get #marksZero(): boolean {
-    return this.#ctx.gates.enabled("HPAScaleToZero") && this.#ctx.gates.atLeast("1.36");
+    return this.#ctx.gates.enabled("HPAScaleToZero") && this.#ctx.gates.has("HPAScaledToZeroCondition");
   }
 
   /** The result has no `replicas` if the metrics are unavailable. */
@@ -211,7 +211,9 @@ class PodAutoscaler implements Controller {
   ): Promise<{ replicas?: number; reason?: string; metrics?: autoscaling.MetricStatus[] }> {
     const { minReplicas: min = 1, maxReplicas: max, behavior } = autoscaler.spec;
     const current = scale.spec?.replicas ?? 0;
-    const scalesFromZero = this.#ctx.gates.atLeast("1.36") ? this.#marksZero && conditions.isTrue("ScaledToZero") : min === 0;
+    const scalesFromZero = this.#ctx.gates.has("HPAScaledToZeroCondition")
+      ? this.#marksZero && conditions.isTrue("ScaledToZero")
+      : min === 0;
     if (current === 0 && !scalesFromZero) {
       if (!this.#marksZero) conditions.remove("ScaledToZero");
       conditions.set("ScalingActive", false, "ScalingDisabled", "scaling is disabled since the replica count of the target is zero");
@@ -312,7 +314,7 @@ class PodAutoscaler implements Controller {
     );
     if (others.length === 0) return selected;
     const keys = [key, ...others.map(([other]) => other)].sort();
-    const by = this.#ctx.gates.atLeast("1.37")
+    const by = this.#ctx.gates.has("HPAAmbiguousSelectorMessage")
       ? `more than one HPA (e.g. [${keys.slice(0, 2).join(" ")}])`
       : `multiple HPAs: [${keys.join(" ")}]`;
     return `pods by selector ${selector} are controlled by ${by}`;

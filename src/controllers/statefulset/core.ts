@@ -136,7 +136,7 @@ function rollingUpdate(input: StatefulInput, replicas: Replicas, plan: StatefulP
     return;
   }
   // From 1.38 on, pods below the partition count neither for a percentage nor as unavailable.
-  const lowest = gates.atLeast("1.38") ? Math.min(partition, wanted) : 0;
+  const lowest = gates.has("MaxUnavailableAbovePartition") ? Math.min(partition, wanted) : 0;
   const counted = wanted - lowest;
   const healthy = [...replicas].filter(([index, pod]) => index >= lowest && isHealthy(input, pod)).length;
   const allowed = Math.max(1, scaledValueFromIntOrPercent(maxUnavailable, counted, false)) - (counted - healthy);
@@ -204,7 +204,7 @@ function statusOf(input: StatefulInput, replicas: Replicas, condemned: readonly 
 /** The update revision becomes current once all desired pods are updated and ready. */
 function completeRollingUpdate(input: StatefulInput, status: appsV1.StatefulSetStatus): void {
   const { set, gates } = input;
-  if (!isRolling(set) && !gates.atLeast("1.37")) return;
+  if (!isRolling(set) && !gates.has("OnDeleteCurrentRevision")) return;
   const wanted = replicasOf(set);
   const { replicas, updatedReplicas = 0, readyReplicas = 0 } = status;
   if (replicas !== wanted || updatedReplicas !== wanted || readyReplicas !== wanted) return;

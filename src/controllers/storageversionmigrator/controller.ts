@@ -23,7 +23,9 @@ class PermanentError extends Error {}
 export function storageVersionMigrator(ctx: ControllerContext, workers: number): Controller {
   const { transport, clock, gates } = ctx;
   // The two versions have the same fields.
-  const migrations = (gates.atLeast("1.37") ? storageVersionMigrationsV1 : storageVersionMigrations) as typeof storageVersionMigrationsV1;
+  const migrations = (
+    gates.has("StorageVersionMigrationV1") ? storageVersionMigrationsV1 : storageVersionMigrations
+  ) as typeof storageVersionMigrationsV1;
   const all = ctx.informers.for(migrations);
   let stopped = false;
 
@@ -37,7 +39,7 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
   /** Records a state in the resource's CRD, if it has one. This precedes the migration's own status, since it can be repeated. */
   async function updateCrdStatus(migration: StorageVersionMigration, state: "Running" | "Succeeded" | "Failed"): Promise<void> {
     const { group, resource } = migration.spec.resource;
-    if (!group || !gates.atLeast("1.36")) return;
+    if (!group || !gates.has("MigrationUpdatesCRD")) return;
     const target = { group: "apiextensions.k8s.io", version: "v1", resource: "customresourcedefinitions", name: `${resource}.${group}` };
     try {
       const crd = await transport.get<CustomResourceDefinition>(target);

@@ -29,7 +29,7 @@ export function withCondition(
   failure = "",
 ): StorageVersionMigration {
   const lastTransitionTime = timestamp(now);
-  const why = gates.atLeast("1.36") ? explanations : {};
+  const why = gates.has("MigrationConditionMessages") ? explanations : {};
   const before = (migration.status?.conditions ?? []).filter((c) => c.type !== type);
   const conditions = [
     ...before.map((c) => (c.type === "Running" ? { ...c, status: "False", lastTransitionTime, ...why.Ended } : c)),

@@ -97,7 +97,7 @@ function completeLimits(spec: coreV1.PodSpec): Amounts {
 
 /** The limits for a pod's sandbox and status. Before 1.38, they include sums that leave out containers without a limit. */
 export const reportedLimits = (spec: coreV1.PodSpec, gates: FeatureGates): Amounts =>
-  gates.atLeast("1.38") ? completeLimits(spec) : podLimits(spec);
+  gates.has("CompletePodLimits") ? completeLimits(spec) : podLimits(spec);
 
 /** What a pod asks for. */
 export function podTotals(spec: coreV1.PodSpec): PodTotals {

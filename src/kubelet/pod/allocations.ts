@@ -190,7 +190,7 @@ export function resizeMessage(what: string, { metadata, spec }: coreV1.Pod, erro
     name: c.name,
     resources: { limits: sorted(c.resources?.limits), requests: sorted(c.resources?.requests) },
   });
-  const volumes = gates.atLeast("1.38") ? memoryVolumesOf(spec) : [];
+  const volumes = gates.has("ResizeEventVolumes") ? memoryVolumesOf(spec) : [];
   const text = JSON.stringify({
     initContainers: spec.initContainers?.length ? spec.initContainers.map(summary) : undefined,
     containers: spec.containers.map(summary),

@@ -24,10 +24,10 @@ const totalsOf = (spec: coreV1.PodSpec, gates: FeatureGates): Resources => ({
 
 /** What the cgroup of a running pod has. From 1.38 on, the pod's totals stand in for all that a cgroup does not record. */
 function enforced(spec: coreV1.PodSpec, gates: FeatureGates): Resources {
-  const declared = gates.atLeast("1.38") ? totalsOf(spec, gates) : spec.resources;
+  const declared = gates.has("PodStatusTotals") ? totalsOf(spec, gates) : spec.resources;
   const { cpuRequest, cpuLimit = 0, memoryLimit } = podTotals(spec);
   // 1.37 alone reports a pod-level request without the pod's overhead.
-  const memory = gates.atLeast("1.37") && declared?.requests?.memory ? undefined : podRequests(spec).get("memory");
+  const memory = gates.has("PodStatusDeclaredMemory") && declared?.requests?.memory ? undefined : podRequests(spec).get("memory");
   return {
     requests: {
       ...declared?.requests,

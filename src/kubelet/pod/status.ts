@@ -162,7 +162,7 @@ function restartingCondition(phase: string, isRestarting: boolean): Draft {
 function sandboxCondition(problem: string | undefined, gates: FeatureGates): Draft {
   const type = "PodReadyToStartContainers";
   if (!problem) return ok(type);
-  return gates.atLeast("1.37") ? no(type, "PodSandboxNotReady", problem) : { type, status: "False" };
+  return gates.has("SandboxConditionReason") ? no(type, "PodSandboxNotReady", problem) : { type, status: "False" };
 }
 
 const PENDING = "PodResizePending";
@@ -233,7 +233,8 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   const sandboxUp = sandbox?.ready === true && (sandbox.hostNetwork || sandbox.ips.length > 0);
   const ready = containersReady(pod, [...statuses.init, ...statuses.regular], phase);
   // Since 1.36 it stays so when its sidecars stop before any regular container has run.
-  const wasInitialized = input.gates.atLeast("1.36") && (old.conditions ?? []).some((c) => c.type === "Initialized" && c.status === "True");
+  const wasInitialized =
+    input.gates.has("InitializedStaysTrue") && (old.conditions ?? []).some((c) => c.type === "Initialized" && c.status === "True");
   const drafts: Draft[] = [
     sandboxCondition(sandboxProblem(pod, rt), input.gates),
     initializedCondition(pod, statuses.init, statuses.regular, phase, wasInitialized),

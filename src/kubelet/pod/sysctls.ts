@@ -41,7 +41,7 @@ export class SysctlAllowlist {
   /** `patterns` are what is allowed besides the safe ones; one that ends in "*" is a beginning. Throws an Error, in upstream's words. */
   constructor(patterns: readonly string[] = [], gates: FeatureGates = defaultGates) {
     const namespaceOf = gates.enabled("DefaultPodSysctls") ? sysctlNamespace : ipcOrNet;
-    for (const given of [...safe, ...(gates.atLeast("1.37") ? safeSince137 : []), ...patterns]) {
+    for (const given of [...safe, ...(gates.has("MoreSafeSysctls") ? safeSince137 : []), ...patterns]) {
       if (given.length > MAX_LENGTH || !allowedPattern.test(given))
         throw new Error(`sysctl ${JSON.stringify(given)} must have at most ${MAX_LENGTH} characters and match regex ${PATTERN_FORMAT}`);
       const pattern = dottedSysctl(given);

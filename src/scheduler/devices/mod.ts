@@ -34,7 +34,7 @@ export class Devices {
       fractional: gates.enabled("DRAFractionalCapacityRange"),
       optionalNodeOperations: gates.enabled("DRAOptionalNodeOperations"),
       extendedResources: gates.enabled("DRAExtendedResource"),
-      compactConfig: gates.atLeast("1.37"),
+      compactConfig: gates.has("CompactDeviceConfig"),
     });
   }
 

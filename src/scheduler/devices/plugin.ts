@@ -207,7 +207,7 @@ export class DynamicResources implements SchedulerPlugin {
         const now = performance.now();
         if (filterTimeout > 0 && now - began > filterTimeout) {
           // An error makes the queue retry the pod without waiting for a cluster event.
-          if (gates.atLeast("1.36")) throw new AllocationError(`node ${name}: ${TIMED_OUT}`);
+          if (gates.has("DeviceTimeoutRetried")) throw new AllocationError(`node ${name}: ${TIMED_OUT}`);
           return allocation(TIMED_OUT);
         }
         if (now - since < TIME_SLICE) continue;
@@ -256,7 +256,7 @@ export class DynamicResources implements SchedulerPlugin {
     const { unavailableClaims, claims, provided } = this.#state(attempt);
     const isFree = ({ status }: Claim) => (status?.reservedFor ?? []).every((r) => r.uid === attempt.pod.metadata.uid);
     const claim = [...unavailableClaims].find(isFree);
-    if (!claim && this.#options.gates.atLeast("1.37")) return undefined;
+    if (!claim && this.#options.gates.has("NoDeallocationMessage")) return undefined;
     if (!claim) return claims.length + provided.size === 0 ? "no new claims to deallocate" : "still not schedulable";
     this.#inventory.claims.removePendingAllocation(claim.metadata.uid!, await deallocate(this.#options.transport, claim));
     return "deallocation of ResourceClaim completed";

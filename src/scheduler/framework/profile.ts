@@ -126,7 +126,7 @@ function newProfile(
     weight: (plugin) => weights.get(plugin) ?? 0,
     fit: fitScoring(args("NodeResourcesFit")),
     balanced: isDefault(balanced) ? undefined : balanced.map((r) => r.name),
-    scoresBalanceChange: gates.atLeast("1.36"),
+    scoresBalanceChange: gates.has("BalanceChangeScored"),
     storageShape: gates.enabled("StorageCapacityScoring") ? curveOf(shape.length > 0 ? shape : mostFreeStorage) : undefined,
     ignores: (name) =>
       managed.has(name) || (name.includes("/") && (ignoredResources.includes(name) || ignoredResourceGroups.includes(name.split("/")[0]!))),

@@ -118,7 +118,7 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     if (!old) return fresh(s.spec, errors);
     errors.skip("spec.volumeClaimTemplates");
     const [next, before] = [fixed(s.spec), fixed(old.spec)];
-    if (errors.gates.atLeast("1.37")) {
+    if (errors.gates.has("StatefulSetErrorPerField")) {
       for (const key of ["selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"] as const)
         if (!deepEqual(next[key], before[key])) errors.invalid(`spec.${key}`, s.spec[key], IMMUTABLE);
     } else if (!deepEqual(next, before)) {

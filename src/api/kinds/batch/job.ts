@@ -51,7 +51,8 @@ function generatedLabels({ metadata, spec }: batch.Job, old: batch.Job | undefin
 
 function selector(job: batch.Job, old: batch.Job | undefined, errors: Errors): void {
   const { selector: given, manualSelector, template } = job.spec;
-  const generated = given && !manualSelector && !(old && errors.gates.atLeast("1.37")) && generatedLabels(job, old, errors);
+  const generated =
+    given && !manualSelector && !(old && errors.gates.has("JobLabelsCheckedOnCreateOnly")) && generatedLabels(job, old, errors);
   if (!given) errors.required("spec.selector");
   const before = errors.list.length;
   labelSelector(given, "spec.selector", errors);

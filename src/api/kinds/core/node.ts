@@ -121,12 +121,12 @@ export const node: Rules<core.Node> = {
     for (const i of repeatedIndexes(addresses.map(({ type, address }) => `${type} ${address}`)))
       errors.duplicate(`status.addresses[${i}]`, addresses[i]);
     if (n.spec.externalID !== old.spec.externalID) errors.forbidden("spec.externalID", "may not be updated");
-    if (old.spec.podCIDR && !n.spec.podCIDRs?.length && errors.gates.atLeast("1.38"))
+    if (old.spec.podCIDR && !n.spec.podCIDRs?.length && errors.gates.has("PodCIDRsClearedError"))
       errors.invalid("spec.podCIDRs", null, "field cannot be cleared once set");
     else if (old.spec.podCIDR && !deepEqual(n.spec.podCIDRs, old.spec.podCIDRs ?? [old.spec.podCIDR]))
       errors.forbidden("spec.podCIDRs", 'node updates may not change podCIDR except from "" to valid');
     if (old.spec.providerID && n.spec.providerID !== old.spec.providerID) {
-      if (errors.gates.atLeast("1.37"))
+      if (errors.gates.has("ProviderIDChangedError"))
         errors.invalid("spec.providerID", null, `field cannot be ${n.spec.providerID ? "modified" : "cleared"} once set`);
       else errors.forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid');
     }

@@ -28,7 +28,7 @@ function ownVolumes({ metadata, spec: { volumes = [] } }: core.Pod, errors: Erro
   const claimOf = ({ name }: core.Volume): string => `${metadata.name}-${name}`;
   volumes.forEach((volume, i) => {
     const type = volume.image || volume.ephemeral ? volumeType(volume) : undefined;
-    if (type === "image" && !volume.image!.reference && !errors.gates.atLeast("1.37"))
+    if (type === "image" && !volume.image!.reference && !errors.gates.has("ImageReferenceInTemplates"))
       errors.required(`spec.volumes[${i}].image.reference`);
     for (const problem of type === "ephemeral" && volume.name ? dns1123Subdomain(claimOf(volume)) : [])
       errors.invalid(`spec.volumes[${i}].name`, volume.name, `PVC name ${JSON.stringify(claimOf(volume))}: ${problem}`);

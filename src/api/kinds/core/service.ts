@@ -80,7 +80,7 @@ function warnings({ metadata, spec }: core.Service, _old: unknown, gates: Featur
   const { externalIPs = [], loadBalancerIP = "", clusterIPs = [], type } = spec;
   const ignored: [isSet: boolean, text: string][] = [
     [
-      gates.atLeast("1.36") && externalIPs.length > 0 && spec.clusterIP !== "None" && type !== "ExternalName",
+      gates.has("ExternalIPsDeprecated") && externalIPs.length > 0 && spec.clusterIP !== "None" && type !== "ExternalName",
       "spec.externalIPs is deprecated and may no longer be implemented in some clusters",
     ],
     [type === "ClusterIP" && spec.clusterIP === "None" && loadBalancerIP !== "", "spec.loadBalancerIP is ignored for headless services"],

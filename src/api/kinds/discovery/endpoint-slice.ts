@@ -58,7 +58,7 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
   validate(s, errors, old) {
     const isChanged = old && s.addressType !== old.addressType;
     if (!s.addressType) errors.required("addressType");
-    else if (isChanged && errors.gates.atLeast("1.38")) errors.skip("addressType");
+    else if (isChanged && errors.gates.has("AddressTypeSingleError")) errors.skip("addressType");
     else if (!["IPv4", "IPv6", "FQDN"].includes(s.addressType)) errors.notSupported("addressType", s.addressType, ["FQDN", "IPv4", "IPv6"]);
     if (isChanged) errors.invalid("addressType", s.addressType, IMMUTABLE);
     if ((s.endpoints?.length ?? 0) > 1000) errors.tooMany("endpoints", s.endpoints!.length, 1000);

@@ -49,7 +49,7 @@ function port({ protocol, port, endPort }: networking.NetworkPolicyPort, field: 
   if (endPort === undefined) return;
   if (typeof port === "string") return errors.invalid(`${field}.endPort`, endPort, "may not be specified when `port` is non-numeric");
   if (endPort < port)
-    errors.invalid(`${field}.endPort`, errors.gates.atLeast("1.37") ? endPort : port, "must be greater than or equal to `port`");
+    errors.invalid(`${field}.endPort`, errors.gates.has("EndPortErrorValue") ? endPort : port, "must be greater than or equal to `port`");
   errors.port(`${field}.endPort`, endPort);
 }
 

@@ -14,7 +14,7 @@ export const runtimeClass: Rules<node.RuntimeClass> = {
   unconditionalUpdate: false,
   anyFinalizer: true,
   validate(r, errors, old) {
-    if (!r.handler && errors.gates.atLeast("1.36")) errors.required("handler");
+    if (!r.handler && errors.gates.has("RuntimeHandlerRequired")) errors.required("handler");
     else errors.names("handler", r.handler, dns1123Label(r.handler));
     const { nodeSelector, tolerations: taken } = r.scheduling ?? {};
     labels(nodeSelector, "scheduling.nodeSelector", errors);

@@ -54,7 +54,7 @@ export const binding =
     if (b.roleRef && b.roleRef.apiGroup !== RBAC) errors.notSupported("roleRef.apiGroup", b.roleRef.apiGroup, [RBAC]);
     if (b.roleRef && !kinds.includes(b.roleRef.kind)) errors.notSupported("roleRef.kind", b.roleRef.kind, kinds, true);
     if (old && !deepEqual(b.roleRef, old.roleRef))
-      errors.invalid("roleRef", b.roleRef, errors.gates.atLeast("1.37") ? IMMUTABLE : "cannot change roleRef");
+      errors.invalid("roleRef", b.roleRef, errors.gates.has("RoleRefImmutableError") ? IMMUTABLE : "cannot change roleRef");
     (b.subjects ?? []).forEach((s, i) => {
       subject(s, `subjects[${i}]`, errors, namespaced);
     });

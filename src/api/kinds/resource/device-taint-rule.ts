@@ -34,7 +34,7 @@ export const deviceTaintRule: Rules<resource.DeviceTaintRule> = {
     taint(spec.taint, "spec.taint", errors);
   },
   warnings: ({ spec: { deviceSelector: selector } }, _old, gates) =>
-    gates.atLeast("1.38") && selector && Object.values(selector).every((value) => value === undefined)
+    gates.has("EmptyDeviceSelectorWarning") && selector && Object.values(selector).every((value) => value === undefined)
       ? [
           "spec.deviceSelector: an empty selector matches every device from every driver in the cluster; set `all: true` to make this explicit and silence this warning",
         ]

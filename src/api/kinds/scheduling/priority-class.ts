@@ -28,7 +28,7 @@ export const priorityClass: Rules<scheduling.PriorityClass> = {
       errors.forbidden("metadata.name", `priority class names with 'system-' prefix are reserved for system use only. error: ${problem}`);
     if (old) errors.skip("preemptionPolicy");
     if (old && p.value !== old.value) {
-      if (errors.gates.atLeast("1.38")) errors.invalid("value", p.value, IMMUTABLE);
+      if (errors.gates.has("PriorityValueImmutableError")) errors.invalid("value", p.value, IMMUTABLE);
       else errors.forbidden("value", "may not be changed in an update.");
     }
   },

@@ -26,7 +26,11 @@ export const csiDriver: Rules<storage.CSIDriver> = {
   validate({ spec }, errors, old) {
     // Upstream misspells the field.
     if (old && spec.attachRequired !== old.spec.attachRequired)
-      errors.invalid(errors.gates.atLeast("1.38") ? "spec.attachRequired" : "spec.attachedRequired", spec.attachRequired, IMMUTABLE);
+      errors.invalid(
+        errors.gates.has("AttachRequiredErrorPath") ? "spec.attachRequired" : "spec.attachedRequired",
+        spec.attachRequired,
+        IMMUTABLE,
+      );
     if (!groupPolicies.includes(spec.fsGroupPolicy ?? ""))
       errors.notSupported("spec.fsGroupPolicy", spec.fsGroupPolicy ?? "", groupPolicies);
     for (const mode of spec.volumeLifecycleModes ?? [])

@@ -30,7 +30,7 @@ function storageHealth(drivers: readonly storage.StorageHealth[], errors: Errors
 
 export const csiNode: Rules<storage.CSINode> = {
   defaults(node, gates) {
-    if (gates.atLeast("1.37")) node.status ??= {};
+    if (gates.has("CSINodeStatus")) node.status ??= {};
   },
   statusSince: "1.37",
   statusKeeps: "metadata",

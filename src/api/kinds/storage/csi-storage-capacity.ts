@@ -12,7 +12,7 @@ export const csiStorageCapacity: Rules<storage.CSIStorageCapacity> = {
   warnings: (c) => nodeTopology(c.nodeTopology, "nodeTopology"),
   validate(c, errors) {
     labelSelector(c.nodeTopology, "nodeTopology", errors);
-    if (!c.storageClassName && errors.gates.atLeast("1.38")) errors.required("storageClassName");
+    if (!c.storageClassName && errors.gates.has("CapacityClassRequired")) errors.required("storageClassName");
     else errors.names("storageClassName", c.storageClassName ?? "", dns1123Subdomain(c.storageClassName ?? ""));
     if (c.capacity !== undefined && compareQuantity(c.capacity, "0") < 0)
       errors.invalid("capacity", c.capacity, "must be greater than or equal to 0");

@@ -64,7 +64,7 @@ export const storageClass: Rules<storage.StorageClass> = {
     if (!old) return;
     for (const key of ["parameters", "provisioner", "reclaimPolicy"] as const) {
       if (deepEqual(c[key], old[key])) continue;
-      if (errors.gates.atLeast("1.36")) errors.invalid(key, c[key], IMMUTABLE);
+      if (errors.gates.has("StorageClassImmutableError")) errors.invalid(key, c[key], IMMUTABLE);
       else errors.forbidden(key, `updates to ${key} are forbidden.`);
     }
   },

@@ -18,7 +18,7 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
     if (spec.source?.inlineVolumeSpec) defaultVolumeSource(spec.source.inlineVolumeSpec);
   },
   validate({ spec, status }, errors, old) {
-    const checksNames = !old || errors.gates.atLeast("1.36");
+    const checksNames = !old || errors.gates.has("AttachmentNamesOnUpdate");
     if (checksNames || !spec.attacher) driverName(spec.attacher, "spec.attacher", errors);
     errors.names("spec.nodeName", spec.nodeName ?? "", dns1123Subdomain(spec.nodeName ?? ""));
     const { inlineVolumeSpec: inline, persistentVolumeName: name } = spec.source ?? {};

@@ -32,7 +32,7 @@ export const storageVersionMigration: Rules<Migration> = {
     checkConditions(conditions, "status.conditions", errors);
     const [running, succeeded, failed] = ["Running", "Succeeded", "Failed"].map((type) => is(migration, type));
     // From 1.36 on, the controller ends Running in a second step.
-    const isExclusive = running && !errors.gates.atLeast("1.36");
+    const isExclusive = running && !errors.gates.has("MigrationRunningWhileFinished");
     const contradictions = [
       [succeeded && failed, "Both success and failed conditions cannot be true at the same time"],
       [succeeded && isExclusive, "Running condition cannot be true when success condition is true"],

@@ -17,7 +17,7 @@ export function checkStaticName(
   context: RequestContext,
   gates: FeatureGates,
 ): FieldError[] {
-  if (!name.endsWith(STATIC_SUFFIX) || !gates.atLeast("1.36")) return [];
+  if (!name.endsWith(STATIC_SUFFIX) || !gates.has("StaticNamesReserved")) return [];
   const why = `names ending with "${STATIC_SUFFIX}" are reserved for static manifest-based configurations and cannot be managed via the API`;
   const errors = new Errors();
   if (!old && gates.enabled("ManifestBasedAdmissionControlConfig")) errors.invalid("metadata.name", name, why);

@@ -114,7 +114,7 @@ export class Scope {
       const isResource = !this.#parent || this.#schema["x-kubernetes-embedded-resource"] === true;
       const schema = this.#schema as Schema;
       const own = () =>
-        isResource && this.#gates.atLeast("1.37") ? typeOfSchema(withBoundedNames(schema), false) : typeOfSchema(schema, isResource);
+        isResource && this.#gates.has("CELBoundedNames") ? typeOfSchema(withBoundedNames(schema), false) : typeOfSchema(schema, isResource);
       this.#type = { found: (outer && this.#from!(outer)) ?? own() };
     }
     return this.#type.found;

@@ -11,10 +11,10 @@ function warningsOf({ spec }: CustomResourceDefinition, gates: FeatureGates): st
   const sets = new Set<string>();
   const visit = (schema: JSONSchemaProps) => {
     const { type, format } = schema;
-    if (format && (type === "string" || gates.atLeast("1.36")) && !checkedFormat(schema, gates))
+    if (format && (type === "string" || gates.has("CRDNumericFormats")) && !checkedFormat(schema, gates))
       formats.push(`unrecognized format ${JSON.stringify(format)}`);
     const items = schema["x-kubernetes-list-type"] === "set" ? itemsOf(schema)?.type : undefined;
-    if ((items === "object" || items === "array") && gates.atLeast("1.37"))
+    if ((items === "object" || items === "array") && gates.has("CRDSetItemsWarning"))
       sets.add(`x-kubernetes-list-type: set for items of type "${items}" is not supported by server-side apply or CEL validation rules`);
     return false;
   };

@@ -99,12 +99,12 @@ function kindOf(
       storageVersion: spec.versions.find((v) => v.storage)?.name,
       subresources: (["scale", "status"] as const).filter((name) => subresources[name]),
       schema: shapeOf(`${group.split(".").reverse().join(".")}.${version.name}.${kind}`, schema, selectable, () =>
-        host.gates.atLeast("1.36") ? schema : withoutExamples(schema),
+        host.gates.has("CRDExamplesPublished") ? schema : withoutExamples(schema),
       ),
     },
     {
       statusKeeps: "metadata",
-      resetFields: host.gates.atLeast("1.36") ? undefined : { status: ["spec"] },
+      resetFields: host.gates.has("CRDStatusResetFields") ? undefined : { status: ["spec"] },
       fields: Object.fromEntries(selectable.map((path) => [path, fieldAt(path)])),
       definition,
       inVersion,

@@ -139,7 +139,7 @@ class Checker {
       result.add(path, `${path} in body should be at most ${maxLength} chars long`, (errors, at) => errors.tooLong(at, maxLength));
     else if (minLength !== undefined && length < minLength) {
       const message = `${path} in body should be at least ${minLength} chars long`;
-      if (this.#gates.atLeast("1.38")) result.add(path, message, (errors, at) => errors.tooShort(at, minLength));
+      if (this.#gates.has("CRDTooShortErrors")) result.add(path, message, (errors, at) => errors.tooShort(at, minLength));
       else invalid(message);
     } else if (pattern && !regex(pattern).matcher(value).find()) invalid(`${path} in body should match '${pattern}'`);
     const format = checkedFormat(schema, this.#gates);
@@ -177,7 +177,7 @@ class Checker {
   #tooFew(size: number, least: number, what: "items" | "properties", path: string, result: Result): void {
     const message = `${path} in body should have at least ${least} ${what}`;
     result.add(path, message, (errors, at) =>
-      this.#gates.atLeast("1.38") ? errors.tooFew(at, size, least) : errors.invalid(at, size, message.replace(/^\./, "")),
+      this.#gates.has("CRDTooShortErrors") ? errors.tooFew(at, size, least) : errors.invalid(at, size, message.replace(/^\./, "")),
     );
   }
 

@@ -133,6 +133,6 @@ export const isInRange = (n: number | bigint, type: string | undefined, format: 
 /** The format of a schema, if values are checked against it. Those of numbers are from 1.36 on. */
 export function checkedFormat({ type, format }: JSONSchemaProps, gates: FeatureGates): string | undefined {
   if (!format) return undefined;
-  const isText = !type || type === "string" || !gates.atLeast("1.36");
+  const isText = !type || type === "string" || !gates.has("CRDNumericFormats");
   return (isText ? isKnownFormat(format) : ranges.has(`${type}/${format}`)) ? format : undefined;
 }

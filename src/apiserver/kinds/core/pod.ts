@@ -74,7 +74,7 @@ export const pod: Strategy<core.Pod> = {
       ];
   },
   prepareUpdate(next, old, _, gates) {
-    if (gates.atLeast("1.37")) keepHttpProtocols(next.spec, old.spec);
+    if (gates.has("HTTPProtocolKept")) keepHttpProtocols(next.spec, old.spec);
     if (next.spec && old.spec.resources && gates.enabled("PodLevelResourcesFixDefaulting")) next.spec.resources ??= old.spec.resources;
   },
   prepareStatus(next, old) {

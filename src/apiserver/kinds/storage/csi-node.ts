@@ -3,6 +3,6 @@ import type { Strategy } from "../../registry/registry.ts";
 
 export const csiNode: Strategy<storage.CSINode> = {
   prepareCreate(node, _, gates) {
-    if (gates.atLeast("1.37")) node.status = {};
+    if (gates.has("CSINodeStatus")) node.status = {};
   },
 };
