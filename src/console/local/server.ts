@@ -8,15 +8,17 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import type { RestConfig } from "../../client/http.ts";
 import { type Clock, realClock } from "../../platform/clock.ts";
+import { relay, relayUpgrade } from "../../rpc/proxy/relay.ts";
 import { requestedProtocols } from "../../rpc/websocket/connection.ts";
 import { BEARER_PROTOCOL, NO_SESSION, SESSION_PATH, STREAM_PROTOCOL } from "../protocol.ts";
 import { servePage } from "../serve.ts";
 import { socketOwner } from "./peer.ts";
 import { Sessions } from "./sessions.ts";
-import { Upstream } from "./upstream.ts";
-import { serveStream, tunnel } from "./websockets.ts";
+import { type Upstream, upstreamOf } from "./upstream.ts";
+import { serveStream } from "./websockets.ts";
 
 export interface LocalConsole extends AsyncDisposable {
   /** "http://127.0.0.1:40000" */
@@ -59,16 +61,19 @@ async function serveSession(sessions: Sessions, request: IncomingMessage, respon
   else reject(response, 401, NO_SESSION, "This sign-in link has expired or was already used.");
 }
 
-function forward(upstream: Upstream, request: IncomingMessage, response: ServerResponse): void {
-  const sent = upstream.request(request.method!, request.url!, request.headers);
-  const fail = (error: Error) => reject(response, 502, "BadGateway", `Cannot reach the API server: ${error.message}`);
-  sent.on("error", fail).on("response", (answer) => {
-    const kept = forwardedResponseHeaders.flatMap((name) => (answer.headers[name] ? [[name, answer.headers[name]]] : []));
-    response.writeHead(answer.statusCode!, { ...Object.fromEntries(kept), ...sandboxHeaders }).flushHeaders();
-    answer.on("error", fail).pipe(response);
-  });
-  response.on("close", () => response.writableFinished || sent.destroy());
-  request.pipe(sent);
+async function forward(upstream: Upstream, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  const closed = new AbortController();
+  response.on("close", () => closed.abort());
+  const hasBody = "content-length" in request.headers || "transfer-encoding" in request.headers;
+  try {
+    const { status, headers, body } = await relay(upstream(request), hasBody ? request : undefined, closed.signal);
+    for (let i = 0; i < headers.length; i += 2)
+      if (forwardedResponseHeaders.includes(headers[i]!)) response.appendHeader(headers[i]!, headers[i + 1]!);
+    response.writeHead(status, sandboxHeaders).flushHeaders();
+    await pipeline(body, response);
+  } catch (error) {
+    reject(response, 502, "BadGateway", `Cannot reach the API server: ${(error as Error).message}`);
+  }
 }
 
 /**
@@ -77,7 +82,7 @@ function forward(upstream: Upstream, request: IncomingMessage, response: ServerR
  * @throws an Error with a code, such as EADDRINUSE
  */
 export async function startLocalConsole(config: RestConfig, port: number, clock: Clock = realClock): Promise<LocalConsole> {
-  const upstream = new Upstream(config);
+  const upstream = upstreamOf(config);
   const sessions = new Sessions(clock);
   const upgraded = new Set<Duplex>();
 
@@ -91,17 +96,17 @@ export async function startLocalConsole(config: RestConfig, port: number, clock:
       return void response.writeHead(status, headers).end(body);
     }
     if (!sessions.isValid(bearerOf(request))) return reject(response, 401, NO_SESSION, "This browser is not signed in.");
-    forward(upstream, request, response);
+    await forward(upstream, request, response);
   };
 
-  const upgrade = (request: IncomingMessage, socket: Duplex, head: Uint8Array): void => {
+  const upgrade = async (request: IncomingMessage, socket: Duplex, head: Uint8Array): Promise<void> => {
     const { bearer = [], other = [] } = Object.groupBy(requestedProtocols(request), (name) =>
       name.startsWith(BEARER_PROTOCOL) ? "bearer" : "other",
     );
     const token = Buffer.from(bearer[0]?.slice(BEARER_PROTOCOL.length) ?? "", "base64url").toString();
     if (!isOwnOrigin(request) || !sessions.isValid(token)) socket.end("HTTP/1.1 401 Unauthorized\r\nconnection: close\r\n\r\n");
     else if (other.includes(STREAM_PROTOCOL)) serveStream(upstream, request, socket, head);
-    else tunnel(upstream, request, socket, other);
+    else await relayUpgrade(upstream(request, { upgrade: "websocket", "sec-websocket-protocol": other.join(", ") }), { socket, head });
   };
 
   const server = createServer((request, response) => {
@@ -110,12 +115,8 @@ export async function startLocalConsole(config: RestConfig, port: number, clock:
   server.on("upgrade", (request, socket, head) => {
     upgraded.add(socket);
     socket.on("error", () => socket.destroy()).on("close", () => upgraded.delete(socket));
-    try {
-      upgrade(request, socket, head);
-    } catch {
-      // A browser does not show a page why its WebSocket failed.
-      socket.destroy();
-    }
+    // A browser does not show a page why its WebSocket failed.
+    upgrade(request, socket, head).catch(() => socket.destroy());
   });
   await once(server.listen(port, "127.0.0.1"), "listening");
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;

@@ -1,6 +1,8 @@
-// The two kinds of WebSocket that the page opens through `kubun console`.
-import type { ClientRequest, IncomingMessage } from "node:http";
+// The WebSocket through which the page reads watches and logs from `kubun console`.
+
+import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
+import { relay } from "../../rpc/proxy/relay.ts";
 import { NodeChannel } from "../../rpc/remotecommand/node.ts";
 import { handshake, WebSocketConnection } from "../../rpc/websocket/connection.ts";
 import { CloseCode } from "../../rpc/websocket/frames.ts";
@@ -13,34 +15,21 @@ export function serveStream(upstream: Upstream, request: IncomingMessage, socket
   if (!accepted) throw new Error("not a WebSocket handshake");
   socket.write(accepted);
   const connection = new WebSocketConnection("server", new NodeChannel(socket, head));
-  const fail = () => connection.close(CloseCode.INTERNAL);
-  let sent: ClientRequest | undefined;
-  let body: IncomingMessage | undefined;
-  const relay = (response: IncomingMessage) => {
-    body = response;
-    connection.send(Buffer.from(String(response.statusCode)), true);
-    response.on("data", (chunk: Buffer) => connection.send(chunk) || response.pause());
-    response.on("end", () => connection.close()).on("error", fail);
+  const closed = new AbortController();
+  let isStarted = false;
+  let resume: (() => void) | undefined;
+  const copy = async (accept: string): Promise<void> => {
+    const { status, body } = await relay(upstream({ url: request.url, headers: { accept } }), undefined, closed.signal);
+    connection.send(Buffer.from(String(status)), true);
+    for await (const chunk of body) if (!connection.send(chunk)) await new Promise<void>((resolve) => (resume = resolve));
+    connection.close();
   };
   connection.start({
     message(accept) {
-      sent ??= upstream
-        .request("GET", request.url!, { accept: Buffer.from(accept).toString() })
-        .on("response", relay)
-        .on("error", fail)
-        .end();
+      if (!isStarted) copy(Buffer.from(accept).toString()).catch(() => connection.close(CloseCode.INTERNAL));
+      isStarted = true;
     },
-    drain: () => body?.resume(),
-    closed: () => sent?.destroy(),
+    drain: () => resume?.(),
+    closed: () => closed.abort(),
   });
-}
-
-/** Connects a WebSocket, such as a terminal's, to the API server. */
-export function tunnel(upstream: Upstream, request: IncomingMessage, socket: Duplex, protocols: readonly string[]): void {
-  const backend = upstream.webSocket(request.url!, { ...request.headers, "sec-websocket-protocol": protocols.join(", ") });
-  backend.on("error", () => socket.destroy());
-  socket.on("close", () => backend.destroy());
-  // A client sends nothing before the server's response (RFC 6455, section 4.1).
-  backend.once("data", () => socket.pipe(backend));
-  backend.pipe(socket);
 }
