@@ -10,7 +10,6 @@ import {
   type RequestOpSchema,
   type ResponseOp,
 } from "../rpc/gen/etcd/rpc_pb.ts";
-import { Code, RpcError } from "../rpc/model/types.ts";
 import {
   type Compare,
   type KeyValue,
@@ -101,30 +100,3 @@ export const watchEvent = (e: EventMessage): WatchEvent => ({
   kv: keyValue(e.kv!),
   ...(e.prevKv && { prevKv: keyValue(e.prevKv) }),
 });
-
-/** etcd tells its errors by their texts (api/v3rpc/rpctypes). */
-const texts: readonly [RegExp, StoreError["reason"]][] = [
-  [/required revision has been compacted/, "compacted"],
-  [/required revision is a future revision/, "future-revision"],
-  [/database space exceeded/, "no-space"],
-  [/requested lease not found/, "lease-not-found"],
-  [/request timed out/, "timeout"],
-  [/too many requests/, "busy"],
-];
-
-const codes: Partial<Record<Code, StoreError["reason"]>> = {
-  [Code.DeadlineExceeded]: "deadline",
-  [Code.Unavailable]: "unavailable",
-  [Code.Canceled]: "unavailable",
-  [Code.Internal]: "unavailable",
-  [Code.Unknown]: "unavailable",
-  [Code.ResourceExhausted]: "unavailable",
-  [Code.DataLoss]: "unavailable",
-};
-
-export function storeError(error: unknown): Error {
-  if (error instanceof StoreError) return error;
-  if (!(error instanceof RpcError)) return error instanceof Error ? error : new Error(String(error));
-  const reason = texts.find(([text]) => text.test(error.message))?.[1] ?? codes[error.code] ?? "invalid";
-  return new StoreError(reason, error.message, { cause: error });
-}

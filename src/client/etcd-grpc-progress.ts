@@ -5,8 +5,8 @@ import { logger } from "../platform/log.ts";
 import { type Channel, createClient } from "../rpc/client.ts";
 import { KV, Maintenance } from "../rpc/gen/etcd/rpc_pb.ts";
 import type { Watch, WatchEvent, WatchHandler } from "./etcd.ts";
+import { storeError } from "./etcd-errors.ts";
 import type { Endpoints } from "./etcd-grpc-endpoints.ts";
-import { storeError } from "./etcd-grpc-messages.ts";
 
 const ASK_TIMEOUT = 5000;
 

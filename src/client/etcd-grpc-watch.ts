@@ -7,8 +7,9 @@ import { streamWith } from "../rpc/client.ts";
 import { type WatchRequestSchema, type WatchResponse, WatchResponseSchema, Watch as WatchService } from "../rpc/gen/etcd/rpc_pb.ts";
 import { fromBinary } from "../rpc/model/protobuf.ts";
 import { StoreError, type Watch, type WatchEvent, type WatchHandler, type WatchOptions } from "./etcd.ts";
+import { storeError } from "./etcd-errors.ts";
 import { type Endpoints, isUnreachable, Requests, requireLeader } from "./etcd-grpc-endpoints.ts";
-import { storeError, watchEvent } from "./etcd-grpc-messages.ts";
+import { watchEvent } from "./etcd-grpc-messages.ts";
 import { ask, type Follower, OwnProgress, tellsProgressInOrder } from "./etcd-grpc-progress.ts";
 import { decodeEvents, type WatchEvents } from "./etcd-grpc-wire.ts";
 

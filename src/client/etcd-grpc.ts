@@ -25,9 +25,10 @@ import {
   type WatchHandler,
   type WatchOptions,
 } from "./etcd.ts";
+import { storeError } from "./etcd-errors.ts";
 import { Endpoints, Requests, requireLeader } from "./etcd-grpc-endpoints.ts";
 import type { StoreUser } from "./etcd-grpc-login.ts";
-import { compareMessage, opResult, rangeRequest, rangeResult, requestOp, storeError } from "./etcd-grpc-messages.ts";
+import { compareMessage, opResult, rangeRequest, rangeResult, requestOp } from "./etcd-grpc-messages.ts";
 import { WatchMux } from "./etcd-grpc-watch.ts";
 import { decodeTxn, encodeTxn } from "./etcd-grpc-wire.ts";
 

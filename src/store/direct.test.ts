@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { StoreError } from "../client/etcd.ts";
-import { storeError as overGrpc } from "../client/etcd-grpc-messages.ts";
+import { storeError as overGrpc } from "../client/etcd-errors.ts";
 import { isUnanswered } from "../client/external-etcd.ts";
 import { storeError } from "./direct.ts";
 import { rpcError } from "./model/rpc-errors.ts";

@@ -14,38 +14,19 @@ import {
   type WatchHandler,
   type WatchOptions,
 } from "../client/etcd.ts";
+import { storeError as classify } from "../client/etcd-errors.ts";
 import { logger } from "../platform/log.ts";
 import type { Watches } from "./member/watches.ts";
 import type { Alarm, Command, ResultOf } from "./model/command.ts";
+import { rpcError } from "./model/rpc-errors.ts";
 import { VERSION } from "./model/version.ts";
 import { checkRange, checkTxn } from "./mvcc/check.ts";
-import { type Refusal, Refused } from "./mvcc/errors.ts";
+import { Refused } from "./mvcc/errors.ts";
 import { isReadOnly } from "./mvcc/txn.ts";
 import type { Event, MvccTxnResult } from "./mvcc/types.ts";
 import type { StateMachine } from "./state/machine.ts";
 
-const reasons: Partial<Record<Refusal, StoreError["reason"]>> = {
-  compacted: "compacted",
-  "future-revision": "future-revision",
-  "no-space": "no-space",
-  "lease-not-found": "lease-not-found",
-  unavailable: "unavailable",
-  "storage-failed": "unavailable",
-  "too-many-requests": "busy",
-  corrupt: "unavailable",
-  "no-leader": "unavailable",
-  "leader-changed": "unavailable",
-  "not-for-learner": "unavailable",
-  unhealthy: "unavailable",
-  timeout: "timeout",
-  "timeout-leader-failure": "timeout",
-  "timeout-connection-lost": "timeout",
-};
-
-export function storeError(error: unknown): unknown {
-  if (!(error instanceof Refused)) return error;
-  return new StoreError(reasons[error.refusal] ?? "invalid", error.message, { cause: error });
-}
+export const storeError = (error: unknown): Error => classify(rpcError(error));
 
 /** The interval of progress notifications on an idle watch, in milliseconds. */
 const PROGRESS_INTERVAL = 60_000;
