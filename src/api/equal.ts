@@ -1,5 +1,9 @@
 // Comparing, freezing and copying JSON values.
 
+/** Whether a value is a JSON object, as opposed to an array, null or a scalar. */
+export const isObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
 /** Whether two JSON values are the same; absent and undefined members are equal. */
 export function deepEqual(a: unknown, b: unknown): boolean {
   if (a === b) return true;

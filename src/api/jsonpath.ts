@@ -2,6 +2,7 @@
 // (k8s.io/client-go/util/jsonpath): one action, without range, end and text around it.
 //
 // Libraries follow RFC 9535, which reads filters, unions and escapes otherwise.
+import { isObject } from "./equal.ts";
 
 type Json = unknown;
 /** From some values to what the step finds in them. Throws a PathError where a value does not fit. */
@@ -28,9 +29,6 @@ const inTurn =
   (steps: readonly Step[]): Step =>
   (values) =>
     steps.reduce<Json[]>((found, step) => step(found), [...values]);
-
-type Object = Readonly<Record<string, Json>>;
-const isObject = (v: Json): v is Object => typeof v === "object" && v !== null && !Array.isArray(v);
 
 const field =
   (name: string): Step =>

@@ -1,9 +1,9 @@
 // Small files that have to be whole or absent, whenever the process or the machine ends.
 
 import { closeSync, fchmodSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { readdir } from "node:fs/promises";
+import { type FileHandle, open, readdir } from "node:fs/promises";
 import { dirname } from "node:path";
-import { fdatasyncSync, fsyncSync } from "./durable.ts";
+import { fdatasyncSync, fsync, fsyncSync } from "./durable.ts";
 import { isLinux } from "./system.ts";
 
 /** open(2)'s flag for a descriptor that only stands for a place: enough to name it and what is inside, whatever the permissions. */
@@ -48,6 +48,23 @@ export function writeDurable(path: string, data: string | Uint8Array, mode = 0o6
     fdatasyncSync(fd);
   });
   syncDirectory(dirname(path));
+}
+
+/** The end of the name of a file that `writeDurableStream` has not finished. */
+export const PARTIAL_SUFFIX = /\.[0-9a-f]{8}\.partial$/;
+
+/** As `writeDurable`, for content that arrives over time. The umask applies. If `write` rejects, the old file stays. */
+export async function writeDurableStream(path: string, mode: number, write: (file: FileHandle) => Promise<void>): Promise<void> {
+  const partial = `${path}.${crypto.randomUUID().slice(0, 8)}.partial`;
+  await using file = await open(partial, "wx", mode);
+  try {
+    await write(file);
+    await fsync(file);
+    renameSync(partial, path);
+    syncDirectory(dirname(path));
+  } finally {
+    rmSync(partial, { force: true });
+  }
 }
 
 /** Never opens what has the name already: the leftover of a crash, or a link that another user put there. */

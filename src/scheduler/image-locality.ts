@@ -1,5 +1,6 @@
 // Score for nodes that hold the pod's images already (ImageLocality).
 import { withDefaultTag } from "../api/rules/image-reference.ts";
+import { initAndRegularContainers } from "../api/rules/pods.ts";
 import type { Cache } from "./cache.ts";
 import type { PodInfo } from "./pod-info.ts";
 
@@ -10,7 +11,7 @@ const MAX_CONTAINER_THRESHOLD = 1000 * MEBIBYTE;
 /** Image volumes count since 1.36. */
 export function imagesOf({ pod: { spec }, profile }: PodInfo): (string | undefined)[] {
   const volumes = profile.gates.has("ImageVolumesScored") ? (spec.volumes ?? []).flatMap(({ image }) => image?.reference ?? []) : [];
-  return [...[...(spec.initContainers ?? []), ...spec.containers].map(({ image }) => image), ...volumes];
+  return [...initAndRegularContainers(spec).map(({ image }) => image), ...volumes];
 }
 
 /** Score from 0 to 100 by row; undefined when no node gets any. */

@@ -1,14 +1,12 @@
 // What is in a set of fields below a value that nobody had before, as text. Most new values
 // set what others have set before them, so the text leads to a set that is there.
 
-import { deepEqual } from "../equal.ts";
+import { deepEqual, isObject } from "../equal.ts";
 import { memo } from "../memo.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
 import { jsonOf, keyOf } from "./types.ts";
 
 type Json = Record<string, unknown>;
-
-const isMap = (v: unknown): v is Json => typeof v === "object" && v !== null && !Array.isArray(v);
 
 const MEMBER = '".":{}';
 /** The name of a field as a member of a set, with the colon behind it. */
@@ -34,7 +32,7 @@ function inside(type: MergeType, empty: unknown, value: unknown): string | undef
     case "set":
       return Array.isArray(value) && value.length > 0 ? elements(type, value) : undefined;
     default: {
-      if (!isMap(value) || (empty && !isMap(empty))) return undefined;
+      if (!isObject(value) || (empty && !isObject(empty))) return undefined;
       let any = false;
       let parts = "";
       for (const key in value) {
@@ -45,7 +43,7 @@ function inside(type: MergeType, empty: unknown, value: unknown): string | undef
         const text = below(of, (empty as Json | undefined)?.[key], member);
         if (text) parts += `${parts && ","}${quoted(key)}${text}`;
       }
-      return any || (isMap(empty) && Object.keys(empty).length > 0) ? parts : undefined;
+      return any || (isObject(empty) && Object.keys(empty).length > 0) ? parts : undefined;
     }
   }
 }

@@ -1,7 +1,7 @@
 // Which field paths two objects differ in. Subtrees that are the same object
 // are not looked at, so that a small change to a shared object costs little.
 import { valueOfJson } from "../codec/raw-json.ts";
-import { deepEqual } from "../equal.ts";
+import { deepEqual, isObject } from "../equal.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
 import { below } from "./below.ts";
 import { emptySet, type FieldSet, insert } from "./sets.ts";
@@ -15,11 +15,9 @@ export interface Comparison {
   readonly removed: FieldSet;
 }
 
-const isMap = (v: unknown): v is Json => typeof v === "object" && v !== null && !Array.isArray(v);
-
 function isEmptyMap(v: unknown): boolean {
   if (v === undefined || v === null) return true;
-  if (!isMap(v)) return false;
+  if (!isObject(v)) return false;
   for (const key in v) if (v[key] !== undefined) return false;
   return true;
 }
@@ -77,7 +75,7 @@ class Walker implements Comparison {
       case "leaf":
         return true;
       case "untyped":
-        if (!(isMap(a) || isMap(b)) || (a && !isMap(a)) || (b && !isMap(b)) || (isEmptyMap(a) && isEmptyMap(b))) return true;
+        if (!(isObject(a) || isObject(b)) || (a && !isObject(a)) || (b && !isObject(b)) || (isEmptyMap(a) && isEmptyMap(b))) return true;
         this.members(a as Json, b as Json, () => type.element);
         return false;
       case "struct":

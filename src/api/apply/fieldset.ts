@@ -1,6 +1,7 @@
 // The paths that an object sets, and the checks that a configuration has to
 // pass before its paths mean something.
 
+import { isObject } from "../equal.ts";
 import type { ListType, MergeType, SetType } from "../merge-type.ts";
 import { emptySet, type FieldSet, formatPath, insert, isEmpty } from "./sets.ts";
 import { keyOf } from "./types.ts";
@@ -12,8 +13,7 @@ export class TypedError extends Error {
   override name = "TypedError";
 }
 
-const isMap = (v: unknown): v is Json => typeof v === "object" && v !== null && !Array.isArray(v);
-const isEmptyValue = (v: unknown) => v === null || (isMap(v) && Object.keys(v).length === 0);
+const isEmptyValue = (v: unknown) => v === null || (isObject(v) && Object.keys(v).length === 0);
 
 class Walker {
   readonly set: FieldSet = {};
@@ -34,17 +34,17 @@ class Walker {
         insert(this.set, this.path);
         return;
       case "untyped":
-        if (isMap(v)) this.#members(v, () => type.element, true);
+        if (isObject(v)) this.#members(v, () => type.element, true);
         else insert(this.set, this.path);
         return;
       case "struct":
         if (v === null) return;
-        if (!isMap(v)) this.fail(`expected map, got ${describe(v)}`);
+        if (!isObject(v)) this.fail(`expected map, got ${describe(v)}`);
         this.#members(v as Json, (key) => type.field(key), false);
         return;
       case "map":
         if (v === null) return;
-        if (!isMap(v)) this.fail(`expected map, got ${describe(v)}`);
+        if (!isObject(v)) this.fail(`expected map, got ${describe(v)}`);
         this.#members(v as Json, () => type.element, true);
         return;
       default:

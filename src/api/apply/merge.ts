@@ -1,12 +1,10 @@
 // Merging a configuration into an object, and taking paths out of one.
-import { setKey } from "../equal.ts";
+import { isObject, setKey } from "../equal.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
 import { type FieldSet, look } from "./sets.ts";
 import { keyOf } from "./types.ts";
 
 type Json = Record<string, unknown>;
-
-const isMap = (v: unknown): v is Json => typeof v === "object" && v !== null && !Array.isArray(v);
 
 /** What `live` becomes when `config` is laid over it. Shares what does not change. */
 export function merge(type: MergeType, live: unknown, config: unknown): unknown {
@@ -16,13 +14,13 @@ export function merge(type: MergeType, live: unknown, config: unknown): unknown 
     case "leaf":
       return config;
     case "untyped":
-      return isMap(live) && isMap(config) ? members(live, config, () => type.element) : config;
+      return isObject(live) && isObject(config) ? members(live, config, () => type.element) : config;
     case "struct":
       if (config === null) return live;
-      return isMap(live) && isMap(config) ? members(live, config, (key) => type.field(key) ?? untyped) : config;
+      return isObject(live) && isObject(config) ? members(live, config, (key) => type.field(key) ?? untyped) : config;
     case "map":
       if (config === null) return live;
-      return isMap(live) && isMap(config) ? members(live, config, () => type.element) : config;
+      return isObject(live) && isObject(config) ? members(live, config, () => type.element) : config;
     default:
       if (config === null) return live;
       return Array.isArray(live) && Array.isArray(config) ? elements(type, live, config) : config;
@@ -94,10 +92,10 @@ function elements(type: ListType | SetType, live: unknown[], config: unknown[]):
 export function remove(type: MergeType | undefined, value: unknown, set: FieldSet): unknown {
   switch (type?.kind) {
     case "struct":
-      return isMap(value) ? removeMembers(value, set, (key) => type.field(key)) : value;
+      return isObject(value) ? removeMembers(value, set, (key) => type.field(key)) : value;
     case "map":
     case "untyped":
-      return isMap(value) ? removeMembers(value, set, () => type.element) : value;
+      return isObject(value) ? removeMembers(value, set, () => type.element) : value;
     case "set":
     case "list": {
       if (!Array.isArray(value) || value.length === 0) return value;

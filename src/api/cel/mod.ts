@@ -101,7 +101,7 @@ const names: Readonly<Record<string, Type>> = Object.fromEntries(
 export function compileExpression(source: string, environment: Environment): Compiled | { error: string } {
   const parsed = parse(source, environment.hasBind);
   if ("issues" in parsed) return { error: formatIssues(source, parsed.issues) };
-  const functions = environment.gates?.has("CELNewFunctions") === false ? older : environment.isNew ? newest : stored;
+  const functions = environment.gates?.has("CELIncludes") === false ? older : environment.isNew ? newest : stored;
   const declarations: Declarations = {
     variables: new Map(Object.entries(environment.variables)),
     types: (name) => (Object.hasOwn(names, name) ? names[name] : environment.types?.(name)),

@@ -100,27 +100,29 @@ export function canonicalMicroTime(text: string): string {
   return formatMicroTime(parseInstant(text));
 }
 
-const units: Record<string, number> = { ns: 1, us: 1e3, µs: 1e3, μs: 1e3, ms: 1e6, s: 1e9, m: 60e9, h: 3600e9 };
+const units = new Map(Object.entries({ ns: 1, us: 1e3, µs: 1e3, μs: 1e3, ms: 1e6, s: 1e9, m: 60e9, h: 3600e9 }));
 
-/** Nanoseconds of a Go duration such as "1h30m" or "-1.5s". Throws a RangeError with Go's text. */
-export function parseDuration(text: string): number {
-  const quoted = JSON.stringify(text);
-  const m = /^([+-]?)(.*)$/s.exec(text)!;
-  let rest = m[2]!;
-  if (rest === "0") return 0;
-  if (rest === "") throw new RangeError(`time: invalid duration ${quoted}`);
-  let total = 0;
-  while (rest !== "") {
-    const part = /^(\d+\.?\d*|\.\d+)([^\d.]*)/.exec(rest);
-    if (!part) throw new RangeError(`time: invalid duration ${quoted}`);
-    if (part[2] === "") throw new RangeError(`time: missing unit in duration ${quoted}`);
-    const unit = units[part[2]!];
-    if (unit === undefined) throw new RangeError(`time: unknown unit ${JSON.stringify(part[2])} in duration ${quoted}`);
-    total += Number(part[1]) * unit;
-    rest = rest.slice(part[0].length);
-  }
-  return Math.round(m[1] === "-" ? -total : total);
+/** Parses a Go duration such as "1h30m" or "-1.5s" into nanoseconds. Throws a RangeError with Go's text. */
+export function parseExactDuration(text: string): bigint {
+  const error = (problem: string) => new RangeError(`time: ${problem} duration ${JSON.stringify(text)}`);
+  let rest = text.replace(/^[+-]/, "");
+  if (rest === "0") return 0n;
+  let total = 0n;
+  do {
+    const [part, whole = "", fraction = "", name = ""] = /^(\d*)(?:\.(\d{0,19})\d*)?([^\d.]*)/.exec(rest)!;
+    if (whole + fraction === "" || Number(whole) > 2 ** 63) throw error("invalid");
+    const unit = units.get(name);
+    if (!unit) throw error(name ? `unknown unit ${JSON.stringify(name)} in` : "missing unit in");
+    total += (BigInt(whole + fraction) * BigInt(unit)) / 10n ** BigInt(fraction.length);
+    rest = rest.slice(part.length);
+  } while (rest !== "");
+  const nanos = text.startsWith("-") ? -total : total;
+  if (BigInt.asIntN(64, nanos) !== nanos) throw error("invalid");
+  return nanos;
 }
+
+/** As `parseExactDuration`, but rounded beyond 104 days. */
+export const parseDuration = (text: string): number => Number(parseExactDuration(text));
 
 /** A Go duration string of so many nanoseconds: "1h30m0s", "1.5s", "100ms". */
 export function formatDuration(nanos: number): string {

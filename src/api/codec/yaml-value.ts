@@ -1,7 +1,7 @@
 // A parsed YAML document as a JSON value. The library's own conversion searches
 // the document for each alias, and limits the number of aliases, not their size.
 import { isAlias, isMap, isPair, isScalar, isSeq, type Node, type Pair, Scalar } from "yaml";
-import { setKey } from "../equal.ts";
+import { isObject, setKey } from "../equal.ts";
 import { MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../limits.ts";
 
 /** Levels of nesting. The parser is recursive, and its stack holds a few times as many. */
@@ -29,8 +29,6 @@ interface Anchored {
 
 const isMergeKey = (key: unknown): boolean =>
   isScalar(key) && (typeof key.value === "symbol" || (key.value === "<<" && key.type === Scalar.PLAIN));
-
-const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null && !Array.isArray(value);
 
 export class YamlConverter {
   readonly duplicates: Duplicate[] = [];

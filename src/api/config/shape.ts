@@ -1,5 +1,6 @@
 // The types of the fields of a configuration file. Without this check, the string "false" would count as true.
 import { parseDuration } from "../codec/time.ts";
+import { isObject } from "../equal.ts";
 
 /** A scalar type, a list as `[item]`, an object as `{ field: shape }`, or a map with any keys as `{ "*": value }`. */
 export type Shape = keyof typeof scalars | readonly [Shape] | Fields;
@@ -24,9 +25,6 @@ const scalars = {
   duration: ["a duration such as 10s", isDuration],
   any: ["anything", () => true],
 } as const;
-
-export const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
 
 const isList = (shape: readonly [Shape] | Fields): shape is readonly [Shape] => Array.isArray(shape);
 

@@ -2,6 +2,7 @@
 import type { FeatureGates } from "../features/gates.ts";
 import type * as core from "../gen/core/v1.ts";
 import { formatQuantity, parseQuantity, type Quantity } from "../quantity.ts";
+import { allContainers } from "../rules/pods.ts";
 import { containerLimits, containerRequests, isPodLevel, quantities } from "../rules/resources.ts";
 
 /** Adds what is not set yet. */
@@ -37,7 +38,7 @@ export function defaultPodResources(spec: core.PodSpec, gates: Pick<FeatureGates
   fill(whole, "requests", quantities(whole.limits));
   if (!isFixed) return;
   // A resource that every container limits is limited for the pod too, to no less than its request.
-  const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? []), ...(spec.ephemeralContainers ?? [])];
+  const containers = allContainers(spec);
   for (const [name, sum] of limits) {
     const request = whole.requests?.[name];
     if (request === undefined || !containers.every((c) => c.resources?.limits?.[name] !== undefined)) continue;

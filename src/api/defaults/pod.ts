@@ -4,6 +4,7 @@ import type { FeatureGates } from "../features/gates.ts";
 import type * as core from "../gen/core/v1.ts";
 import { memo } from "../memo.ts";
 import { InvalidReference, parseReference } from "../rules/image-reference.ts";
+import { allContainers, initAndRegularContainers } from "../rules/pods.ts";
 import { defaultPodResources } from "./pod-resources.ts";
 import { defaultVolumeSource } from "./volume.ts";
 
@@ -77,13 +78,6 @@ function volume(v: core.Volume): void {
   if (v.ephemeral?.volumeClaimTemplate) v.ephemeral.volumeClaimTemplate.spec.volumeMode ??= "Filesystem";
 }
 
-/** What every container of a pod spec is defaulted by, in the order Go visits them. */
-export const containersOf = (spec: core.PodSpec): AnyContainer[] => [
-  ...(spec.initContainers ?? []),
-  ...(spec.containers ?? []),
-  ...(spec.ephemeralContainers ?? []),
-];
-
 /** Defaults that a pod and a template share. */
 function podSpec(spec: core.PodSpec): void {
   spec.dnsPolicy ||= "ClusterFirst";
@@ -93,7 +87,7 @@ function podSpec(spec: core.PodSpec): void {
   spec.schedulerName ||= "default-scheduler";
   if (spec.serviceAccountName) spec.serviceAccount = spec.serviceAccountName;
   else if (spec.serviceAccount) spec.serviceAccountName = spec.serviceAccount;
-  for (const c of containersOf(spec)) container(c);
+  for (const c of allContainers(spec)) container(c);
   spec.volumes?.forEach(volume);
 }
 
@@ -117,7 +111,7 @@ export function pod(p: core.Pod, gates: FeatureGates): void {
   p.spec.enableServiceLinks ??= true;
   // Older pods have such; they end at once, as far as that goes.
   if (p.spec.terminationGracePeriodSeconds! < 0) p.spec.terminationGracePeriodSeconds = 1;
-  for (const c of [...(p.spec.initContainers ?? []), ...(p.spec.containers ?? [])]) {
+  for (const c of initAndRegularContainers(p.spec)) {
     requestsFromLimits(c);
     // A template is left as it was written, or it would differ from its source for ever.
     if (p.spec.hostNetwork) for (const port of c.ports ?? []) port.hostPort ||= port.containerPort;

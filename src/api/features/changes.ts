@@ -67,7 +67,7 @@ export const versionChanges = {
     ImageVolumesInThreshold: "ImageLocality's upper threshold counts image volumes.",
   },
   "1.38": {
-    CELNewFunctions: "CEL has more library functions.",
+    CELIncludes: "CEL has the function includes.",
     PodNetworkGated: "A podNetwork of Default is dropped unless NetworkIsolatedPods is on.",
     PodCIDRsClearedError: "Clearing a Node's podCIDRs is Invalid, not Forbidden.",
     AddressTypeSingleError: "A changed addressType of an EndpointSlice is reported only as immutable.",

@@ -1,3 +1,5 @@
+import { isObject } from "../equal.ts";
+
 type PatchProblem = "malformed" | "unprocessable" | "unforeseen" | "too-large";
 
 /** A patch that can't be read, or does not fit the object it is applied to. */
@@ -10,9 +12,6 @@ export class PatchError extends Error {
     this.reason = reason;
   }
 }
-
-export const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
 
 /** JSON as Go prints it, which upstream's errors show of patches. */
 export function goText(value: unknown): string {

@@ -1,8 +1,8 @@
 // JSON patch (RFC 6902), with the errors of the library that upstream uses.
 import { MAX_DEPTH } from "../codec/strict.ts";
-import { copy, deepEqual, setKey } from "../equal.ts";
+import { copy, deepEqual, isObject, setKey } from "../equal.ts";
 import { isDeeperThan, jsonSize, MAX_EXPANSION_BYTES } from "../limits.ts";
-import { isObject, PatchError } from "./errors.ts";
+import { PatchError } from "./errors.ts";
 
 interface Operation {
   op: string;

@@ -1,6 +1,5 @@
 // JSON merge patch (RFC 7386).
-import { setKey } from "../equal.ts";
-import { isObject } from "./errors.ts";
+import { isObject, setKey } from "../equal.ts";
 
 /** The object after the patch. Neither argument is changed; the result shares what did not change. */
 export function applyMergePatch(original: unknown, patch: unknown): unknown {

@@ -1,6 +1,8 @@
 // The order of a merged list: what the patch names in the patch's order, the
 // rest in the order it had, woven together so that both are kept.
-import { goText, isObject } from "./errors.ts";
+
+import { isObject } from "../equal.ts";
+import { goText } from "./errors.ts";
 
 /** What identifies a list element, as the key of a Map: its merge key's value, or the element itself. */
 export function identity(element: unknown, key: string): unknown {

@@ -1,8 +1,8 @@
 // Strategic merge patch: a merge patch that knows from the schema how lists
 // merge (k8s.io/apimachinery/pkg/util/strategicpatch).
-import { setKey } from "../equal.ts";
+import { isObject, setKey } from "../equal.ts";
 import type { MessageSchema } from "../schema.ts";
-import { goText, isObject, PatchError } from "./errors.ts";
+import { goText, PatchError } from "./errors.ts";
 import { identity, orderByPatch, orderBySetElementOrder } from "./order.ts";
 
 type Json = Record<string, unknown>;

@@ -1,14 +1,9 @@
 // The objects that a pod's spec names, beside which its kubelet needs no others
 // (k8s.io/kubernetes/pkg/api/v1/pod and pkg/api/v1/persistentvolume).
 import type * as core from "../gen/core/v1.ts";
+import { allContainers } from "./pods.ts";
 
 type Named = { readonly name?: string } | undefined;
-
-const containersOf = ({ initContainers = [], containers = [], ephemeralContainers = [] }: core.PodSpec) => [
-  ...initContainers,
-  ...containers,
-  ...ephemeralContainers,
-];
 
 const present = (names: readonly (string | undefined)[]): Set<string> =>
   new Set(names.filter((name) => name !== undefined && name !== "") as string[]);
@@ -29,7 +24,7 @@ function volumeSecrets(v: core.Volume): (string | undefined)[] {
 export function secretsOf({ spec }: Pick<core.Pod, "spec">): Set<string> {
   return present([
     ...(spec.imagePullSecrets ?? []).map((ref) => ref.name),
-    ...containersOf(spec).flatMap((c) => [
+    ...allContainers(spec).flatMap((c) => [
       ...(c.envFrom ?? []).map((from) => from.secretRef?.name),
       ...(c.env ?? []).map((env) => env.valueFrom?.secretKeyRef?.name),
     ]),
@@ -40,7 +35,7 @@ export function secretsOf({ spec }: Pick<core.Pod, "spec">): Set<string> {
 /** Names of the ConfigMaps in the pod's namespace. */
 export function configMapsOf({ spec }: Pick<core.Pod, "spec">): Set<string> {
   return present([
-    ...containersOf(spec).flatMap((c) => [
+    ...allContainers(spec).flatMap((c) => [
       ...(c.envFrom ?? []).map((from) => from.configMapRef?.name),
       ...(c.env ?? []).map((env) => env.valueFrom?.configMapKeyRef?.name),
     ]),

@@ -4,6 +4,18 @@ import type * as coreV1 from "../gen/core/v1.ts";
 import { timestamp } from "./time.ts";
 import { MIRROR_ANNOTATION } from "./well-known.ts";
 
+/** The containers that a pod starts with, in that order. The spec need not be valid. */
+export const initAndRegularContainers = (spec: coreV1.PodSpec): coreV1.Container[] => [
+  ...(spec.initContainers ?? []),
+  ...(spec.containers ?? []),
+];
+
+/** Init, regular and ephemeral containers, in the order of upstream's VisitContainers. */
+export const allContainers = (spec: coreV1.PodSpec): coreV1.Container[] => [
+  ...initAndRegularContainers(spec),
+  ...((spec.ephemeralContainers ?? []) as coreV1.Container[]),
+];
+
 export const isTerminalPhase = (phase: string | undefined): phase is "Succeeded" | "Failed" => phase === "Succeeded" || phase === "Failed";
 
 /** Its containers have ended and none will start again, so it holds nothing of its node. */

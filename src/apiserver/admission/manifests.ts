@@ -3,7 +3,7 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { parseDocuments } from "../../api/config/documents.ts";
-import { isObject } from "../../api/config/shape.ts";
+import { isObject } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as admission from "../../api/gen/admissionregistration/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";

@@ -1,5 +1,6 @@
 // Plugins that upstream leaves off unless they are asked for.
 import type * as core from "../../api/gen/core/v1.ts";
+import { allContainers } from "../../api/rules/pods.ts";
 import { qosClass } from "../../api/rules/qos.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
 import { forbidden, internalError } from "../../api/status.ts";
@@ -10,11 +11,6 @@ import { isPodCreate, type MakePlugin } from "./model/admission.ts";
 const HOSTNAME_LABEL = "kubernetes.io/hostname";
 
 const isPod = ({ kind, subresource }: AdmissionRequest) => kind.group === "" && kind.kind === "Pod" && !subresource;
-const containersOf = ({ spec }: core.Pod) => [
-  ...(spec.initContainers ?? []),
-  ...(spec.containers ?? []),
-  ...(spec.ephemeralContainers ?? []),
-];
 const refusal = (pod: core.Pod, why: string) => forbidden({ resource: "pods" }, pod.metadata.name ?? "", why);
 
 export const alwaysDeny: MakePlugin = () => ({
@@ -32,9 +28,9 @@ export const alwaysPullImages: MakePlugin = () => ({
   admit(request) {
     if (!isPod(request) || request.operation === "delete") return;
     const pod = request.object as core.Pod;
-    const before = new Set(request.old ? containersOf(request.old as core.Pod).map((c) => c.image) : []);
-    if (request.old && containersOf(pod).every((c) => before.has(c.image))) return;
-    for (const c of containersOf(pod)) c.imagePullPolicy = "Always";
+    const before = new Set(request.old ? allContainers((request.old as core.Pod).spec).map((c) => c.image) : []);
+    if (request.old && allContainers(pod.spec).every((c) => before.has(c.image))) return;
+    for (const c of allContainers(pod.spec)) c.imagePullPolicy = "Always";
     for (const v of pod.spec.volumes ?? []) if (v.image) v.image.pullPolicy = "Always";
   },
 });

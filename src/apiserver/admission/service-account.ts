@@ -4,7 +4,7 @@
 import { deepFreeze } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { randomSuffix } from "../../api/rules/generated-names.ts";
-import { isMirrorPod } from "../../api/rules/pods.ts";
+import { initAndRegularContainers, isMirrorPod } from "../../api/rules/pods.ts";
 import { forbidden } from "../../api/status.ts";
 import { isPodCreate, type MakePlugin } from "./model/admission.ts";
 
@@ -29,7 +29,7 @@ function mountToken(pod: core.Pod): void {
   );
   const volume = existing ?? { name: `${NAME_PREFIX}${randomSuffix()}`, projected };
   let used = false;
-  for (const c of [...(pod.spec.initContainers ?? []), ...(pod.spec.containers ?? [])]) {
+  for (const c of initAndRegularContainers(pod.spec)) {
     if (c.volumeMounts?.some((m) => m.mountPath === MOUNT_PATH)) continue;
     c.volumeMounts = [...(c.volumeMounts ?? []), { name: volume.name, readOnly: true, mountPath: MOUNT_PATH }];
     used = true;

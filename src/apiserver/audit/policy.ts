@@ -2,7 +2,8 @@
 // audit.k8s.io/v1 (k8s.io/apiserver/pkg/audit/policy).
 
 import { parseDocument } from "../../api/config/documents.ts";
-import { conform, isObject, type Shape } from "../../api/config/shape.ts";
+import { conform, type Shape } from "../../api/config/shape.ts";
+import { isObject } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { dns1123Subdomain } from "../../api/names.ts";
 import { Errors } from "../../api/validation/errors.ts";

@@ -1,6 +1,7 @@
 // Files by which upstream's apiserver is configured, of the groups *.config.k8s.io: read strictly.
 import { parseDocument } from "../../api/config/documents.ts";
-import { conform, type Fields, isObject } from "../../api/config/shape.ts";
+import { conform, type Fields } from "../../api/config/shape.ts";
+import { isObject } from "../../api/equal.ts";
 
 export interface ConfigKind {
   readonly kind: string;

@@ -1,4 +1,6 @@
 // Reads and writes IPAM objects with compare-and-swap.
+
+import { isObject } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
 import { type Collection, resource } from "../../client/resources.ts";
@@ -85,8 +87,6 @@ export class Datastore {
     }
   }
 }
-
-const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null && !Array.isArray(value);
 
 /** Computes a JSON merge patch (RFC 7386). */
 function mergePatch(before: object, after: object): Record<string, unknown> {

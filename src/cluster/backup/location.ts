@@ -1,12 +1,10 @@
 // Where backup files are: a directory, or a prefix in an S3 bucket.
-import { randomBytes } from "node:crypto";
-import { createReadStream, existsSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
-import { open } from "node:fs/promises";
+
+import { createReadStream, existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { parseEnv } from "node:util";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { fsync } from "../../platform/durable.ts";
-import { syncDirectory } from "../../platform/files.ts";
+import { PARTIAL_SUFFIX, writeDurableStream } from "../../platform/files.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { Bucket, type S3Settings } from "../../platform/runtime/s3.ts";
 import { readTextFile } from "../../platform/text-file.ts";
@@ -25,26 +23,17 @@ export interface Location {
   delete(name: string): Promise<void>;
 }
 
-const PARTIAL = /\.[0-9a-f]{8}\.partial$/;
-
 function directory(dir: string): Location {
   return {
     describe: (name) => join(dir, name),
     async write(name, content) {
       const path = realPath(join(dir, name));
       if (existsSync(path) && !statSync(path).isFile()) throw new UsageError(`${path} is not a regular file; use - for standard output`);
-      const partial = `${path}.${randomBytes(4).toString("hex")}.partial`;
-      await using file = await open(partial, "wx", 0o600);
-      try {
+      await writeDurableStream(path, 0o600, async (file) => {
         // The scheduled backups in root's state directory are the machine's.
         if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) giveToSudoUser(file.fd);
         for await (const piece of content) await file.writeFile(piece);
-        await fsync(file);
-        renameSync(partial, path);
-        syncDirectory(dirname(path));
-      } finally {
-        rmSync(partial, { force: true });
-      }
+      });
     },
     read: (name) => createReadStream(join(dir, name), { highWaterMark: 2 ** 20 }),
     list: async () => readdirSync(dir),
@@ -118,7 +107,10 @@ export function surplus(names: readonly string[], { id }: Pick<ClusterFile, "id"
   const others = names.filter((name) => name !== newest && timeOf(name) !== "").sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
   // Left by a backup that was killed.
   const partial = names.filter(
-    (name) => PARTIAL.test(name) && timeOf(name.replace(PARTIAL, "")) !== "" && timeOf(name.replace(PARTIAL, "")) < timeOf(newest),
+    (name) =>
+      PARTIAL_SUFFIX.test(name) &&
+      timeOf(name.replace(PARTIAL_SUFFIX, "")) !== "" &&
+      timeOf(name.replace(PARTIAL_SUFFIX, "")) < timeOf(newest),
   );
   return [...others.slice(keep - 1), ...partial];
 }

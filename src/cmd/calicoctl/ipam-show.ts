@@ -1,10 +1,10 @@
 // `kubun calicoctl ipam show`: how full pools are, or who has an address.
 import { formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
-import { boxed } from "../../calico/ctl/table.ts";
 import { allocationsOf } from "../../calico/ipam/block.ts";
 import { type IpamBlock, ipamBlocks, ipPools, ipReservations } from "../../calico/ipam/model/resources.ts";
 import { type Use, utilization } from "../../calico/ipam/report.ts";
 import { resource } from "../../client/resources.ts";
+import { boxed } from "../../platform/text-table.ts";
 import { bool, command, text, UsageError } from "../model/flags.ts";
 import { clusterFlags, openCluster } from "./common.ts";
 
@@ -51,7 +51,7 @@ export default command({
     const reserved = reservations.items.flatMap(({ spec }) => spec?.reservedCIDRs ?? []).map(parseNetwork);
     const uses = utilization(pools.items, blocks, reserved).filter(({ grouping }) => o["show-blocks"] || grouping === "IP Pool");
     const header = ["GROUPING", "CIDR", "IPS TOTAL", "IPS IN USE", "IPS RESERVED", "IPS FREE"];
-    process.stdout.write(`${boxed(header, uses.map(rowOf)).join("\n")}\n`);
+    process.stdout.write(`${boxed(header, uses.map(rowOf), "left")}\n`);
     return 0;
   },
 });

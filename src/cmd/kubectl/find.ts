@@ -1,10 +1,10 @@
 // Finds a kubectl that Kubernetes' version skew policy supports for a cluster, or downloads one.
-import { createHash, randomBytes } from "node:crypto";
-import { accessSync, constants, createWriteStream, existsSync, renameSync, rmSync, statSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
-import { pipeline } from "node:stream/promises";
 import { giveIfUsersDirectory, makeDirectories } from "../../cluster/model/owner.ts";
+import { writeDurableStream } from "../../platform/files.ts";
 import { outsideFetch } from "../../platform/outside-fetch.ts";
 import { run } from "../../platform/process.ts";
 
@@ -68,25 +68,16 @@ async function download(url: string, file: string): Promise<void> {
   const expected = /^[0-9a-f]{64}\b/i.exec(published.trim())?.[0].toLowerCase();
   if (!expected) throw new Error(`${withoutPassword(url)}.sha256 does not contain a SHA-256 checksum`);
   makeDirectories(dirname(file));
-  const temporary = `${file}.${randomBytes(4).toString("hex")}.tmp`;
-  const hash = createHash("sha256");
-  async function* hashed(): AsyncGenerator<Uint8Array> {
+  await writeDurableStream(file, 0o755, async (output) => {
+    giveIfUsersDirectory(dirname(file))(output.fd);
+    const hash = createHash("sha256");
     for await (const chunk of fetchBytes(url)) {
       hash.update(chunk);
-      yield chunk;
+      await output.writeFile(chunk);
     }
-  }
-  try {
-    await pipeline(
-      hashed,
-      createWriteStream(temporary, { flags: "wx", mode: 0o755, flush: true }).once("open", giveIfUsersDirectory(dirname(file))),
-    );
     const found = hash.digest("hex");
     if (found !== expected) throw new Error(`${withoutPassword(url)} has the SHA-256 checksum ${found}, not ${expected}`);
-    renameSync(temporary, file);
-  } finally {
-    rmSync(temporary, { force: true });
-  }
+  });
 }
 
 /**

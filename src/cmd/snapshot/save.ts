@@ -2,12 +2,9 @@
 // real etcd, or of a data directory of ours that nobody runs. The file gets its
 // name once it is whole and on the disk.
 import { createHash } from "node:crypto";
-import { readFileSync, renameSync, rmSync, statSync } from "node:fs";
-import { open } from "node:fs/promises";
-import { dirname } from "node:path";
+import { readFileSync, statSync } from "node:fs";
 import { giveToSudoUser } from "../../cluster/model/owner.ts";
-import { fdatasync } from "../../platform/durable.ts";
-import { syncDirectory } from "../../platform/files.ts";
+import { writeDurableStream } from "../../platform/files.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { bool, command, duration, optionalText, text, UsageError } from "../model/flags.ts";
 import { onlyFile } from "./arguments.ts";
@@ -51,11 +48,7 @@ export default command({
 async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<void> {
   const target = realPath(path);
   if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new UsageError(`${path} is not a regular file`);
-  const part = `${target}.part`;
-  // An existing file would keep its mode and owner.
-  rmSync(part, { force: true });
-  const file = await open(part, "wx", 0o600);
-  try {
+  await writeDurableStream(target, 0o600, async (file) => {
     const hash = createHash("sha256");
     let held: Uint8Array = new Uint8Array(0);
     let size = 0;
@@ -70,16 +63,8 @@ async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<v
     if (size % 512 !== HASH_BYTES) throw new Error(`sha256 checksum not found [bytes: ${size}]`);
     if (!hash.digest().equals(held)) throw new Error("the snapshot does not match the checksum that the server sent");
     giveToSudoUser(file.fd);
-    await fdatasync(file.fd);
-    renameSync(part, target);
-    syncDirectory(dirname(target));
-    process.stdout.write(`Snapshot saved at ${path}\n`);
-  } catch (error) {
-    rmSync(part, { force: true });
-    throw error;
-  } finally {
-    await file.close();
-  }
+  });
+  process.stdout.write(`Snapshot saved at ${path}\n`);
 }
 
 /** What the flags say of whom to ask. */

@@ -1,4 +1,6 @@
 // `kubun store snapshot status`: what etcdutl tells of a snapshot, in its formats.
+
+import { boxed } from "../../platform/text-table.ts";
 import type { SnapshotStatus } from "../../store/backup/status.ts";
 import { snapshotStatus } from "../../store/backup/status.ts";
 import { choice, command } from "../model/flags.ts";
@@ -14,17 +16,6 @@ function humanBytes(n: number): string {
   return `${value < 10 ? value.toFixed(1) : value.toFixed(0)} ${units[power]}`;
 }
 
-function table(head: readonly string[], row: readonly string[]): string {
-  const widths = head.map((h, i) => Math.max(h.length, row[i]!.length));
-  const line = `+${widths.map((w) => "-".repeat(w + 2)).join("+")}+`;
-  const centred = head.map((h, i) => {
-    const left = Math.floor((widths[i]! - h.length) / 2);
-    return ` ${" ".repeat(left)}${h.padEnd(widths[i]! - left)} `;
-  });
-  const cells = row.map((c, i) => ` ${c.padStart(widths[i]!)} `);
-  return [line, `|${centred.join("|")}|`, line, `|${cells.join("|")}|`, line].join("\n");
-}
-
 const cellsOf = ({ hash, revision, totalKey, totalSize, version }: SnapshotStatus) => [
   hash.toString(16),
   String(revision),
@@ -38,7 +29,7 @@ const formats: Record<"simple" | "json" | "fields" | "table", (s: SnapshotStatus
   json: (s) => JSON.stringify(s),
   fields: ({ hash, revision, totalKey, totalSize, version }) =>
     [`"Hash" : ${hash}`, `"Revision" : ${revision}`, `"Keys" : ${totalKey}`, `"Size" : ${totalSize}`, `"Version" : ${version}`].join("\n"),
-  table: (s) => table(["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"], cellsOf(s)),
+  table: (s) => boxed(["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"], [cellsOf(s)], "right"),
 };
 
 const flags = {

@@ -1,6 +1,7 @@
 // Where the values of the flags come from: the command line, ETCD_… variables,
 // or a file, with etcd's rules of which counts.
 
+import { isObject } from "../../api/equal.ts";
 import { checkUnused } from "../../cluster/components/model/unused-flags.ts";
 import { logger } from "../../platform/log.ts";
 import { readTextFile } from "../../platform/text-file.ts";
@@ -85,7 +86,7 @@ async function ofFile(path: string, warnings: string[]): Promise<Map<string, unk
     throw new UsageError(`--config-file ${path}: ${(error as Error).message}`);
   }
   if (document === undefined) return new Map();
-  if (!isMap(document)) throw new UsageError(`--config-file ${path}: not a map`);
+  if (!isObject(document)) throw new UsageError(`--config-file ${path}: not a map`);
   const found = new Map<string, unknown>();
   for (const [key, value] of Object.entries(document).flatMap(([key, value]) => flat(path, key, value))) {
     const text = textOf(key, value);
@@ -96,12 +97,10 @@ async function ofFile(path: string, warnings: string[]): Promise<Map<string, unk
   return found;
 }
 
-const isMap = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null && !Array.isArray(value);
-
 function flat(path: string, key: string, value: unknown): [string, unknown][] {
   const named = sections[key];
   if (!named || value === null) return [[key, value]];
-  if (!isMap(value)) throw new UsageError(`--config-file ${path}: invalid ${key}`);
+  if (!isObject(value)) throw new UsageError(`--config-file ${path}: invalid ${key}`);
   return Object.entries(value).map(([inner, v]) => [named(inner), v]);
 }
 

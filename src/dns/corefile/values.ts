@@ -1,4 +1,5 @@
 // Parses the zones, numbers and durations of a Corefile. Errors name the line.
+import { duration } from "../../api/options/option.ts";
 import { type Address, bytesOf, parseNetwork } from "../../api/rules/ip.ts";
 import { ConfigError } from "../model/config.ts";
 import type { Directive } from "./parser.ts";
@@ -46,14 +47,13 @@ export function numberOf(text: string | undefined, at: Directive, [min, max]: re
   return n;
 }
 
-const units: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
-
 /** Milliseconds of a duration as Go writes it: "1h30m", "500ms", "0". */
 export function durationOf(text: string | undefined, at: Directive): number {
-  const parts = [...(text ?? "").matchAll(/(\d+(?:\.\d+)?)(ns|us|µs|ms|s|m|h)/g)];
-  if (text !== "0" && (parts.length === 0 || parts.map((p) => p[0]).join("") !== text))
+  try {
+    return duration(0, "").parse(text ?? "");
+  } catch {
     throw directiveError(at, `${text === undefined ? "needs" : `${JSON.stringify(text)} is not`} a duration such as 30s`);
-  return parts.reduce((sum, [, n, unit]) => sum + Number(n) * units[unit!]!, 0);
+  }
 }
 
 /** Throws a ConfigError for arguments that are too many, or too few. */

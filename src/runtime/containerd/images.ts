@@ -1,16 +1,18 @@
 // Images that containerd can't pull from anywhere, made here and put into its
 // stores: the layer as a blob, and unpacked as a snapshot of links.
+
+import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { type Pack, pack } from "tar-stream";
 import { readText, writeAtomic } from "../../platform/files.ts";
 import type { Channel } from "../../rpc/client.ts";
 import { BUN_REPOSITORY, bunFingerprint, writeBunRoot } from "../images/bun.ts";
-import { HashingStream } from "../images/compression.ts";
+import { binary } from "../images/bytes.ts";
+import { hashed } from "../images/compression.ts";
 import { architecture, digestOf, type ImageConfig, type Manifest, MediaType, type ProcessDefaults } from "../images/oci.ts";
+import { end, paddingOf, tarHeader } from "../images/tar-writer.ts";
 import { pauseProgram } from "../sandbox/pause.ts";
 import { type ContainerdPaths, PAUSE_IMAGE } from "./config.ts";
 import { ContainerdStore, keeps } from "./store.ts";
@@ -18,46 +20,29 @@ import { ContainerdStore, keeps } from "./store.ts";
 /** Bytes read at once; few and large, for a file of a hundred megabytes. */
 const CHUNK = 4 << 20;
 
-interface TreeEntry {
-  name: string;
-  path: string;
-  mode: number;
-  type: "directory" | "symlink" | "file";
-  size: number;
-}
-
-function* tree(root: string, under = ""): Generator<TreeEntry> {
+async function* tarOf(root: string, under = ""): AsyncGenerator<Uint8Array> {
   for (const entry of readdirSync(join(root, under)).sort()) {
-    const name = under === "" ? entry : `${under}/${entry}`;
-    const path = join(root, name);
-    const s = lstatSync(path);
-    const type = s.isDirectory() ? "directory" : s.isSymbolicLink() ? "symlink" : "file";
-    yield { name, path, mode: s.mode & 0o7777, type, size: type === "file" ? s.size : 0 };
-    if (type === "directory") yield* tree(root, name);
-  }
-}
-
-async function pour(layer: Pack, root: string): Promise<void> {
-  const mtime = new Date(0);
-  for (const { name, path, mode, type, size } of tree(root)) {
-    if (type === "file") {
-      const entry = layer.entry({ name, mode, size, mtime });
-      await pipeline(createReadStream(path, { highWaterMark: CHUNK }), entry as unknown as NodeJS.WritableStream);
+    const [name, path] = [join(under, entry), join(root, under, entry)];
+    const stats = lstatSync(path);
+    const header = { name: binary(name), mode: stats.mode & 0o7777 };
+    if (stats.isSymbolicLink()) yield tarHeader({ ...header, type: "symlink", linkname: binary(readlinkSync(path)) });
+    else if (stats.isDirectory()) {
+      yield tarHeader({ ...header, name: `${header.name}/`, type: "directory" });
+      yield* tarOf(root, name);
     } else {
-      const linkname = type === "symlink" ? readlinkSync(path) : undefined;
-      layer.entry({ name: type === "directory" ? `${name}/` : name, mode, type, linkname, mtime }, "");
+      yield tarHeader({ ...header, type: "file", size: stats.size });
+      yield* createReadStream(path, { highWaterMark: CHUNK });
+      yield paddingOf(stats.size);
     }
   }
-  layer.finalize();
+  if (under === "") yield end;
 }
 
 /** Writes a folder as a layer; returns the layer's digest and its bytes. */
 async function writeLayer(root: string, file: string): Promise<{ digest: string; size: number }> {
-  const layer = pack();
-  const hash = new HashingStream();
-  const written = pipeline(Readable.from(layer), hash, createWriteStream(file, { highWaterMark: CHUNK }));
-  await Promise.all([pour(layer, root), written]);
-  return { digest: hash.digest(), size: lstatSync(file).size };
+  const hash = createHash("sha256");
+  await pipeline(hashed(tarOf(root), hash), createWriteStream(file, { highWaterMark: CHUNK }));
+  return { digest: `sha256:${hash.digest("hex")}`, size: lstatSync(file).size };
 }
 
 /** Writes what is in memory alone to the disk. */

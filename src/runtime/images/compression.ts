@@ -1,7 +1,7 @@
 // What a layer or an archive may be packed with, told by its first bytes.
-import { createHash, type Hash } from "node:crypto";
+import type { Hash } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
-import { Readable, Transform, type TransformCallback } from "node:stream";
+import { Readable, type Transform } from "node:stream";
 import { constants, createGunzip, createZstdDecompress } from "node:zlib";
 
 /** Bytes that an unpacker hands on at once. */
@@ -83,24 +83,5 @@ export async function* hashed(source: AsyncIterable<Uint8Array>, hash: Hash): As
   for await (const chunk of source) {
     hash.update(chunk);
     yield chunk;
-  }
-}
-
-/** Passes bytes on and keeps their sha256. */
-export class HashingStream extends Transform {
-  readonly #hash = createHash("sha256");
-  #digest: string | undefined;
-  bytes = 0;
-
-  override _transform(chunk: Buffer, _encoding: BufferEncoding, done: TransformCallback): void {
-    this.#hash.update(chunk);
-    this.bytes += chunk.length;
-    done(null, chunk);
-  }
-
-  /** "sha256:…" of all that has passed. */
-  digest(): string {
-    this.#digest ??= `sha256:${this.#hash.digest("hex")}`;
-    return this.#digest;
   }
 }

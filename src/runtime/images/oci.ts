@@ -1,6 +1,7 @@
 // The parts of the OCI image format that are used here
 // (opencontainers/image-spec: descriptor, image index, manifest, config, layout).
 import { hash } from "node:crypto";
+import { isObject } from "../../api/equal.ts";
 import { DigestMismatch } from "./errors.ts";
 
 export interface Platform {
@@ -77,7 +78,6 @@ export const architecture: string = process.arch === "x64" ? "amd64" : process.a
 
 type Unknown<T> = { readonly [K in keyof T]?: unknown };
 
-const isObject = (value: unknown): value is object => typeof value === "object" && value !== null && !Array.isArray(value);
 const isDescriptor = (value: unknown): value is Descriptor => isObject(value) && typeof (value as Unknown<Descriptor>).digest === "string";
 const areDescriptors = (value: unknown): value is Descriptor[] => Array.isArray(value) && value.every(isDescriptor);
 export const areStrings = (value: unknown): value is string[] => Array.isArray(value) && value.every((v) => typeof v === "string");

@@ -3,7 +3,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { toValue } from "../../api/quantity.ts";
 import { classProviding, EXTENDED_CLAIM, mayComeFromDevices } from "../../api/rules/extended-resources.ts";
-import { isSidecar } from "../../api/rules/pods.ts";
+import { initAndRegularContainers, isSidecar } from "../../api/rules/pods.ts";
 import { podRequests } from "../../api/rules/resources.ts";
 import type { NodeState, Refused } from "../framework/plugin.ts";
 
@@ -16,12 +16,10 @@ export interface ExtendedClaim {
   mappings: core.ContainerExtendedResourceRequest[];
 }
 
-const containersOf = ({ spec }: core.Pod): core.Container[] => [...(spec.initContainers ?? []), ...spec.containers];
-
 /** The resources that the pod requests and a DeviceClass provides. */
 export function providedTo(pod: core.Pod, classes: readonly resource.DeviceClass[]): Provided {
   const provided = new Map<string, string>();
-  for (const { resources } of containersOf(pod))
+  for (const { resources } of initAndRegularContainers(pod.spec))
     for (const [name, amount] of Object.entries(resources?.requests ?? {})) {
       const className = mayComeFromDevices(name) && toValue(amount) > 0 ? classProviding(name, classes) : undefined;
       if (className) provided.set(name, className);
@@ -57,7 +55,7 @@ interface Request {
  */
 function requestsFor(pod: core.Pod, resourceName: string): { requests: Request[]; mappings: core.ContainerExtendedResourceRequest[] } {
   const initCount = pod.spec.initContainers?.length ?? 0;
-  const requesting = containersOf(pod).flatMap((container, index) => {
+  const requesting = initAndRegularContainers(pod.spec).flatMap((container, index) => {
     const { requests = {} } = container.resources ?? {};
     const name = `container-${index}-request-${Object.keys(requests).sort().indexOf(resourceName)}`;
     const count = toValue(requests[resourceName] ?? "0");

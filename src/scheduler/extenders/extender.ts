@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
+import { initAndRegularContainers } from "../../api/rules/pods.ts";
 import { trusting } from "../../platform/crypto/trust.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { ExtenderConfig } from "../config/types.ts";
@@ -75,7 +76,7 @@ export class Extender {
   /** An extender with managedResources is called only for pods that request one of them. */
   isInterested({ spec }: core.Pod): boolean {
     if (this.#managed.size === 0) return true;
-    return [...(spec.initContainers ?? []), ...spec.containers].some(({ resources }) =>
+    return initAndRegularContainers(spec).some(({ resources }) =>
       [resources?.requests, resources?.limits].some((list) => Object.keys(list ?? {}).some((name) => this.#managed.has(name))),
     );
   }

@@ -1,4 +1,5 @@
 // etcd's --auth-token: "simple", or "jwt,sign-method=…,pub-key=…,priv-key=…,ttl=…".
+import { parseDuration } from "../../api/codec/time.ts";
 
 export interface JwtOptions {
   /** The JWS algorithm. */
@@ -14,7 +15,6 @@ export type TokenOptions = { kind: "simple" } | ({ kind: "jwt" } & JwtOptions);
 
 const METHODS = /^(RS|PS|ES|HS)(256|384|512)$|^EdDSA$/;
 const DEFAULT_TTL = 300_000;
-const units: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 
 /** Throws with etcd's error messages. */
 export function parseTokenOptions(text: string): TokenOptions {
@@ -33,13 +33,5 @@ export function parseTokenOptions(text: string): TokenOptions {
   if (!METHODS.test(method)) throw new Error("auth: invalid auth signature method");
   const [publicKey, privateKey] = [values.get("pub-key") || undefined, values.get("priv-key") || undefined];
   if (!privateKey && (!publicKey || method.startsWith("HS"))) throw new Error("auth: missing key data");
-  return { kind, method, publicKey, privateKey, ttl: values.has("ttl") ? durationOf(values.get("ttl")!) : DEFAULT_TTL };
-}
-
-/** Go's notation: 5m, 1h30m. */
-function durationOf(text: string): number {
-  if (!/^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text)) throw new Error(`time: invalid duration ${JSON.stringify(text)}`);
-  let sum = 0;
-  for (const [, n, , unit] of text.matchAll(/(\d+(\.\d+)?)(ms|s|m|h)/g)) sum += Number(n) * units[unit!]!;
-  return sum;
+  return { kind, method, publicKey, privateKey, ttl: values.has("ttl") ? parseDuration(values.get("ttl")!) / 1e6 : DEFAULT_TTL };
 }

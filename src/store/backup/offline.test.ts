@@ -1,6 +1,6 @@
 // Tests `etcd snapshot save --data-dir`, which reads a stopped store.
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Store } from "../mod.ts";
@@ -30,7 +30,7 @@ test("a stopped cluster's data directory gives the same snapshot as its running 
   const running = await save(file, `--data-dir=${cluster}`);
   expect(running.err).toContain(`is in use by process ${process.pid}: stop it first`);
   expect(running.code).toBe(1);
-  expect([existsSync(file), existsSync(`${file}.part`)]).toEqual([false, false]);
+  expect(readdirSync(dir).filter((name) => name.startsWith("offline.db"))).toEqual([]);
   await store.stop();
 
   expect(await save(file, `--data-dir=${cluster}`)).toEqual({ code: 0, err: "" });

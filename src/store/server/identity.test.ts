@@ -133,7 +133,7 @@ describe("JWT", () => {
     }
     expect(refused("jwt,sign-method=none")).toBe("auth: invalid auth signature method");
     expect(refused("jwt,sign-method=HS256,pub-key=x")).toBe("auth: missing key data");
-    expect(refused("jwt,sign-method=RS256,priv-key=x,ttl=5")).toBe('time: invalid duration "5"');
+    expect(refused("jwt,sign-method=RS256,priv-key=x,ttl=5")).toBe('time: missing unit in duration "5"');
     const mismatch = withToken(
       `jwt,sign-method=RS256,pub-key=${pem(generateKeyPairSync("rsa", { modulusLength: 2048 }).publicKey, "spki")},priv-key=${pem(rsa.privateKey, "pkcs8")}`,
     );

@@ -1,38 +1,21 @@
 // Timestamps and durations, in the forms that Go reads and writes.
+
+import { parseExactDuration } from "../../codec/time.ts";
 import { type Functions, method, type Overload } from "../model/functions.ts";
 import { durationType, intType, stringType, timestampType } from "../model/types.ts";
 import { CelError, Duration, Timestamp } from "../model/values.ts";
 
 const SECOND = 1_000_000_000n;
-const units: Readonly<Record<string, bigint>> = {
-  ns: 1n,
-  us: 1000n,
-  µs: 1000n,
-  μs: 1000n,
-  ms: 1_000_000n,
-  s: SECOND,
-  m: 60n * SECOND,
-  h: 3600n * SECOND,
-};
 const first = BigInt(Date.parse("0001-01-01T00:00:00Z")) * 1_000_000n;
 const last = BigInt(Date.parse("9999-12-31T23:59:59Z")) * 1_000_000n + SECOND - 1n;
 
 /** "1h30m", "-1.5s", "0". Throws a CelError. */
 export function parseDuration(text: string): Duration {
-  const wrong = () => new CelError(`time: invalid duration ${JSON.stringify(text)}`);
-  const [, sign, rest = ""] = /^([+-]?)(.*)$/s.exec(text)!;
-  if (rest === "0") return new Duration(0n);
-  let nanos = 0n;
-  let at = 0;
-  for (const m of rest.matchAll(/(\d*)(?:\.(\d*))?(ns|us|µs|μs|ms|s|m|h)/gy)) {
-    const [part, whole = "", fraction = "", unit] = m as unknown as [string, string, string | undefined, string];
-    if (whole === "" && fraction === "") throw wrong();
-    nanos += (BigInt(`${whole}${fraction}` || "0") * units[unit]!) / 10n ** BigInt(fraction.length);
-    at += part.length;
+  try {
+    return new Duration(parseExactDuration(text));
+  } catch {
+    throw new CelError(`time: invalid duration ${JSON.stringify(text)}`);
   }
-  if (at === 0 || at !== rest.length) throw wrong();
-  if (nanos >= 2n ** 63n) throw wrong();
-  return new Duration(sign === "-" ? -nanos : nanos);
 }
 
 /** Digits after the point only where they say something. */

@@ -2,6 +2,7 @@
 // which it changed, and upstream's words (k8s.io/pod-security-admission/policy).
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { allContainers } from "../../../api/rules/pods.ts";
 import { minorOf } from "../../../api/version.ts";
 import { baseline } from "./baseline.ts";
 import { restricted } from "./restricted.ts";
@@ -24,7 +25,7 @@ export function violations(
   metadata: { annotations?: Record<string, string> } | undefined,
   spec: core.PodSpec,
 ): Violation[] {
-  const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? []), ...(spec.ephemeralContainers ?? [])];
+  const containers = allContainers(spec);
   const pod = { annotations: metadata?.annotations ?? {}, spec, containers };
   // "latest", and versions after the cluster's, mean the cluster's.
   return checksOf({ level, minor: Math.min(minor, minorOf(gates.version)) }).flatMap((check) => check(pod) ?? []);

@@ -3,9 +3,10 @@ import { merge } from "../../../api/apply/merge.ts";
 import { keyOf, mergeTypeOf } from "../../../api/apply/types.ts";
 import { Entries, isMap, List, runtimeType, Uint, type Value } from "../../../api/cel/model/values.ts";
 import { DecodeError, decodeJson } from "../../../api/codec/json.ts";
+import { isObject } from "../../../api/equal.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
 import type { MergeType } from "../../../api/merge-type.ts";
-import { isObject, PatchError } from "../../../api/patch/errors.ts";
+import { PatchError } from "../../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { internalError } from "../../../api/status.ts";
 

@@ -4,7 +4,7 @@
 import { mergeTypeOf } from "../../../api/apply/types.ts";
 import { DecodeError, decodeJson } from "../../../api/codec/json.ts";
 import type { Decoded, DecodeOptions } from "../../../api/decoded.ts";
-import { copy } from "../../../api/equal.ts";
+import { copy, isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { MAX_STRICT_ERRORS } from "../../../api/limits.ts";
 import { type MergeType, type StructType, untyped } from "../../../api/merge-type.ts";
@@ -14,7 +14,6 @@ import { dropNulls, itemsOf, type Json, prune, schemaOf } from "../schema/fields
 import { documentOf } from "./document.ts";
 
 type Object = { [name: string]: Json };
-const isObject = (v: Json | undefined): v is Object => typeof v === "object" && v !== null && !Array.isArray(v);
 
 export const objectMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta");
 const metadata: FieldSchema = { json: "metadata", number: 1, message: objectMeta, omitEmpty: true };

@@ -4,7 +4,7 @@
 
 import { regex } from "../../../api/cel/library/regex.ts";
 import { runeCount } from "../../../api/cel/model/values.ts";
-import { deepEqual } from "../../../api/equal.ts";
+import { deepEqual, isObject } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { MAX_CAUSES } from "../../../api/status.ts";
@@ -18,7 +18,6 @@ export interface Before {
 }
 
 type Object = { [name: string]: Json };
-const isObject = (v: Json | undefined): v is Object => typeof v === "object" && v !== null && !Array.isArray(v);
 
 interface Found {
   /** Empty for what is said of a place as a whole. */

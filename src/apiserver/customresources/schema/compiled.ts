@@ -3,6 +3,7 @@
 // what is wrong, and decide wherever a schema has a rare keyword.
 import { regex } from "../../../api/cel/library/regex.ts";
 import { runeCount } from "../../../api/cel/model/values.ts";
+import { isObject } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { Errors } from "../../../api/validation/errors.ts";
@@ -95,8 +96,6 @@ const list: Compile = (schema, gates) => {
     (type !== "map" || value.every(isObject)) &&
     ((type !== "set" && type !== "map") || isUnique(value));
 };
-
-const isObject = (v: Json): v is { [name: string]: Json } => typeof v === "object" && v !== null && !Array.isArray(v);
 
 const object: Compile = (schema, gates) => {
   const { properties = {}, additionalProperties, required = [] } = schema;

@@ -1,6 +1,6 @@
 // What the rows of a definition's schema say of the fields of an object: which
 // are kept, what stands where nothing was given.
-import { copy } from "../../../api/equal.ts";
+import { copy, isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { jsonSize, MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../../../api/limits.ts";
 import { entityTooLarge } from "../../../api/status.ts";
@@ -9,8 +9,6 @@ export type Json = null | boolean | number | string | Json[] | { [name: string]:
 
 /** Of an object of its own kind, these are never a schema's to drop. */
 const metaFields: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata"]);
-
-const isObject = (v: Json): v is { [name: string]: Json } => typeof v === "object" && v !== null && !Array.isArray(v);
 
 /** The schema of a field, if it has one. */
 export function schemaOf(schema: JSONSchemaProps | undefined, name: string): JSONSchemaProps | undefined {

@@ -17,6 +17,7 @@ import {
   types,
   type Value,
 } from "../../../api/cel/mod.ts";
+import { isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
@@ -83,8 +84,6 @@ export function checkRules(object: Json, rules: Rules | undefined, old?: Json): 
   }
   return { errors: run.errors.list, warnings: run.warnings };
 }
-
-const isObject = (v: Json | undefined): v is { [name: string]: Json } => typeof v === "object" && v !== null && !Array.isArray(v);
 
 class Run {
   readonly errors = new Errors();

@@ -1,5 +1,6 @@
 // Why a pod's containers fail, from its status.
 import type * as core from "../../../api/gen/core/v1.ts";
+import { initAndRegularContainers } from "../../../api/rules/pods.ts";
 import { STABLE_AFTER } from "./health.ts";
 
 export interface Failure {
@@ -58,7 +59,7 @@ function failureOf(
 }
 
 export function failuresOf({ spec, status }: core.Pod, now: number): Failure[] {
-  const containers = [...(spec.initContainers ?? []), ...spec.containers];
+  const containers = initAndRegularContainers(spec);
   return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])].flatMap((one) => {
     const failure = failureOf(
       one,

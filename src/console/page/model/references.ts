@@ -1,5 +1,6 @@
 // The objects that a pod needs.
 import type * as core from "../../../api/gen/core/v1.ts";
+import { initAndRegularContainers } from "../../../api/rules/pods.ts";
 import type { Reference } from "./kind.ts";
 
 const named = (kind: string, name: string | undefined): Reference[] => (name ? [{ apiVersion: "v1", kind, name }] : []);
@@ -30,7 +31,7 @@ export const podReferences = ({ metadata, spec }: core.Pod): Reference[] => [
   ...(spec.volumes ?? []).flatMap((volume) =>
     volume.ephemeral ? named("PersistentVolumeClaim", `${metadata.name}-${volume.name}`) : volumeReferences(volume),
   ),
-  ...[...(spec.initContainers ?? []), ...spec.containers].flatMap(({ env = [], envFrom = [] }) => [
+  ...initAndRegularContainers(spec).flatMap(({ env = [], envFrom = [] }) => [
     ...env.flatMap(variableReferences),
     ...envFrom.flatMap(envFromReferences),
   ]),
