@@ -66,7 +66,7 @@ function differencesPage(): Page {
     .filter(({ onlyAgainst }) => !onlyAgainst)
     .map(({ area, difference, reason }) => `| ${area} | ${difference} | ${reason} |`);
   const table = ["<!-- accepted -->", "| Component | Difference | Reason |", "| --- | --- | --- |", ...rows, "<!-- end -->"].join("\n");
-  return page("docs/differences.md", (before) => before.replace(/<!-- accepted -->[\s\S]*?<!-- end -->/, () => table));
+  return page("docs/internals/differences.md", (before) => before.replace(/<!-- accepted -->[\s\S]*?<!-- end -->/, () => table));
 }
 
 /** The schema of a ClusterSpec, and the table of its fields in docs/configuration.md. */

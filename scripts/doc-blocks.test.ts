@@ -30,6 +30,14 @@ test("every block of the pages is run by a test, or says why not", () => {
   expect(silent.map(({ page, line }) => `${page}:${line}`)).toEqual([]);
 });
 
+test("no block of the manual relies on kubectl's current context", () => {
+  const usesCurrentContext = /(?:^|[|(;&]) *(?:kubectl|helm) (?!config |--context |--kube-context |--kubeconfig )/m;
+  // The README is one sequence, whose first command selects the context.
+  const blocks = pages.filter((page) => page !== "README.md").flatMap((page) => blocksOf(page));
+  const unpinned = blocks.filter(({ text }) => usesCurrentContext.test(text.split(/^export KUBECONFIG=|^kubun run /m)[0]!));
+  expect(unpinned.map(({ page, line }) => `${page}:${line}`)).toEqual([]);
+});
+
 test("every command of the pages is one, with flags and values that it takes", async () => {
   const wrong: string[] = [];
   for (const block of pages.flatMap((page) => blocksOf(page))) {

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { pages } from "./doc-blocks.ts";
-import { anchorsOf, linksOf, resolves } from "./doc-links.ts";
+import { anchorsOf, linksOf, mentionsOf, resolves } from "./doc-links.ts";
 
 const root = join(import.meta.dirname, "..");
 const read = (page: string): string => readFileSync(join(root, page), "utf8");
@@ -21,6 +21,31 @@ test("links and anchors are read from prose, not from code", () => {
 test("every link leads to a file and a heading that exist", () => {
   const broken = links.filter((link) => !resolves(root, link));
   expect(broken.map(({ page, file, anchor }) => `${page}: ${file}${anchor ? `#${anchor}` : ""}`)).toEqual([]);
+});
+
+test("every page and heading that the sources name exists", () => {
+  const patterns = [
+    "{src,scripts,test,bench,examples,proto,wasm}/**/*.{ts,tsx,js,sh,go,py,yaml,proto,md}",
+    "{bin,scripts}/*",
+    "*.{md,yml}",
+  ];
+  const mentions = patterns
+    .flatMap((pattern) => [...new Bun.Glob(pattern).scanSync(root)])
+    .filter((source) => !source.includes("node_modules/") && join(root, source) !== import.meta.path)
+    .flatMap((source) => mentionsOf(read(source)).map((link) => ({ source, ...link })));
+  expect(mentions.some(({ source, anchor }) => source.startsWith("src/") && anchor)).toBe(true);
+  expect(mentions.filter((link) => !resolves(root, link))).toEqual([]);
+});
+
+test("no page has two headings with the same anchor", () => {
+  const repeated = (page: string): string[] => anchorsOf(read(page)).filter((anchor, i, all) => all.indexOf(anchor) !== i);
+  expect(allPages.flatMap((page) => repeated(page).map((anchor) => `${page}#${anchor}`))).toEqual([]);
+});
+
+test("the index lists every page of the manual", () => {
+  const index = "docs/README.md";
+  const listed = new Set([index, ...linksOf(index, read(index)).map(({ file }) => file)]);
+  expect(pages.filter((page) => dirname(page) === "docs" && !listed.has(page))).toEqual([]);
 });
 
 test("every page is linked from another", () => {

@@ -19,6 +19,11 @@ export function linksOf(page: string, markdown: string): Link[] {
   }));
 }
 
+/** The pages of the manual that a message, a comment or a script names by their path from the repository's root. */
+export function mentionsOf(text: string): Link[] {
+  return [...text.matchAll(/(?<!\w\/?)(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)].map(([, file, anchor]) => ({ file: file!, anchor }));
+}
+
 export function anchorsOf(markdown: string): string[] {
   return [...withoutFences(markdown).matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
     heading!

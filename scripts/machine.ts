@@ -36,7 +36,7 @@ async function bootForTests(vm: VirtualMachine): Promise<void> {
 async function main(command: string): Promise<number> {
   const reason = unmet(...virtualMachines);
   if (reason) {
-    console.error(`scripts/machine ${reason}: see docs/tested-platforms.md`);
+    console.error(`scripts/machine ${reason}: see docs/internals/testing.md#run-the-machine-tests`);
     return 1;
   }
   await using vm = await VirtualMachine.create();

@@ -12,7 +12,7 @@ test("the components' pages have the flags and metrics that are declared; 'sh sc
 });
 
 test("every dependency is explained, with its licence", () => {
-  const page = readFileSync(join(root, "docs/dependencies.md"), "utf8");
+  const page = readFileSync(join(root, "docs/internals/dependencies.md"), "utf8");
   const rows = [...page.matchAll(/^\| (\S+) \|.*\| ([^|]+) \|$/gm)].map(([, name, licence]) => `${name}: ${licence}`);
   const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as {
     packages: Record<string, { license: string }>;

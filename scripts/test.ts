@@ -1,4 +1,4 @@
-// The test runner behind `npm test`, `test:system`, `test:e2e` and `test:all`. See docs/testing.md.
+// The test runner behind `npm test`, `test:system`, `test:e2e` and `test:all`. See docs/internals/testing.md.
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";

@@ -1,5 +1,5 @@
 // Limits on what a request may expand to, and the measures that they use.
-// docs/limits.md lists them for users.
+// docs/differences.md#size-limits lists them for users.
 
 /** Bytes of a request body (upstream's MaxRequestBodyBytes). */
 export const MAX_BODY_BYTES = 3 * 1024 * 1024;

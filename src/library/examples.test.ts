@@ -30,13 +30,10 @@ test.skipIf(lacks("kubectl"))(
     mkdirSync(join(root, ".cache"), { recursive: true });
     const dir = mkdtempSync(join(root, ".cache/examples-"));
     try {
-      const examples = [
-        "docs/library.md",
-        "docs/clone.md",
-        "src/library/cluster.ts",
-        "src/client/informer.ts",
-        "src/client/operator.ts",
-      ].flatMap((file) => examplesOf(readFileSync(join(root, file), "utf8")));
+      const examples = ["docs/library.md", "docs/clone.md", "src/library/cluster.ts", "src/client/informer.ts", "src/client/operator.ts"]
+        .flatMap((file) => examplesOf(readFileSync(join(root, file), "utf8")))
+        // These need a kubeconfig of the reader's.
+        .filter((code) => !code.includes("Client.connect("));
       expect(examples.length).toBeGreaterThan(6);
       for (const [i, code] of examples.entries()) writeFileSync(join(dir, `example-${i}.test.ts`), whole(code));
       const child = Bun.spawn([process.execPath, "test", "--timeout=60000", dir], { cwd: root, stdout: "pipe", stderr: "pipe" });

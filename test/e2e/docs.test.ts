@@ -60,8 +60,6 @@ async function follow(wanted: readonly Block[], clone: Clone, machine: OwnMachin
     "trap 'kill $(jobs -p) 2>/dev/null || true' EXIT",
     `PATH=$PATH:"$PWD/bin":${dirname(helm())}`,
     "export HOME=$PWD/home; unset KUBUN_HOME KUBECONFIG",
-    // Pages that start a cluster without a name assume the line that `up` prints.
-    wanted.some(({ text, first }) => /up --name/.test(`${text} ${first}`)) ? "" : "export KUBECONFIG=$PWD/.kubun/admin.kubeconfig",
     // A store that was started in the line before may not be there yet.
     `etcdctl() { for attempt in $(seq 20); do command etcdctl "$@" && return; sleep 0.2; done; return 1; }`,
     // The test is root already, and the real sudo would reset PATH and HOME.

@@ -1,4 +1,4 @@
-// From a cluster's own store to three of Debian's etcd, as docs/external-etcd.md says.
+// From a cluster's own store to three of Debian's etcd, as docs/high-availability.md#migrate-a-cluster-to-etcd says.
 
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";

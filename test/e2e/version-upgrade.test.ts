@@ -1,4 +1,4 @@
-// An upgrade of the Kubernetes version on several machines, as docs/kubernetes-versions.md describes it.
+// An upgrade of the Kubernetes version on several machines, as docs/upgrade.md describes it.
 import { expect, test } from "bun:test";
 import { releaseOf } from "../../src/api/version.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";

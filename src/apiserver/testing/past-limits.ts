@@ -1,4 +1,4 @@
-// Requests past the limits of docs/limits.md, for the tests and the benchmark of stalls.
+// Requests past the limits of docs/differences.md#size-limits, for the tests and the benchmark of stalls.
 import type { TestApiServer } from "../../testing/api-server.ts";
 import { times } from "./dimensions.ts";
 import { defineWidgets, type RawRequest, types, WIDGETS, widget } from "./raw-requests.ts";

@@ -7,7 +7,7 @@ const linuxOnly =
   /^(join|leave|install|uninstall|hosts|image|node|addon|balancer|control-plane|kubelet|cri|proxy|flannel|dns|calico (?!crds|kube-controllers))\b/;
 
 export const GET_LINUX =
-  "Run kubun in a Linux virtual machine or a privileged container (docs/macos-and-windows.md), or simulate nodes with 'kubun up --control-plane-only --simulated-nodes 1'";
+  "Run kubun in a Linux virtual machine or a privileged container (docs/install.md#on-macos-and-windows), or simulate nodes with 'kubun up --control-plane-only --simulated-nodes 1'";
 
 /** Throws UsageError on another system. @param what such as "a node" */
 export function checkLinux(what: string): void {
