@@ -3,9 +3,10 @@
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { settingRows } from "../src/cluster/model/spec.ts";
 import { shownDefault } from "../src/cmd/model/help.ts";
 import { commands } from "../src/cmd/table.ts";
-import { allFlags, fields } from "../src/cmd/up/fields.ts";
+import { flagOf } from "../src/cmd/up/flags.ts";
 import { specSchema } from "../src/cmd/up/schema.ts";
 import { acceptedDifferences } from "../test/differential/accepted.ts";
 
@@ -71,9 +72,13 @@ function differencesPage(): Page {
 
 /** The schema of a ClusterSpec, and the table of its fields in docs/configuration.md. */
 function specPages(): Page[] {
-  const rows = fields
+  const rows = settingRows
+    .map(([key, row]) => ({ ...row, flag: flagOf(key) }))
     .toSorted((a, b) => a.field.localeCompare(b.field))
-    .map(({ field, flag, reset }) => `| \`${field}\` | ${allFlags[flag]!.hidden ? "" : `\`--${flag}\``} | ${reset ? "default" : "kept"} |`);
+    .map(
+      ({ field, flag, hidden, change }) =>
+        `| \`${field}\` | ${hidden ? "" : `\`--${flag}\``} | ${change === "restart" ? "default" : "kept"} |`,
+    );
   const table = ["<!-- fields -->", "| Field | Flag | If the file leaves it out |", "| --- | --- | --- |", ...rows, "<!-- end -->"].join(
     "\n",
   );

@@ -8,30 +8,28 @@ import { notify } from "../platform/linux/systemd.ts";
 import { logger, setLogWriter } from "../platform/log.ts";
 import { selfCommand } from "../platform/program.ts";
 import { interpretUntilReady, markReady } from "../platform/runtime/jit.ts";
-import type { RunningCluster } from "./cluster.ts";
 import { QUORUM_STEP } from "./control-plane/machines/membership.ts";
 import { keepRotatingLogs } from "./log-rotation.ts";
 import { leaveSession } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import { type DataDir, isRunning } from "./model/data-dir.ts";
 import { remedy } from "./model/remedy.ts";
+import { SpecError } from "./model/spec-error.ts";
 import { impatient } from "./node/end-programs.ts";
 import { fetchStatus } from "./processes/status-socket.ts";
 import { supervise } from "./processes/supervisor.ts";
 import { Checklist } from "./progress/checklist.ts";
 import { type DetachedMessage, DetachedProgress, type Progress } from "./progress/progress.ts";
+import type { StartPlan } from "./steps/start.ts";
 import { takeDown } from "./take-down.ts";
 
 export interface MainProcess {
   dir: DataDir;
-  /** What it runs, for messages. */
-  what: "cluster" | "node";
-  /** Imports the function that starts it, which the process in front of a detached one does not need. */
-  load(): Promise<(progress: Progress, interrupt: AbortSignal) => Promise<RunningCluster>>;
-  /** What to print once it is ready. */
-  hint(): Promise<string>;
-  /** The command and flags that start it again from its data directory alone, if those of this process do not. */
-  restart?: readonly string[];
+  /** The command of the detached process. */
+  command: "up" | "join";
+  plan: StartPlan;
+  /** Called once it is ready. */
+  onReady(): Promise<void>;
 }
 
 /** Milliseconds that a process may take to answer, or to end after it was killed. */
@@ -41,7 +39,7 @@ const ANSWER_TIMEOUT = 10_000;
 export async function answers(cluster: ClusterFile): Promise<boolean> {
   const deadline = performance.now() + ANSWER_TIMEOUT;
   while (isRunning(cluster)) {
-    const status = await fetchStatus(cluster.runDir, 1000).catch(() => undefined);
+    const status = await fetchStatus(cluster.runDir).catch(() => undefined);
     if (status && !status.starting) return true;
     if (status && performance.now() > deadline)
       throw new Error(`process ${cluster.pid} is still starting the cluster: ${remedy("status")} shows what it is waiting for`);
@@ -52,24 +50,37 @@ export async function answers(cluster: ClusterFile): Promise<boolean> {
   return false;
 }
 
-function spawnDetached(argv: readonly string[], input: "pipe" | "ignore", errors: number | "ignore"): ChildProcess {
-  const [program, ...args] = selfCommand(...argv, "--detached-child");
-  return spawn(program!, args, { detached: true, stdio: [input, "pipe", errors] });
+/** Only the directory: the plan follows on standard input, and a restart by the supervisor uses the saved spec. */
+const detachedCommand = (command: string, dir: DataDir, verbosity: number): string[] =>
+  selfCommand(command, `--data-dir=${dir.path}`, `--v=${verbosity}`, "--detached-child");
+
+function spawnDetached([program, ...args]: readonly string[], errors: number | "ignore"): ChildProcess {
+  const child = spawn(program!, args, { detached: true, stdio: ["pipe", "pipe", errors] });
+  // `detach` reports a process that has exited.
+  child.stdin!.on("error", () => undefined);
+  return child;
+}
+
+export interface Preloaded extends Disposable {
+  child: ChildProcess;
 }
 
 /**
  * Spawns the detached process before its data directory exists, so that it loads its code while this
  * one checks the machine. It does nothing else until `detach` releases it, and exits if this process does.
  */
-export function preloadDetached(argv: readonly string[]): ChildProcess {
-  const child = spawnDetached([...argv, "--preload"], "pipe", "ignore");
-  // `detach` reports a process that has exited.
-  child.stdin!.on("error", () => undefined);
-  return child;
+export function preloadDetached(dir: DataDir, verbosity: number): Preloaded {
+  const child = spawnDetached([...detachedCommand("up", dir, verbosity), "--preload"], "ignore");
+  return { child, [Symbol.dispose]: () => void child.stdin?.end() };
 }
 
-/** In a preloaded process: blocks until its parent writes a line; false if the pipe is closed instead. */
-export const isReleased = (): boolean => readSync(0, Buffer.alloc(1)) === 1;
+/** In a detached process: blocks until its parent closes standard input. Undefined if that sent no plan. */
+export function receivePlan(): StartPlan | undefined {
+  const chunks: Buffer[] = [];
+  const buffer = Buffer.alloc(65_536);
+  for (let length = readSync(0, buffer); length > 0; length = readSync(0, buffer)) chunks.push(Buffer.from(buffer.subarray(0, length)));
+  return chunks.length > 0 ? (JSON.parse(Buffer.concat(chunks).toString()) as StartPlan) : undefined;
+}
 
 /** The other end of `preloadDetached`: standard error goes to the log, as that of any detached process. */
 export function redirectErrorsToLog(dir: DataDir): void {
@@ -94,11 +105,15 @@ function append(log: number, text: string | Uint8Array): void {
 }
 
 /** Starts a second process that stays, and shows what it reports until it is ready. */
-export async function detach({ dir, hint }: MainProcess, argv: readonly string[], preloaded?: ChildProcess): Promise<number> {
+export async function detach({ dir, command, plan, onReady }: MainProcess, preloaded?: ChildProcess): Promise<number> {
   const logFile = dir.file("log/kubun.log");
   const log = dir.openLog("kubun.log");
-  const child = preloaded?.exitCode === null && preloaded.signalCode === null ? preloaded : spawnDetached(argv, "ignore", log);
-  child.stdin?.end("\n");
+  const child =
+    preloaded?.exitCode === null && preloaded.signalCode === null
+      ? preloaded
+      : spawnDetached(detachedCommand(command, dir, plan.verbosity), log);
+  child.stdin?.end(JSON.stringify(plan));
+  const exited = new Promise<undefined>((done) => child.once("exit", () => done(undefined)));
   closeSync(log);
   const checklist = new Checklist();
   let buffered = "";
@@ -114,13 +129,15 @@ export async function detach({ dir, hint }: MainProcess, argv: readonly string[]
         if (message.type === "step" && message.step.name === QUORUM_STEP && message.step.state === "waiting") done(message);
       }
     });
-    child.on("exit", () => done(undefined));
+    void exited.then(done);
   });
   checklist.close();
+  // The next start would take it for a cluster that runs.
+  if (outcome?.type === "failed") await exited;
   child.unref();
   child.stdout!.destroy();
   if (outcome?.type === "ready") {
-    process.stdout.write(await hint());
+    await onReady();
     return 0;
   }
   if (outcome?.type === "step") {
@@ -129,7 +146,8 @@ export async function detach({ dir, hint }: MainProcess, argv: readonly string[]
     );
     return 0;
   }
-  if (outcome?.type === "failed" && outcome.usage) throw new UsageError(outcome.message);
+  if (outcome?.type === "failed" && outcome.usage)
+    throw outcome.template ? new SpecError(outcome.template) : new UsageError(outcome.message);
   throw new Error(
     `${outcome?.type === "failed" ? outcome.message : "kubun exited or was stopped during the start"} (log: ${logFile}; ${remedy("doctor")} checks the machine)`,
   );
@@ -143,15 +161,20 @@ function ended(): Promise<NodeJS.Signals> {
 }
 
 /** A full disk is found by whatever writes first, which can't tell what to do. */
-function inWords(error: Error, dataDir: string): Error {
+function inWords(error: Error, dataDir: string, isNew: boolean): Error {
   if (!/\b(ENOSPC|EDQUOT|no space left on device|database space exceeded)\b/.test(error.message)) return error;
-  return new UsageError(`the disk of ${dataDir} is full: free some space, or choose another --data-dir (${error.message})`);
+  return new UsageError(
+    `the disk of ${dataDir} is full: free some space${isNew ? ", or choose another --data-dir" : ""} (${error.message})`,
+  );
 }
 
-async function announce(server: string, { what, hint }: MainProcess, progress: Progress): Promise<void> {
+const nouns = { up: "cluster", join: "node" } as const;
+
+async function announce(server: string, { command, onReady }: MainProcess, progress: Progress): Promise<void> {
   if (progress instanceof DetachedProgress) return progress.send({ type: "ready", server, kubeconfig: "" });
   notify("READY=1");
-  process.stdout.write(`${await hint()}\nCtrl-C stops the ${what} and its containers.\n`);
+  await onReady();
+  process.stdout.write(`\nCtrl-C stops the ${nouns[command]} and its containers.\n`);
 }
 
 async function runUntilSignal(main: MainProcess, progress: Progress): Promise<number> {
@@ -162,18 +185,19 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
     logger("kubun").info("Received a signal; stopping", { signal });
     interrupt.abort(new Error("interrupted"));
   });
-  const { dir } = main;
-  const left = progress instanceof DetachedProgress ? leaveSession(dir.read()!) : Promise.resolve();
+  const { dir, plan } = main;
+  const stored = dir.read()!;
+  const left = progress instanceof DetachedProgress ? leaveSession(stored) : Promise.resolve();
   // A process that is spawned earlier would stay in the login session.
-  const [, start] = await Promise.all([left, main.load()]);
-  const running = await start(progress, interrupt.signal).catch((error: Error) => {
+  const [, { startMachine }] = await Promise.all([left, import("./start.ts")]);
+  const running = await startMachine(dir, plan, progress, interrupt.signal).catch((error: Error) => {
     if (interrupt.signal.aborted) return undefined;
-    throw inWords(error, dir.path);
+    throw inWords(error, dir.path, stored.server === undefined);
   });
   markReady();
   if (progress instanceof Checklist) progress.close();
-  const command = selfCommand(...(main.restart ? [...main.restart, "--detached-child"] : process.argv.slice(2)));
-  const supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: dir.read()!.runDir, command }) : undefined;
+  const command = detachedCommand(main.command, dir, plan.verbosity);
+  const supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: stored.runDir, command }) : undefined;
   if (running) {
     keepRotatingLogs(dir);
     await announce(running.server, main, progress);
@@ -183,18 +207,18 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   await running?.stop();
   // Ctrl-C is a person who is done; SIGTERM may be an upgrade, and containers outlive that.
   if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
-    process.stdout.write(`\nstopping the ${main.what} in ${dir.path} ...\n`);
+    process.stdout.write(`\nstopping the ${nouns[main.command]} in ${dir.path} ...\n`);
     await takeDown(dir, impatient());
   }
   return 0;
 }
 
 /** Runs it in this process until a signal, with the log in the data directory. */
-export function runInForeground(main: MainProcess, verbosity: number): Promise<number> {
+export function runInForeground(main: MainProcess): Promise<number> {
   const log = main.dir.openLog("kubun.log");
   setLogWriter((line) => {
     append(log, line);
-    if (verbosity > 0) process.stderr.write(line);
+    if (main.plan.verbosity > 0) process.stderr.write(line);
   });
   return runUntilSignal(main, new Checklist());
 }
@@ -207,7 +231,12 @@ export async function runAsDetachedChild(main: MainProcess): Promise<never> {
     // Its output went to a process that is long gone, so there is nothing to flush.
     process.exit(0);
   } catch (e) {
-    progress.send({ type: "failed", message: e instanceof Error ? e.message : String(e), usage: e instanceof UsageError });
+    progress.send({
+      type: "failed",
+      message: e instanceof Error ? e.message : String(e),
+      usage: e instanceof UsageError,
+      template: e instanceof SpecError ? e.template : undefined,
+    });
     throw e;
   }
 }

@@ -9,17 +9,20 @@ import { logger, watchProblems } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
 import { VERSION } from "../platform/version.ts";
 import { type RunningCluster, startComponents } from "./cluster.ts";
+import type { WorkerFile } from "./join/worker-dir.ts";
 import { procFile } from "./machine/sysctls.ts";
 import { stopAtShutdown } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
-import { DataDir, isRunning } from "./model/data-dir.ts";
+import { roleOf } from "./model/cluster-file.ts";
+import { alreadyStarting, type DataDir, isRunning } from "./model/data-dir.ts";
 import { Access, share } from "./model/owner.ts";
 import { remedy } from "./model/remedy.ts";
-import type { UpOptions } from "./model/up-options.ts";
+import { withSpec } from "./model/spec-values.ts";
 import { type ClusterStatus, controlSocket, serveControl } from "./processes/status-socket.ts";
 import { restartProblems, restartsOf } from "./processes/supervisor.ts";
 import type { Progress, StepEvent } from "./progress/progress.ts";
 import { StartMonitor } from "./progress/start-monitor.ts";
+import type { StartPlan } from "./steps/start.ts";
 import { takeDown } from "./take-down.ts";
 
 const log = logger("kubun");
@@ -45,7 +48,7 @@ function lockStart(dir: DataDir, cluster: ClusterFile): Disposable {
   const isOthers = (now: ClusterFile | undefined) => isRunning(now) && now.pid !== process.pid;
   if (tryLock(fd) && !isOthers(dir.read())) return { [Symbol.dispose]: () => closeSync(fd) };
   closeSync(fd);
-  throw new UsageError(`another 'kubun up' is starting the cluster in ${dir.path}; ${remedy("status")} shows when it is ready`);
+  throw alreadyStarting(dir);
 }
 
 /** What `status` shows during the start. */
@@ -100,15 +103,15 @@ async function startMonitored(
  *
  * @param interrupt fails the start once a step is reported as waiting; a start that makes progress runs to its end
  */
-export async function startExclusively(
-  dir: DataDir,
-  { hasNode, progress, interrupt }: { hasNode: boolean; progress: Progress; interrupt: AbortSignal },
-  start: (progress: Progress) => Promise<RunningCluster>,
-): Promise<RunningCluster> {
+export async function startMachine(dir: DataDir, plan: StartPlan, progress: Progress, interrupt: AbortSignal): Promise<RunningCluster> {
   using _ = lockStart(dir, dir.read()!);
   const before = dir.read()!;
+  const start = async (monitor: Progress) =>
+    roleOf(before) === "worker"
+      ? (await import("./join/worker.ts")).startWorker(dir, withSpec(before as WorkerFile, plan.spec), monitor)
+      : startComponents(dir, before, plan, monitor);
   const keepsPods = hasSurvivors(before) || restartsOf(before) > 0;
-  const unit = hasNode ? stopAtShutdown(before, dir.path) : undefined;
+  const unit = plan.spec.runtime !== "none" ? stopAtShutdown(before, dir.path) : undefined;
   try {
     return await startMonitored(before, progress, interrupt, (monitor) => start(monitor).finally(() => unit));
   } catch (error) {
@@ -116,16 +119,4 @@ export async function startExclusively(
     await takeDown(dir).catch((e: unknown) => log.error(`Failed to clean up after a failed start; run ${remedy("down")}`, e));
     throw error;
   }
-}
-
-export async function startCluster(
-  options: UpOptions,
-  given: ReadonlySet<string>,
-  progress: Progress,
-  interrupt: AbortSignal,
-): Promise<RunningCluster> {
-  const dir = new DataDir(options.dataDir);
-  dir.open(options, given);
-  const how = { hasNode: !options.controlPlaneOnly, progress, interrupt };
-  return startExclusively(dir, how, (monitor) => startComponents(options, given, monitor));
 }

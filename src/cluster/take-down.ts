@@ -27,7 +27,7 @@ import { takeDownInside } from "./rootless/namespaces.ts";
 
 /** Returns false where there is no cluster. */
 export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boolean> {
-  const cluster = dir.read();
+  const cluster = dir.readActive();
   if (!cluster) return false;
   if (cluster.rootless?.cgroup && !isRootless()) {
     await takeDownInside(dir, cluster, ending.gracePeriod);
@@ -64,7 +64,7 @@ export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boole
   if (isLinux) detachAllUnder(cluster.runDir);
   await removeTree(cluster.runDir);
   if (process.getuid?.() === 0) restoreMachine();
-  const { pid: _, startTime: __, ...rest } = cluster;
+  const { pid: _, startTime: __, ...rest } = dir.read() ?? cluster;
   try {
     dir.write(rest as ClusterFile);
   } catch (e) {

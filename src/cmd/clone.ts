@@ -1,10 +1,11 @@
 // `kubun clone`: an independent copy of a cluster.
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { byName } from "../cluster/catalog/select.ts";
 import { cloneCluster } from "../cluster/clone/clone.ts";
 import { checkKubeconfig } from "../cluster/kubeconfig/kubeconfig.ts";
+import { up } from "../cluster/lifecycle/up.ts";
 import { preloadDetached } from "../cluster/main-process.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
@@ -17,7 +18,7 @@ import { type ClusterChoice, clusterToStart, findCluster } from "./model/find-cl
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
 import { runAsMappedRoot } from "./model/mapped-root.ts";
 import { timeFlag } from "./model/time.ts";
-import { upWith } from "./up.ts";
+import { reporter } from "./up/report.ts";
 
 /** A name or, with a slash in it, a directory. */
 function choiceOf(word: string): ClusterChoice {
@@ -77,23 +78,19 @@ export default command({
     if (kubeconfig !== undefined && !start) throw new UsageError("--kubeconfig can't be used with --start=false: pass it to 'kubun up'");
     if (kubeconfig !== undefined) await checkKubeconfig(kubeconfig);
     const { dir, name } = clusterToStart(choiceOf(target));
-    const argv = [
-      "--detach",
-      name ? `--name=${name}` : `--data-dir=${dir.path}`,
-      ...(kubeconfig === undefined ? [] : [`--kubeconfig=${kubeconfig}`]),
-    ];
     // The clone's process loads its code while this one copies.
-    const preloaded = start && isLinux ? preloadDetached(["up", ...argv]) : undefined;
-    using _ = { [Symbol.dispose]: () => void preloaded?.stdin?.end() };
+    using preloaded = start && isLinux ? preloadDetached(dir, 0) : undefined;
     for (const line of await cloneInto(source, dir, { name, at })) process.stdout.write(`${line}\n`);
     // The user's own command goes on from here.
     if (isRootless()) return;
     if (!start) return void process.stdout.write(`Start it with ${startRemedy(dir)}.\n`);
-    return await upWith(argv, preloaded).catch((error: unknown) => {
-      process.stderr.write(
-        `The clone was created but did not start. ${startRemedy(dir)} tries again, and ${remedy("down --purge", dir)} deletes it.\n`,
-      );
-      throw error;
-    });
+    return await up(dir, {}, { detach: true, verbosity: 0, kubeconfig: kubeconfig && resolve(kubeconfig) }, reporter, preloaded).catch(
+      (error: unknown) => {
+        process.stderr.write(
+          `The clone was created but did not start. ${startRemedy(dir)} tries again, and ${remedy("down --purge", dir)} deletes it.\n`,
+        );
+        throw error;
+      },
+    );
   },
 });

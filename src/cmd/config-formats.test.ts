@@ -124,9 +124,9 @@ kubelet:
     read: async (file) => (await readSpecFile((await flagsOf(up, file)).values.config as string)).values,
     expected: {
       nodes: 3,
-      "node-label": ["version=1.10"],
-      "load-balancers": false,
-      "kubelet-config": { maxPods: 250, seccompDefault: true },
+      nodeLabels: ["version=1.10"],
+      loadBalancers: false,
+      kubeletConfig: { maxPods: 250, seccompDefault: true },
     },
     isUntyped: true,
   },

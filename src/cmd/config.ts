@@ -1,20 +1,32 @@
 // `kubun config`: a cluster's settings as a ClusterSpec that `kubun up --config` takes.
 import { resolve } from "node:path";
 import { encodeYaml } from "../api/codec/yaml.ts";
+import { withDefaults } from "../api/options/settings.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import type { SettingKey } from "../cluster/model/spec.ts";
+import { settingRows, specSettings } from "../cluster/model/spec.ts";
+import { valuesOf } from "../cluster/model/spec-values.ts";
 import { mapSpecPaths } from "../cluster/spec/files.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, choice, command, UsageError } from "./model/flags.ts";
-import { API_VERSION, fields, KIND, nested } from "./up/fields.ts";
-import { specSchema } from "./up/schema.ts";
+import { API_VERSION, KIND, nested, specSchema } from "./up/schema.ts";
 
 const isEmpty = (value: unknown): boolean =>
   value === undefined || value === "" || (typeof value === "object" && Object.keys(value!).length === 0);
 
 /** With absolute paths. */
 export async function specFileOf(cluster: ClusterFile, dataDir: string): Promise<object> {
-  const located = await mapSpecPaths(cluster, (path) => resolve(dataDir, path));
-  const values = fields.map(({ field, of }) => [field, of(located)] as const).filter(([, value]) => !isEmpty(value));
+  const all = withDefaults(specSettings, valuesOf(await mapSpecPaths(cluster, (path) => resolve(dataDir, path))));
+  const applies: Partial<Record<SettingKey, unknown>> = {
+    ipv6Only: all.ipv6Only,
+    flannelBackend: all.network === "flannel",
+    nodes: !all.controlPlaneOnly,
+    runtime: all.runtime !== "auto",
+    etcdPrefix: cluster.etcd ?? cluster.storePrefix,
+  };
+  const values = settingRows
+    .filter(([key]) => !isEmpty(all[key]) && (!(key in applies) || applies[key]))
+    .map(([key, row]) => [row.field, row.write?.(all[key]) ?? (row.placeholder === "DURATION" ? row.show?.(all[key]) : all[key])] as const);
   return { apiVersion: API_VERSION, kind: KIND, ...nested(values) };
 }
 

@@ -2,11 +2,12 @@
 import { settingsOf } from "../api/options/settings.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
+import { clusterDomain } from "../cluster/model/network-settings.ts";
 import { dnsOptions } from "../dns/settings.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
 import { command, type Flag, integer, list, text, UsageError, verbosity } from "./model/flags.ts";
-import { clientFlags, clusterDomain } from "./model/shared-flags.ts";
+import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 
 interface Address {

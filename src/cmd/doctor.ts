@@ -5,11 +5,11 @@ import { gather } from "../cluster/doctor/facts.ts";
 import { type Check, canStart, renderChecks } from "../cluster/doctor/finding.ts";
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
 import { type DataDir, isRunning } from "../cluster/model/data-dir.ts";
+import { GET_LINUX } from "../cluster/model/needs-linux.ts";
 import { type Problem, preventsStart, problem } from "../cluster/model/problems.ts";
 import { isLinux } from "../platform/system.ts";
 import { chosenCluster, clusterFlags, locateCluster } from "./model/find-cluster.ts";
 import { command, optionalText } from "./model/flags.ts";
-import { GET_LINUX } from "./model/needs-linux.ts";
 import { output } from "./model/shared-flags.ts";
 
 const render = (checks: readonly Check[]): string =>

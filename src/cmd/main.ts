@@ -2,6 +2,8 @@
 
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
 import { displayName } from "../cluster/model/component-names.ts";
+import { checkSystem } from "../cluster/model/needs-linux.ts";
+import { SpecError } from "../cluster/model/spec-error.ts";
 import { recordTypedWords } from "../cluster/model/typed-words.ts";
 import { guardOutput } from "../platform/output.ts";
 import { compileSoon } from "../platform/runtime/jit.ts";
@@ -12,7 +14,6 @@ import { candidates } from "./completion/candidates.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";
 import { parseFlags, UsageError } from "./model/flags.ts";
 import { commandLines, helpText, section } from "./model/help.ts";
-import { checkSystem } from "./model/needs-linux.ts";
 import { whileWorking } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
 import { endWithStarter } from "./starter.ts";
@@ -97,8 +98,9 @@ async function run(words: readonly string[]): Promise<number> {
 }
 
 /** Prints why a command failed, and returns its exit code. */
-function report(error: unknown): number {
-  process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
+async function report(error: unknown): Promise<number> {
+  const message = error instanceof Error ? error.message : String(error);
+  process.stderr.write(`kubun: ${error instanceof SpecError ? (await import("./up/request.ts")).withFlags(error) : message}\n`);
   if (error instanceof UsageError) return 2;
   if (process.env.KUBUN_DEBUG && error instanceof Error) process.stderr.write(`${error.stack}\n`);
   return 1;

@@ -6,6 +6,7 @@ import { type Certificate, Renewal } from "../cluster/certificates/renewal.ts";
 import { SERVERS_FILE, ServerList } from "../cluster/control-plane/machines/server-list.ts";
 import { ClusterConnection } from "../cluster/join/connection.ts";
 import { NodeIdentity } from "../cluster/join/identity.ts";
+import { roleOf } from "../cluster/model/cluster-file.ts";
 import { nodeName } from "../cluster/model/node-layout.ts";
 import { issuedCredentials } from "../cluster/node/credentials.ts";
 import { firstHost, namespaceHost } from "../cluster/node/host.ts";
@@ -29,7 +30,8 @@ async function startFirst({ dir, cluster, progress }: PartStart, file: NodeProce
   };
   const credentials = issuedCredentials(node, follow, servers.pool);
   servers.follow(credentials.agent);
-  const host = cluster.joinedControlPlane ? await machineHost(dir, cluster, file.ip) : firstHost(dir, cluster, file.hostNetworks ?? []);
+  const host =
+    roleOf(cluster) === "control-plane" ? await machineHost(dir, cluster, file.ip) : firstHost(dir, cluster, file.hostNetworks ?? []);
   return startNode(credentials, host, file.settings, progress);
 }
 

@@ -78,7 +78,7 @@ export const partCommand = ({ name, summary, index: [value, what, range], argume
       try {
         const dir = new DataDir(values["data-dir"]);
         setSubject(dir);
-        const cluster = dir.read();
+        const cluster = dir.readActive();
         if (!cluster) throw new UsageError(`no cluster in ${dir.path}`);
         const part = await start({ dir, cluster, index: values.index, args, progress, ended }).finally(unwatch);
         markReady();

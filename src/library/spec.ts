@@ -5,6 +5,7 @@ import { DEFAULT_VERSION, parseKubernetesVersion } from "../api/version.ts";
 import { checkPair } from "../cluster/model/cidr.ts";
 import { isIPv6Only, readPair } from "../cluster/model/dual-stack.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
+import { specFrom } from "../cluster/model/spec-values.ts";
 
 const addons = ["load-balancers", "console"] as const;
 
@@ -39,6 +40,5 @@ export function specOf({ podCidr = "10.244.0.0/16", serviceCidr = "10.96.0.0/16"
   gatesOf({ ...rest, kubernetesVersion });
   const unknown = rest.disable?.find((name) => !addons.includes(name));
   if (unknown !== undefined) throw new RangeError(`disable must be among ${addons.join(", ")}: got ${unknown}`);
-  const ipv6 = pods.ipv6 || services.ipv6 ? { podCidr: pods.ipv6, serviceCidr: services.ipv6 } : undefined;
-  return { ...rest, kubernetesVersion, podCidr: pods.primary, serviceCidr: services.primary, ipv6, clusterDomain: "cluster.local" };
+  return specFrom({ ...rest, kubernetesVersion, podCidr, serviceCidr });
 }

@@ -1,18 +1,11 @@
 // An add-on: a part of a cluster that `--disable` can leave out.
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
-import type { Renewal } from "../certificates/renewal.ts";
-import type { ControlPlane } from "../control-plane/single.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
-import type { UpOptions } from "../model/up-options.ts";
-import type { Progress } from "../progress/progress.ts";
+import type { ControlPlane, PlaneStart } from "../control-plane/single.ts";
+import type { Role } from "../model/cluster-file.ts";
 import type { HostPorts } from "../rootless/host-ports.ts";
 
-export interface PlaneContext {
-  options: UpOptions;
-  dir: DataDir;
-  cluster: ClusterFile;
+export interface PlaneContext extends PlaneStart {
   plane: ControlPlane;
   /** As an administrator. */
   api: ApiTransport;
@@ -22,8 +15,6 @@ export interface PlaneContext {
   hostPorts?: HostPorts | undefined;
   /** The CRI socket of this machine's first node, unless its runtime is external. */
   runtimeSocket: string | undefined;
-  renewal: Renewal;
-  progress: Progress;
   /** Shows a component in `status`, and stops it with the cluster. */
   adopt(component: Component): void;
   /** Stops a component with the cluster, without showing it. */
@@ -43,6 +34,8 @@ export interface NodeContext {
 
 /** Each function loads its code with `import()`, so that a disabled add-on costs nothing. */
 export interface Addon {
+  /** The machines on which its control plane part runs; all by default. */
+  roles?: readonly Role[];
   /** Runs once the API serves, side by side with the first node's start. */
   withControlPlane?(context: PlaneContext): Promise<unknown> | undefined;
   /** Runs with the control plane too, once this machine's nodes are Ready. */

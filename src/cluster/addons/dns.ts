@@ -5,6 +5,7 @@ import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { DnsProcess } from "../dns/process.ts";
+import { roleOf } from "../model/cluster-file.ts";
 import { DNS, type DnsEndpoint, dnsPorts, dnsSlice, MANAGED_BY, MANAGER } from "../model/dns-slice.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { nodeName } from "../model/node-layout.ts";
@@ -43,12 +44,12 @@ export async function publishDns(api: ApiTransport, clusterIP: string, endpoint:
 }
 
 export async function startDns(context: PlaneContext, host: string): Promise<void> {
-  const { options, dir, cluster, plane, api, renewal, progress, adopt, setup } = context;
+  const { verbosity, dir, cluster, plane, api, renewal, progress, adopt, setup } = context;
   const certificate = renewal.issue(plane.pki, { name: "coredns-client", commonName: "system:coredns" });
   const dns = new DnsProcess({
     dir,
     runDir: cluster.runDir,
-    verbosity: options.verbosity,
+    verbosity,
     api: apiAccess(plane.server, dir.file("pki/ca.crt"), certificate),
     ip: host,
     domain: cluster.clusterDomain,
@@ -57,7 +58,7 @@ export async function startDns(context: PlaneContext, host: string): Promise<voi
   await progress.run(DNS, async () => {
     await dns.start();
     const port = Number(new URL(dns.address).port);
-    if (!cluster.joinedControlPlane) await setup("dns-service", () => publishDns(api, addressIn(cluster.serviceCidr, 10), { host, port }));
+    if (roleOf(cluster) === "first") await setup("dns-service", () => publishDns(api, addressIn(cluster.serviceCidr, 10), { host, port }));
     await plane.machine?.serveDns({ host, port });
   });
 }

@@ -12,12 +12,12 @@ import { apiAccess } from "../processes/api-access.ts";
 import type { PlaneContext } from "./addon.ts";
 
 export async function startGateway(context: PlaneContext, nodeIp: string): Promise<void> {
-  const { options, dir, cluster, plane, api, renewal, progress, adopt, setup } = context;
+  const { verbosity, dir, cluster, plane, api, renewal, progress, adopt, setup } = context;
   const settings = withDefaults(gatewayOptions, cluster);
   const gateway = new OnDemandGateway({
     dir,
     runDir: cluster.runDir,
-    verbosity: options.verbosity,
+    verbosity,
     transport: api,
     hostPorts: context.hostPorts,
     settings: { ...settings, advertiseAddress: nodeIp, nodeName: nodeName(cluster, 0) },

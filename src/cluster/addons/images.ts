@@ -1,12 +1,12 @@
 // The registry, and the copying of imported images to new nodes. Both run on the machine on which the cluster was created.
 import { mkdirSync } from "node:fs";
-import { UsageError } from "../../api/options/usage-error.ts";
 import { readText, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import type { RegistryProgramSettings } from "../images/registry-program.ts";
 import { ImageSync } from "../images/sync.ts";
 import { listeners } from "../machine/listeners.ts";
 import { nodeHome, nodeName } from "../model/node-layout.ts";
+import { SpecError } from "../model/spec-error.ts";
 import { AddonProcess } from "../processes/addon-process.ts";
 import { fetchSettings } from "../tokens/published.ts";
 import type { PlaneContext } from "./addon.ts";
@@ -32,20 +32,18 @@ export async function startImageSync(context: PlaneContext): Promise<void> {
 
 /** The port is part of the images' names, so it stays the same over restarts. */
 async function portOf({ dir, cluster, hostPorts }: PlaneContext): Promise<number> {
-  const file = dir.file("registry/port");
-  const kept = cluster.registryPort || Number(readText(file) ?? 0);
+  const kept = cluster.registryPort || Number(readText(dir.file("registry/port")) ?? 0);
   const taken = new Set(listeners().map(({ port }) => port));
   let port = kept || FIRST_PORT;
   const isPublished = async () => (await hostPorts?.publishPort("registry", port, "127.0.0.1", ["127.0.0.1"])) ?? true;
   while (!kept && (taken.has(port) || !(await isPublished()))) port++;
-  if (!(await isPublished())) throw new UsageError(`the registry's port ${port} is in use: choose another port with --registry-port`);
+  if (!(await isPublished())) throw new SpecError(`the registry's port ${port} is in use: choose another port with {registry.port}`);
   mkdirSync(dir.file("registry"), { recursive: true, mode: 0o700 });
-  writeDurable(file, String(port));
   return port;
 }
 
 export async function startRegistry(context: PlaneContext, nodeIp: string): Promise<void> {
-  const { options, dir, cluster, plane, api, runtimeSocket, renewal, progress, adopt, setup } = context;
+  const { verbosity, dir, cluster, plane, api, runtimeSocket, renewal, progress, adopt, setup } = context;
   if (!(await isFirstMachine(context))) return;
   const settings: RegistryProgramSettings = {
     dir: dir.file("registry"),
@@ -55,13 +53,14 @@ export async function startRegistry(context: PlaneContext, nodeIp: string): Prom
     caFile: dir.file("pki/ca.crt"),
     certFile: renewal.issue(plane.pki, { name: "registry", commonName: "kubun-registry", hosts: [nodeIp] }).path,
   };
-  const registry = new AddonProcess({ name: "registry", dir, runDir: cluster.runDir, settings, verbosity: options.verbosity });
+  const registry = new AddonProcess({ name: "registry", dir, runDir: cluster.runDir, settings, verbosity });
   adopt(registry);
   const start = () =>
     registry.start().catch((error: Error) => {
-      throw /failed to listen/.test(error.message) ? new UsageError(`${error.message}: choose another port with --registry-port`) : error;
+      throw /failed to listen/.test(error.message) ? new SpecError(`${error.message}: choose another port with {registry.port}`) : error;
     });
   await progress.run(registry.name, start, () => `localhost:${settings.port}`);
+  writeDurable(dir.file("registry/port"), String(settings.port));
   await setup("registry-hosting", async () => {
     if (await announce(api, settings.port)) return;
     logger("registry").warn(

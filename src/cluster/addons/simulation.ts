@@ -4,17 +4,17 @@ import type { PlaneContext } from "./addon.ts";
 
 const STEP = "simulated nodes";
 
-export async function startSimulation({ options, cluster, plane, api, progress, adopt, setup }: PlaneContext): Promise<void> {
+export async function startSimulation({ cluster, plane, api, progress, adopt, setup }: PlaneContext): Promise<void> {
   const started = performance.now();
   progress.step({ name: STEP, state: "starting", note: "", took: 0 });
   const succeeded = await setup(STEP, async () => {
     const simulation = new Simulation({
       transport: api,
       clock: plane.clock,
-      simulatedNodes: options.simulatedNodes,
+      simulatedNodes: cluster.simulatedNodes,
       kubernetesVersion: cluster.kubernetesVersion,
       definesStages: true,
-      nodeTaints: options.controlPlaneOnly ? [] : ["kwok.x-k8s.io/node=fake:NoSchedule"],
+      nodeTaints: cluster.runtime === "none" ? [] : ["kwok.x-k8s.io/node=fake:NoSchedule"],
     });
     await simulation.start().catch(async (error: unknown) => {
       await simulation.stop();

@@ -2,12 +2,10 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { list } from "../../api/options/option.ts";
 import type { Component } from "../../platform/component.ts";
-import { nodeName } from "../model/node-layout.ts";
-import { setting } from "../model/setting.ts";
-import { checkedList } from "../model/setting-values.ts";
-import { type ClusterSpec, isEnabled } from "../model/spec.ts";
+import { roleOf } from "../model/cluster-file.ts";
+import { firstNodeAddress, nodeName } from "../model/node-layout.ts";
+import { type addonNames, type ClusterSpec, isEnabled } from "../model/spec.ts";
 import type { Addon, NodeContext } from "./addon.ts";
 
 const classes = () => import("./classes.ts");
@@ -15,13 +13,13 @@ const usual = () => import("./usual-objects.ts");
 const images = () => import("./images.ts");
 const withdrawRegistry: NonNullable<Addon["uninstall"]> = async (api) => (await import("./registry-hosting.ts")).withdraw(api);
 
-export const addons: Readonly<Record<string, Addon>> = {
+export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   dns: {
     withControlPlane: async (context) =>
-      context.nodeIp && !context.cluster.joinedControlPlane && (await import("./dns.ts")).startDns(context, context.nodeIp),
+      context.nodeIp && roleOf(context.cluster) === "first" && (await import("./dns.ts")).startDns(context, context.nodeIp),
     async afterNodes(context) {
       const { api, cluster, nodeIp, setup } = context;
-      if (cluster.joinedControlPlane) await (await import("./dns.ts")).startJoinedDns(context, cluster.joinedControlPlane.address);
+      if (roleOf(cluster) === "control-plane") await (await import("./dns.ts")).startJoinedDns(context, firstNodeAddress(cluster));
       else if (nodeIp) await setup("dns-objects", async () => (await usual()).createDnsObjects(api, cluster.clusterDomain));
     },
     uninstall: async (api) => Promise.all([(await import("./dns.ts")).removeDns(api), (await usual()).removeCorefile(api)]),
@@ -53,8 +51,8 @@ export const addons: Readonly<Record<string, Addon>> = {
   },
   gateway: {
     // On one machine only: two would each point the same EndpointSlices at themselves.
-    withControlPlane: async (context) =>
-      context.nodeIp && !context.cluster.joinedControlPlane && (await import("./gateway.ts")).startGateway(context, context.nodeIp),
+    roles: ["first"],
+    withControlPlane: async (context) => context.nodeIp && (await import("./gateway.ts")).startGateway(context, context.nodeIp),
     uninstall: async (api) => (await import("./gateway.ts")).removeGateway(api),
   },
   "image-sync": {
@@ -71,7 +69,7 @@ export const addons: Readonly<Record<string, Addon>> = {
   simulation: {
     // Earlier, simulated nodes would be allocated the pod CIDRs of the real ones.
     afterNodes: async (context) =>
-      (context.options.simulatedNodes || context.cluster.simulatedNodes) && (await import("./simulation.ts")).startSimulation(context),
+      (context.cluster.simulatedNodes || context.previous.simulatedNodes) && (await import("./simulation.ts")).startSimulation(context),
   },
   manifests: {
     afterNodes: async (context) =>
@@ -96,15 +94,3 @@ export function nodeAddons(spec: Pick<ClusterSpec, "disable">, context: NodeCont
     Object.entries(addons).flatMap(([name, { onEveryNode }]) => (onEveryNode && isEnabled(spec, name) ? [onEveryNode(context)] : [])),
   );
 }
-
-const names = Object.keys(addons);
-
-function addonName(name: string): string {
-  if (!names.includes(name)) throw new Error(`must be among ${names.join(", ")}`);
-  return name;
-}
-
-export const disableSetting = setting("addons.disable", "restart", {
-  ...checkedList(list("ADDON", [], `add-on that does not run (${names.join(", ")}); may be repeated`), addonName),
-  schema: { type: "array", items: { enum: names } },
-});

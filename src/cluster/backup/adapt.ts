@@ -12,9 +12,10 @@ import { type Neighbour, neighbours } from "../machine/neighbours.ts";
 import { boundAddress } from "../model/bind-address.ts";
 import { checkPair } from "../model/cidr.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { runDirOf } from "../model/data-dir.ts";
+import { newIdentity } from "../model/data-dir.ts";
 import { checkIPv6, isIPv6Only, readPair } from "../model/dual-stack.ts";
 import { podCidrOf } from "../model/node-layout.ts";
+import { pickSpec } from "../model/spec-values.ts";
 import { checkSupported } from "../model/upgrade.ts";
 import { isRootless } from "../model/user.ts";
 
@@ -31,11 +32,10 @@ const isOwnAddress = (ip: string): boolean =>
  */
 export function copyOf(original: ClusterFile, name: string | undefined, note: (line: string) => void): ClusterFile {
   checkSupported(original, "the backup");
-  const { pid, startTime, server, kubeconfig, kubeconfigs, path, owner, hostCidr, linkMtu, etcd, joinedControlPlane, ...kept } = original;
+  const { etcd, ...spec } = pickSpec(original);
   // Its files belong to whoever writes them.
   const rootless = isRootless() ? {} : undefined;
-  const id = randomBytes(4).toString("hex");
-  let copy: ClusterFile = { ...kept, id, name, runDir: runDirOf(id), restoredFrom: original.id, rootless };
+  let copy: ClusterFile = { ...newIdentity(), ...spec, name, createdAt: original.createdAt, restoredFrom: original.id, rootless };
   if (etcd) {
     note(`The objects are now in the built-in etcd; the one at ${etcd.servers.join(",")} is not used.`);
     // An encrypted value is bound to its key.

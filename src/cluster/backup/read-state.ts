@@ -3,10 +3,11 @@ import { existsSync } from "node:fs";
 import { VERSION } from "../../platform/version.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { isNodeDir } from "../model/layout.ts";
 import { readableNames } from "../model/state-dir.ts";
 import { readObjects } from "./read-objects.ts";
 import { TreeReader } from "./read-tree.ts";
-import { type Data, type Entry, type Header, isCopied, isInVolume, type Part, settingsDirs } from "./state.ts";
+import { type Data, type Entry, type Header, isCopied, isInVolume, type Part } from "./state.ts";
 
 export interface ReadOptions {
   /** Include the contents of this machine's volumes of the default StorageClass. */
@@ -26,8 +27,8 @@ export const headerOf = (cluster: ClusterFile, hasVolumes: boolean): Header => (
 /** The keys, the files that the spec names, and the volumes in a directory laid out like a data directory. */
 export function* readFiles(root: string, volumes: boolean): Generator<Entry | Data> {
   const reader = new TreeReader((path) => isCopied(path) && (volumes || !isInVolume(path)));
-  const nodes = readableNames(root).filter((name) => /^node\d*$/.test(name) && existsSync(`${root}/${name}/volumes`));
-  for (const name of [...settingsDirs, ...nodes]) yield* reader.read(Buffer.from(`${root}/${name}`), Buffer.from(name));
+  const names = readableNames(root).filter((name) => isCopied(name) && (!isNodeDir(name) || existsSync(`${root}/${name}/volumes`)));
+  for (const name of names) yield* reader.read(Buffer.from(`${root}/${name}`), Buffer.from(name));
 }
 
 /** Objects come first, so that every volume they refer to exists by the time volumes are read. */

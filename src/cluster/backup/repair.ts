@@ -8,6 +8,7 @@ import { isIntact, mostRecent, type Salvaged, salvage } from "../../store/repair
 import { planeDir } from "../control-plane/several.ts";
 import { isGrowing, markGrowing } from "../control-plane/store-growth.ts";
 import { DataDir } from "../model/data-dir.ts";
+import { PLANE_DIR } from "../model/layout.ts";
 import { lockMembers, memberDirs } from "../model/members.ts";
 
 export interface Repaired {
@@ -26,7 +27,7 @@ export interface RepairOptions {
 
 /** The cluster that a directory is, or holds a member of. */
 function clusterAt(path: string): DataDir | undefined {
-  const [, root = path] = /^(.*?)(?:\/control-plane\d+)?\/etcd$/.exec(path) ?? [];
+  const [, root = path] = new RegExp(`^(.*?)(?:/${PLANE_DIR})?/etcd$`).exec(path) ?? [];
   return [path, root].map((candidate) => new DataDir(candidate)).find((dir) => existsSync(dir.file("cluster.json")));
 }
 

@@ -2,6 +2,7 @@
 // and archive.ts turns it into a file and back.
 import { AUTHOR_KEY, TOMBSTONE_PREFIX } from "../../apiserver/storage/author.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import { isCarried, NODE_DIR } from "../model/layout.ts";
 
 /** The first part. */
 export interface Header {
@@ -62,18 +63,16 @@ export interface Data {
 
 export type Part = Header | Objects | Entry | Data;
 
-/** Directories of a data directory that are copied whole. etcd's own CA is left out, since a restored store has other members. */
-export const settingsDirs = ["pki", "spec-files"] as const;
+export const isCopied = (path: string): boolean => isCarried("backup", path);
 
-/** What entries may be: those directories, and each node's volumes. */
-export const isCopied = (path: string): boolean =>
-  /^((pki|spec-files|node\d*\/volumes)(\/|$)|node\d*$)/.test(path) && !/^pki\/etcd(\/|$)/.test(path);
+const inVolume = new RegExp(`^${NODE_DIR}/volumes/[^/]+/`);
+const inLayer = new RegExp(`^${NODE_DIR}/runtime/images/layers/[^/]+/`);
 
 /** Whether it is something that a pod may have written. */
-export const isInVolume = (path: string): boolean => /^node\d*\/volumes\/[^/]+\//.test(path);
+export const isInVolume = (path: string): boolean => inVolume.test(path);
 
 /** The same, or part of an image's layer. Its links are not followed, and it keeps its owner. */
-export const isForeign = (path: string): boolean => /^node\d*\/(volumes|runtime\/images\/layers)\/[^/]+\//.test(path);
+export const isForeign = (path: string): boolean => isInVolume(path) || inLayer.test(path);
 
 /** Below the prefix: what belongs to the control planes' history, or says which of them run and would lead clients of a copy to the original. */
 export const isOfControlPlanes = (path: string): boolean =>

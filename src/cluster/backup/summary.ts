@@ -1,5 +1,9 @@
 // What a state holds and what it leaves out, for people.
+
+import { NODE_DIR } from "../model/layout.ts";
 import { type Part, prefixOf } from "./state.ts";
+
+const volumeDir = new RegExp(`^${NODE_DIR}/volumes/([^/]+)$`);
 
 export const plural = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
 
@@ -18,7 +22,7 @@ export class Summary {
     for await (const part of parts) {
       if (part.type === "header") [this.#hasVolumes, volumePrefix] = [part.hasVolumes, `${prefixOf(part.cluster)}persistentvolumes/`];
       if (part.type === "entry" && part.kind === "directory") {
-        const [, name] = /^node\d*\/volumes\/([^/]+)$/.exec(Buffer.from(part.path).toString()) ?? [];
+        const [, name] = volumeDir.exec(Buffer.from(part.path).toString()) ?? [];
         if (name) this.#local.add(name);
       }
       if (part.type === "objects") {

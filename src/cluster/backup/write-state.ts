@@ -10,8 +10,10 @@ import { markGrowing } from "../control-plane/store-growth.ts";
 import { lockChoices, type Neighbour } from "../machine/neighbours.ts";
 import { unmountRuntimeFs } from "../machine/runtime-fs.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { type DataDir, isClusterFile } from "../model/data-dir.ts";
+import { roleOf } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
 import { nodeV6, rangesOf } from "../model/dual-stack.ts";
+import { isClusterFile } from "../model/layout.ts";
 import { nodeName, podCidrOf, RUNTIME_FS } from "../model/node-layout.ts";
 import { makeDirectories } from "../model/owner.ts";
 import { remedy } from "../model/remedy.ts";
@@ -80,7 +82,7 @@ function moveNetworks({ cluster, objects, ...options }: Draft): [ClusterFile, St
 
 /** A machine that had joined becomes the cluster's first, whose node has the first part of the pod network. */
 export function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): StoredObject[] {
-  if (!cluster.joinedControlPlane) return objects;
+  if (roleOf(cluster) === "first") return objects;
   const first = [podCidrOf(cluster.podCidr, 0), ...(cluster.ipv6?.podCidr ? [nodeV6(cluster.ipv6.podCidr, 0).podCidr] : [])];
   return swapPodCidrs(objects, prefixOf(cluster), nodeName(cluster, 0), first);
 }

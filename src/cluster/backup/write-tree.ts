@@ -1,6 +1,7 @@
 // Creates the files that entries describe, and nothing outside the directory that it is given.
 import { chmodSync, closeSync, ftruncateSync, lchownSync, linkSync, mkdirSync, openSync, symlinkSync, writeSync } from "node:fs";
 import { cstring, libc, mkfifo, mknod, ptr, setTime, setXattr } from "../../platform/ffi.ts";
+import { isNodeDir } from "../model/layout.ts";
 import { type Data, type Entry, isCopied, isForeign } from "./state.ts";
 
 const FICLONE = 0x4004_9409n;
@@ -37,7 +38,7 @@ export class TreeWriter implements Disposable {
     switch (entry.kind) {
       case "directory":
         // A clone writes a node's volumes and its images one after the other.
-        mkdirSync(place, { mode: 0o700, recursive: /^node\d*$/.test(path) });
+        mkdirSync(place, { mode: 0o700, recursive: isNodeDir(path) });
         return void this.#directories.push(entry);
       case "file":
         this.#file = { entry, fd: openSync(place, "wx", 0o600) };

@@ -3,6 +3,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { shellWord } from "../../platform/shell-word.ts";
 import { contextName } from "../kubeconfig/kubeconfig.ts";
 import type { CurrentContext } from "../kubeconfig/user-config.ts";
+import { roleOf } from "../model/cluster-file.ts";
 import { startRemedy } from "../model/remedy.ts";
 import type { KnownCluster } from "./catalog.ts";
 
@@ -47,8 +48,7 @@ export function inferToStop(
   context: CurrentContext | undefined,
   installed: string,
 ): KnownCluster | undefined {
-  const belongsToMachine = ({ name, path, cluster }: KnownCluster) =>
-    name || path === installed || cluster?.worker || cluster?.joinedControlPlane;
+  const belongsToMachine = ({ name, path, cluster }: KnownCluster) => name || path === installed || roleOf(cluster) !== "first";
   return known.filter(isUp).some(belongsToMachine) ? infer(known, context) : byContext(known, context);
 }
 

@@ -9,21 +9,20 @@ import { hex } from "../../runtime/images/oci.ts";
 import type { ImageRecord } from "../../runtime/images/store.ts";
 import { TreeReader } from "../backup/read-tree.ts";
 import { TreeWriter } from "../backup/write-tree.ts";
+import { COPIES } from "../components/model/paths.ts";
 import { enableRuntimeFs, mountRuntimeFs } from "../machine/runtime-fs.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { isCarried, isNodeDir, NODE_DIR } from "../model/layout.ts";
 import { RUNTIME_FS } from "../model/node-layout.ts";
 
-/** Volumes, the kubelet's records of who may use which image, and the registry. */
-const MUTABLE = /^(node\d*(\/kubelet)?$|(node\d*\/(volumes|kubelet\/image_manager)|registry)(\/|$))/;
-const IMMUTABLE = /^node\d*\/runtime\/images\/(layers\/[^/]+|blobs\/sha256)\//;
-const OF_SOURCE = /^registry\/(port|uploads)$/;
+const immutable = new RegExp(`^${NODE_DIR}/runtime/images/(layers/[^/]+|blobs/sha256)/`);
 
 /** Copies what `includes` accepts. Immutable files are hard-linked, and others reflinked, where the file system can. */
 function copyTree(from: string, to: string, includes: (path: string) => boolean): string[] {
   using writer = new TreeWriter(to, includes);
   const reader = new TreeReader(includes, {
     reflink: (fd) => writer.reflink(fd),
-    link: (place, path) => IMMUTABLE.test(path.toString("latin1")) && writer.link(place, path),
+    link: (place, path) => immutable.test(path.toString("latin1")) && writer.link(place, path),
   });
   for (const name of readdirSync(from))
     for (const part of reader.read(Buffer.from(join(from, name)), Buffer.from(name)))
@@ -35,7 +34,8 @@ function copyTree(from: string, to: string, includes: (path: string) => boolean)
 
 /** Returns how many volumes there are. */
 export function copyVolumes(source: DataDir, clone: DataDir, note: (line: string) => void): number {
-  const lost = copyTree(source.path, clone.path, (path) => MUTABLE.test(path) && !OF_SOURCE.test(path));
+  // The spec's files are copied separately, because that must work on macOS too.
+  const lost = copyTree(source.path, clone.path, (path) => isCarried("clone", path) && path !== COPIES);
   if (lost.length > 0) note(`These extended attributes could not be set here: ${lost.join(", ")}.`);
   const dirs = readdirSync(clone.path).map((name) => clone.file(name, "volumes"));
   return dirs.flatMap((dir) => (existsSync(dir) ? readdirSync(dir) : [])).length;
@@ -71,7 +71,7 @@ async function shareStore(from: string, to: string, store: string): Promise<stri
 
 async function shareStores(from: string, to: string): Promise<number> {
   const ids: string[] = [];
-  for (const node of readdirSync(from).filter((name) => /^node\d*$/.test(name)))
+  for (const node of readdirSync(from).filter((name) => isNodeDir(name)))
     ids.push(...(await shareStore(from, to, `${node}/runtime/images`)));
   return new Set(ids).size;
 }

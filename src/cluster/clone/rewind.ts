@@ -6,6 +6,7 @@ import { newestBlock, readBlocks } from "../../apiserver/history/segments.ts";
 import { hasHistory } from "../../apiserver/storage/author.ts";
 import { pathOf, type StoredObject } from "../backup/state.ts";
 import { remedy } from "../model/remedy.ts";
+import { SpecError } from "../model/spec-error.ts";
 
 /** Milliseconds that a running control plane gets to write its last block. */
 const CATCH_UP = 10_000;
@@ -58,7 +59,7 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
 export async function rewind(snapshot: Snapshot, time: number, dirs: readonly string[], isRunning: boolean): Promise<StoredObject[]> {
   if (time > Date.now()) throw new UsageError(`${iso(time)} is in the future`);
   if (dirs.length === 0)
-    throw new UsageError("the cluster has no history: it is recorded from the next start on, unless --history-size is 0");
+    throw new SpecError("the cluster has no history: it is recorded from the next start on, unless {apiServer.historySize} is 0");
   // A delete leaves no object, but the key with its author has that revision.
   const last = snapshot.objects.reduce((max, o) => (hasHistory(pathOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max), 0);
   const deadline = performance.now() + (isRunning ? CATCH_UP : 0);

@@ -2,6 +2,7 @@
 import { basename, isAbsolute } from "node:path";
 import { copyOf } from "../backup/adapt.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import { pickSpec, withSpec } from "../model/spec-values.ts";
 
 /** An argument that gives a component a fixed port. */
 const FIXED_PORT = /^([a-z-]+-)?(port|bind-address)=/;
@@ -19,7 +20,7 @@ function ownAuditLog(argument: string, note: (line: string) => void): string {
 }
 
 export function cloneSettings(source: ClusterFile, name: string | undefined, note: (line: string) => void): ClusterFile {
-  const { manifests, backupSchedule, nodeIp, loadBalancerAddress, registryPort, encryptionKey, runtimeEndpoint, ...kept } = source;
+  const { manifests, backupSchedule, runtimeEndpoint } = source;
   if (manifests) note(`The clone has the objects from ${manifests}, and does not follow that directory.`);
   if (backupSchedule) note("The clone has no scheduled backups.");
   if (source.registry) note("The clone's registry has another port. Pods that name the source's port still pull from the source.");
@@ -28,18 +29,19 @@ export function cloneSettings(source: ClusterFile, name: string | undefined, not
     if (OTHER_CREDENTIALS.test(argument)) note(`The credentials that ${argument} accepts are valid for both clusters.`);
   const withoutPorts = (args: readonly string[] | undefined) => args?.filter((argument) => !FIXED_PORT.test(argument));
   const settings: ClusterFile = {
-    ...kept,
+    ...withSpec(
+      source,
+      pickSpec(source, ({ isExclusive }) => !isExclusive),
+    ),
+    encryptionKey: undefined,
     port: 0,
     ingressHttpPort: freePort(source.ingressHttpPort),
     ingressHttpsPort: freePort(source.ingressHttpsPort),
-    runtime: source.runtime === "external" ? "embedded" : source.runtime,
     apiServerArgs: source.apiServerArgs?.map((argument) => ownAuditLog(argument, note)),
     controllerManagerArgs: withoutPorts(source.controllerManagerArgs),
     schedulerArgs: withoutPorts(source.schedulerArgs),
     kubeletArgs: withoutPorts(source.kubeletArgs),
     proxyArgs: withoutPorts(source.proxyArgs),
   };
-  // A later `up` would take a setting that is present and undefined for one that was chosen.
-  const copy = { ...copyOf(settings, name, note), createdAt: new Date().toISOString() };
-  return JSON.parse(JSON.stringify(copy)) as ClusterFile;
+  return { ...copyOf(settings, name, note), createdAt: new Date().toISOString() };
 }

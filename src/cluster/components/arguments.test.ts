@@ -39,7 +39,7 @@ test("every flag of a component's command either works in a cluster or is refuse
 });
 
 test.each<[Partial<ClusterSpec>, string]>([
-  [{ apiServerArgs: ["audit-polcy-file=a"] }, '--apiserver-arg: unknown flag "audit-polcy-file" (did you mean audit-policy-file?)'],
+  [{ apiServerArgs: ["audit-polcy-file=a"] }, 'apiServer.args: unknown flag "audit-polcy-file" (did you mean audit-policy-file?)'],
   [{ apiServerArgs: ["secure-port=1"] }, "--secure-port=1 is not supported: the cluster sets it; use --port"],
   [{ apiServerArgs: ["cors-allowed-origins=a"] }, "does not pin to start/end of host"],
   [{ apiServerArgs: ["audit-policy-file"] }, "audit-policy-file needs a value"],
@@ -48,13 +48,13 @@ test.each<[Partial<ClusterSpec>, string]>([
   [{ apiServerArgs: ["authorization-mode=RBAC"] }, "need both Node and RBAC"],
   [{ apiServerArgs: ["oidc-client-id=a"] }, "must be specified together"],
   [{ apiServerArgs: ["feature-gates=Nothing=true"] }, "Nothing"],
-  [{ controllerManagerArgs: ["controllers=nothing"] }, '--controller-manager-arg: invalid value for flag --controllers: "nothing"'],
+  [{ controllerManagerArgs: ["controllers=nothing"] }, 'controllerManager.args: invalid value for flag --controllers: "nothing"'],
   [{ schedulerConfig: { profiles: [{ plugins: { score: { enabled: [{ name: "Nothing" }] } } }] } }, "scheduler.config: "],
-  [{ kubeletArgs: ["max-pods=many"] }, '--kubelet-arg: invalid value "many" for flag --max-pods'],
+  [{ kubeletArgs: ["max-pods=many"] }, 'kubelet.args: invalid value "many" for flag --max-pods'],
   [{ kubeletArgs: ["node-labels=node-role.kubernetes.io/worker="] }, "kubectl label node"],
   [{ kubeletConfig: { cgroupRoot: "/a" } }, "--cgroup-root=/a is not supported"],
   [{ kubeletConfig: {}, kubeletArgs: ["config=a.yaml"] }, "use either that or a file"],
-  [{ proxyArgs: ["proxy-mode=ipvs"] }, "--proxy-arg: invalid value"],
+  [{ proxyArgs: ["proxy-mode=ipvs"] }, "proxy.args: invalid value"],
 ])("%j is refused before anything starts", async (settings, message) => {
   await expect(checkArguments(specOf(settings), root)).rejects.toThrow(message);
 });

@@ -7,7 +7,7 @@ import { readProviders } from "../../kubelet/images/provider-config.ts";
 import { CredentialProviders } from "../../kubelet/images/providers.ts";
 import { SysctlAllowlist } from "../../kubelet/pod/sysctls.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
-import { checkNodeLabel } from "../model/node-flags.ts";
+import { checkNodeLabel } from "../model/node-spec.ts";
 import { type ComponentFlags, managed, naming, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
 import { each } from "./model/unused-flags.ts";
 import { kubeletConfig, unusedKubeletFlags } from "./upstream/kubelet.ts";

@@ -4,7 +4,6 @@ import type { Component } from "../../platform/component.ts";
 import { freePort } from "../machine/free-port.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import type { UpOptions } from "../model/up-options.ts";
 import { ProcessGroup, readSettings } from "../processes/process-group.ts";
 import type { Backend } from "./balancer.ts";
 import { inUse } from "./single.ts";
@@ -21,24 +20,24 @@ export const balancerRunDir = (cluster: Pick<ClusterFile, "runDir">) => join(clu
 
 export class BalancerProcess implements Component {
   readonly name = "balancer";
-  readonly #options: Pick<UpOptions, "port">;
+  readonly #takesAnyPort: boolean;
   readonly #listen: readonly string[];
   readonly #hosts: readonly { name: string; host: string }[];
   readonly group: ProcessGroup;
   #port: number;
 
   constructor(
-    options: UpOptions,
+    verbosity: number,
     dir: DataDir,
     cluster: ClusterFile,
     hosts: readonly { name: string; host: string }[],
     listen: readonly string[],
   ) {
     this.#listen = listen;
-    this.#options = options;
+    this.#takesAnyPort = !cluster.port;
     this.#hosts = hosts;
     // Who takes any port keeps the one that clients know.
-    this.#port = options.port || (readSettings<BalancerFile>(balancerFile(cluster))?.listen.port ?? 0);
+    this.#port = cluster.port || (readSettings<BalancerFile>(balancerFile(cluster))?.listen.port ?? 0);
     this.group = new ProcessGroup({
       dir,
       command: "balancer",
@@ -47,7 +46,7 @@ export class BalancerProcess implements Component {
       inside: () => [],
       runDir: () => balancerRunDir(cluster),
       logFile: () => "log/balancer.log",
-      verbosity: options.verbosity,
+      verbosity,
       settings: () => ({ file: balancerFile(cluster), content: this.#file() }),
       prepare: () => {},
     });
@@ -75,9 +74,8 @@ export class BalancerProcess implements Component {
   async find(): Promise<void> {
     if (this.#port !== 0 && (await this.group.adopt(0))) return;
     const { host } = this.#file().listen;
-    const any = this.#options.port === 0;
     this.#port = await freePort(host, this.#port).catch((error: unknown) => {
-      if (!any || (error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw inUse(error, this.#port);
+      if (!this.#takesAnyPort || (error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw inUse(error, this.#port);
       return freePort(host, 0);
     });
   }

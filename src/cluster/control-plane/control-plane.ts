@@ -1,5 +1,5 @@
 // The API server, controllers and scheduler of a ClusterSpec, joined by direct calls.
-// `up`, each high-availability replica and the library all start this one.
+// `up`, each high-availability replica, envtest and the library all start this one.
 
 import { featuresOf } from "../../api/features/gates.ts";
 import { familyOf } from "../../api/rules/ip.ts";
@@ -44,6 +44,10 @@ export interface Placement extends Files {
   issuer?: string;
   /** Whether each controller writes as its own service account, unless the spec says otherwise. */
   usesAccounts?: boolean;
+  /** An API server that is configured by its own flags, as envtest's is, instead of by the spec. Not started yet. */
+  apiServer?: ApiServer;
+  /** Overrides what the spec implies. With `controllers`, only those run, and no scheduler. */
+  controllerOptions?: Partial<ConstructorParameters<typeof ControllerManager>[0]>;
   /** Runs once the API server serves, before the controllers start. */
   serving?(api: ApiServer): Promise<void>;
 }
@@ -65,17 +69,22 @@ const warnAs = (component: string) => (warning: string) => logger(component).war
 export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: StoreClient, place: Placement): Promise<RunningPlane> {
   const { group, candidate } = place;
   const hosts = describeHosts(place.listen.map(({ host }) => host));
-  const api = await group.start(await createApiServer(spec, pki, store, place), ({ address }) => `${address}  ${hosts}`);
-  const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, "system:authenticated"] });
+  const api = await group.start(
+    place.apiServer ?? (await createApiServer(spec, pki, store, place)),
+    ({ address }) => `${address}  ${hosts}`,
+  );
+  // Such an API server may have authorization modes that know nothing of the controllers.
+  const always = [...(place.apiServer ? ["system:masters"] : []), "system:authenticated"];
+  const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, ...always] });
   const [controllers, scheduler] = await Promise.all([
     controllersOf(spec, pki, transport, place),
-    schedulerOf(spec, transport, place),
+    place.controllerOptions?.controllers ? undefined : schedulerOf(spec, transport, place),
     place.serving?.(api),
   ]);
   const monitoring = new Monitoring();
   const elected = Object.entries({
     "kube-controller-manager": monitoring.track(controllers),
-    "kube-scheduler": monitoring.track(scheduler),
+    ...(scheduler && { "kube-scheduler": monitoring.track(scheduler) }),
     ...(spec.network?.name === "calico" ? { "calico-kube-controllers": await calicoControllersOf(transport, place) } : {}),
   }).map(([name, make]) => new LeaderElected({ name, lease: name, identity: candidate, transport: transport(`system:${name}`), make }));
   await group.startTogether(elected);
@@ -151,6 +160,7 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       clock: place.clock,
       transportAs: (own?.usesAccounts ?? place.usesAccounts) ? asAccount : undefined,
       ...own,
+      ...place.controllerOptions,
     });
 }
 

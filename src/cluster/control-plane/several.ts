@@ -14,13 +14,13 @@ import { FIRST_PLANE, insideHost, makeHosts } from "../hosts/namespaces.ts";
 import { keepKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import type { UpOptions } from "../model/up-options.ts";
+import type { ClusterSpec } from "../model/spec.ts";
+import { pickSpec } from "../model/spec-values.ts";
 import { ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
-import type { Progress } from "../progress/progress.ts";
 import { BalancerProcess } from "./balancer-process.ts";
-import type { ControlPlane, PlaneAddresses } from "./single.ts";
-import { takeOver } from "./store-growth.ts";
+import type { ControlPlane, PlaneAddresses, PlaneStart } from "./single.ts";
+import { markGrowing, takeOver } from "./store-growth.ts";
 
 export const planeName = (index: number) => `control-plane-${index + 1}`;
 /** Its folder below the data directory. */
@@ -35,6 +35,8 @@ export interface PlaneFile extends Features {
   hosts: string[];
   /** Of every apiserver, and of the address in front of them. */
   port: number;
+  /** A process that outlived the main one is replaced if this has changed. */
+  spec: ClusterSpec;
 }
 
 class ControlPlanes implements Component {
@@ -86,15 +88,11 @@ async function certificates(renewal: Renewal, dir: DataDir, cluster: ClusterFile
 
 /** As startControlPlane, with several. */
 export async function startControlPlanes(
-  options: UpOptions,
-  dir: DataDir,
-  cluster: ClusterFile,
+  { dir, cluster, previous, kubeconfig, verbosity, renewal, progress }: PlaneStart,
   net: HostNetwork,
   { ips, listen }: PlaneAddresses,
-  renewal: Renewal,
-  progress: Progress,
 ): Promise<ControlPlane> {
-  const indexes = Array.from({ length: options.controlPlanes }, (_, i) => i);
+  const indexes = Array.from({ length: cluster.controlPlanes }, (_, i) => i);
   const hosts = indexes.map((i) => net.address(FIRST_PLANE + i));
   const components: Component[] = [];
   const start = async (c: Component): Promise<void> => {
@@ -102,9 +100,14 @@ export async function startControlPlanes(
     await progress.run(c.name, () => c.start());
   };
   try {
+    if (cluster.controlPlanes > (previous.controlPlanes ?? 1)) {
+      if (!cluster.etcd) markGrowing(dir, planeDir(0));
+      // etcd keeps its new members even if this start fails.
+      dir.write({ ...dir.read()!, controlPlanes: cluster.controlPlanes, testing: cluster.testing });
+    }
     if (!cluster.etcd) takeOver(dir, planeDir(0));
     const front = new BalancerProcess(
-      options,
+      verbosity,
       dir,
       cluster,
       indexes.map((i) => ({ name: planeName(i), host: hosts[i]! })),
@@ -118,10 +121,16 @@ export async function startControlPlanes(
       inside: (index) => insideHost(cluster.id, FIRST_PLANE + index),
       runDir: (index) => planeRunDir(cluster, index),
       logFile: (index) => `log/${planeDir(index)}.log`,
-      verbosity: options.verbosity,
+      verbosity,
       settings: (index) => ({
         file: planeFile(cluster, index),
-        content: { index, hosts, port: front.port, ...featuresOf(cluster) } satisfies PlaneFile,
+        content: {
+          index,
+          hosts,
+          port: front.port,
+          ...featuresOf(cluster),
+          spec: pickSpec({ ...cluster, port: front.port }, ({ scope }) => scope === "cluster"),
+        } satisfies PlaneFile,
       }),
       prepare: (index) => void mkdirSync(dir.file(planeDir(index)), { recursive: true, mode: 0o700 }),
     });
@@ -157,7 +166,7 @@ export async function startControlPlanes(
       ),
     ]);
     const server = front.address;
-    await keepKubeconfigs(dir, options.kubeconfig, { server, caPem: pki.ca.cert }, admin);
+    await keepKubeconfigs(dir, kubeconfig, { server, caPem: pki.ca.cert }, admin);
     // Nodes and add-ons have certificates of their own, so this process only ever is the administrator.
     const api = transportWith(admin, server, pki.ca.cert);
     return { pki, server, components, transport: () => api };

@@ -1,7 +1,6 @@
 // The systems of `up` that need no node: store, apiserver, controllers and
 // scheduler, in one process, joined by direct calls.
 
-import { UsageError } from "../../api/options/usage-error.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Clock } from "../../platform/clock.ts";
@@ -11,11 +10,12 @@ import { ADMIN, adminSpec, issueApiServerCertificates } from "../certificates/ap
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
 import { keepKubeconfigs } from "../kubeconfig/kubeconfig.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
+import type { ClusterFile, ResolvedCluster } from "../model/cluster-file.ts";
+import { roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { nodeName } from "../model/node-layout.ts";
-import type { UpOptions } from "../model/up-options.ts";
+import { SpecError } from "../model/spec-error.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { controlPlane } from "./control-plane.ts";
@@ -40,7 +40,7 @@ export interface ControlPlane {
 
 export function inUse(e: unknown, port: number): unknown {
   if ((e as NodeJS.ErrnoException).code !== "EADDRINUSE") return e;
-  return new UsageError(`--port ${port} is in use by another process: choose another port, or 0 for a free one`);
+  return new SpecError(`{apiServer.port} ${port} is in use by another process: choose another port, or 0 for a free one`);
 }
 
 type OpenStore = MachineOptions["store"] & { component: Component & { client(): StoreClient } };
@@ -56,6 +56,18 @@ async function openStore(cluster: ClusterFile, place: MemberPlace, isMember: boo
   return { component: alone, alone };
 }
 
+export interface PlaneStart {
+  dir: DataDir;
+  cluster: ResolvedCluster;
+  /** The record from before this start. */
+  previous: ClusterFile;
+  /** The file that gets the admin kubeconfig. */
+  kubeconfig: string;
+  verbosity: number;
+  renewal: Renewal;
+  progress: Progress;
+}
+
 export interface PlaneAddresses {
   /** Those of this machine that clients connect to; the first is advertised. */
   ips: readonly string[];
@@ -66,12 +78,8 @@ export interface PlaneAddresses {
 
 /** Starts them in order; on a failure the ones that already run are stopped again. */
 export async function startControlPlane(
-  options: UpOptions,
-  dir: DataDir,
-  cluster: ClusterFile,
+  { dir, cluster, kubeconfig, renewal, progress }: PlaneStart,
   { ips, listen, address }: PlaneAddresses,
-  renewal: Renewal,
-  progress: Progress,
 ): Promise<ControlPlane> {
   const group = new ComponentGroup(progress);
   const membership = readMembership(dir);
@@ -96,24 +104,24 @@ export async function startControlPlane(
     ]);
     const client = store.component.client();
     group.adopt(serveStore(cluster.runDir, client));
-    const test = cluster.testing ? testParts(client, { hasRealNodes: !options.controlPlaneOnly }) : undefined;
+    const test = cluster.testing ? testParts(client, { hasRealNodes: cluster.runtime !== "none" }) : undefined;
     const { api, transport, standForElection } = await controlPlane(cluster, certificates, test?.store ?? client, {
       group,
       clock: test?.clock,
       testing: test?.testing,
       dataDir: dir.path,
       historyDir: dir.file(HISTORY_DIR),
-      listen: listen.map((host) => ({ host, port: options.port })),
+      listen: listen.map((host) => ({ host, port: cluster.port })),
       advertiseAddress: ips[0],
       monitored: true,
       candidate: membership && electionIdentity(place.name, membership),
-      serving: async (api) => keepKubeconfigs(dir, options.kubeconfig, { server: api.address!, caPem: pki.ca.cert }, await admin),
+      serving: async (api) => keepKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.ca.cert }, await admin),
     }).catch((e: unknown) => {
-      throw inUse(e, options.port);
+      throw inUse(e, cluster.port);
     });
     const machine = new ControlPlaneMachine({
       ...place,
-      hasJoined: cluster.joinedControlPlane !== undefined,
+      hasJoined: roleOf(cluster) === "control-plane",
       port: Number(new URL(api.address!).port),
       endpoint: ips[0] ?? address,
       ca: pki.ca.cert,

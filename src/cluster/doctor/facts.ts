@@ -11,8 +11,8 @@ import { clockBehind, clockProblem, ownAge, validitiesOf } from "../machine/cloc
 import { holderOf, listeners, processOf } from "../machine/listeners.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
-import { portOf } from "../model/kept-settings.ts";
 import { isRoot } from "../model/owner.ts";
+import { portOf } from "../model/spec-values.ts";
 import { sudoCommand } from "../model/sudo.ts";
 import { versionOf } from "../model/upgrade.ts";
 import { CONTAINERD_SOCKET } from "../node/runtime.ts";

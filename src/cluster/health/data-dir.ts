@@ -6,6 +6,7 @@ import { readText } from "../../platform/files.ts";
 import { expiryOf, isPair, RENEW_BEFORE } from "../certificates/pki.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { isPlaneDir } from "../model/layout.ts";
 import { type Problem, problem } from "../model/problems.ts";
 
 const DAY = 86_400_000;
@@ -66,7 +67,7 @@ const hasLog = (store: string): boolean =>
 function storeProblems(dir: DataDir, { etcd, server }: ClusterFile): Problem[] {
   // `server` is recorded when the first start has succeeded.
   if (etcd || !server) return [];
-  const replicas = readdirSync(dir.path).filter((name) => /^control-plane\d+$/.test(name));
+  const replicas = readdirSync(dir.path).filter((name) => isPlaneDir(name));
   const stores = [...replicas.sort().map((name) => dir.file(name, "etcd")), dir.file("etcd")];
   return stores.some(hasLog) ? [] : [problem("StoreLogMissing", stores[0]!)];
 }

@@ -9,6 +9,7 @@ import { deleteRecord, type MachineRecords, readRecords } from "../control-plane
 import { removeMember } from "../control-plane/machines/removal.ts";
 import { etcdClientTls } from "../control-plane/machines/store-member.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import { joinedAddress } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeHomes, nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
@@ -56,7 +57,7 @@ export async function abandonJoin(dir: DataDir, cluster: ClusterFile): Promise<b
   if (ports) {
     const etcd = new EtcdMembers(joining.endpoints, etcdClientTls(dir));
     const members = await etcd.list().catch(() => undefined);
-    const peer = `${cluster.joinedControlPlane?.address}:${ports.peer}`;
+    const peer = `${joinedAddress(cluster)}:${ports.peer}`;
     const own = members?.find(({ peerURLs }) => peerURLs.some((url) => new URL(url).host === peer));
     if (existsSync(dir.file("etcd/wal")) && (!members || own?.isLearner === false)) return false;
     if (own?.isLearner) await etcd.remove(own.ID);

@@ -14,8 +14,9 @@ import type { DataDir } from "../model/data-dir.ts";
 import { isIPv6Only } from "../model/dual-stack.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
-import { type ClusterSpec, ENCRYPTION_FILE, type EtcdSettings } from "../model/spec.ts";
-import { settingRows } from "../spec/table.ts";
+import { ENCRYPTION_FILE, type EtcdSettings } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
+import { pickSpec } from "../model/spec-values.ts";
 
 /** Milliseconds that the control plane has to get ready for peers, and between checks. */
 const READY_TIMEOUT = 60_000;
@@ -24,18 +25,17 @@ const POLL = 100;
 /** Leaf certificates stay: each machine issues its own. */
 const sharedKeys = ["ca.crt", "ca.key", "sa.key", "sa.pub", "front-proxy/ca.crt", "front-proxy/ca.key", "etcd/ca.crt", "etcd/ca.key"];
 
-/** Settings that describe one machine. */
-const machineSettings: readonly string[] = ["nodeName", "nodeIp", "nodeLabels", "nodeTaints", "bindAddress", "manifests"];
-
 const isLocalUrl = (url: string): boolean => /^unixs?:|^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:|\/|$)/.test(url);
 
 /** Throws UsageError if no other machine can be a control plane of this cluster. */
 export function checkGrowable({ controlPlanes = 1, etcd, podCidr }: ClusterFile): void {
   if (isIPv6Only({ podCidr })) throw new UsageError("an IPv6-only cluster does not support high availability: use IPv4 or dual stack");
   if (controlPlanes > 1)
-    throw new UsageError("the control planes of --control-planes are network namespaces of this machine, which no other machine can join");
+    throw new SpecError(
+      "the control planes of {controlPlane.replicas} are network namespaces of this machine, which no other machine can join",
+    );
   const local = etcd?.servers.find(isLocalUrl);
-  if (local) throw new UsageError(`other machines cannot reach etcd at ${local}: restart the cluster with other --etcd-servers`);
+  if (local) throw new SpecError(`other machines cannot reach etcd at ${local}: restart the cluster with other {etcd.servers}`);
 }
 
 /** Has the running control plane open etcd to peers and stand for election. Idempotent. */
@@ -50,13 +50,6 @@ export async function prepareForPeers(dir: DataDir, cluster: ClusterFile, api: A
     }
     await delay(POLL);
   }
-}
-
-function sharedSpec(cluster: ClusterFile): ClusterSpec {
-  const { podCidr, serviceCidr, ipv6, clusterDomain, loadBalancers, network, storageMediaType, featureGates, encryptionKey } = cluster;
-  const settings = Object.entries(cluster).filter(([key]) => key in settingRows && !machineSettings.includes(key));
-  const fixed = { podCidr, serviceCidr, ipv6, clusterDomain, loadBalancers, network, storageMediaType, featureGates, encryptionKey };
-  return { ...Object.fromEntries(settings), ...fixed };
 }
 
 function filesBelow(dir: DataDir, name: string): string[] {
@@ -77,5 +70,5 @@ export function bundleOf(dir: DataDir, cluster: ClusterFile, port: number): Bund
     etcd[key] = path;
   }
   const files = Object.fromEntries(Array.from(sources, ([path, source]) => [path, readFileSync(source).toString("base64")]));
-  return { spec: { ...sharedSpec(cluster), etcd }, port, files };
+  return { spec: { ...pickSpec(cluster, ({ scope }) => scope === "cluster"), etcd }, port, files };
 }

@@ -18,10 +18,10 @@ import { readRecords } from "../control-plane/machines/records.ts";
 import { etcdClientTls } from "../control-plane/machines/store-member.ts";
 import { machineClaims } from "../machine/claims.ts";
 import { freePort } from "../machine/free-port.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
 import { machinesProblem } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { EtcdSettings } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
 import { checkSupported } from "../model/upgrade.ts";
 import type { JoinToken } from "../tokens/text.ts";
 import type { Discovered } from "./discovery.ts";
@@ -63,7 +63,7 @@ export async function enrollControlPlane(
   const problem = machinesProblem(found.settings) ?? networkProblem(found.settings, machineClaims(undefined));
   if (problem) throw new UsageError(problem);
   const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
-  if (name !== (found.nodeName ?? name)) throw new UsageError(`--node-name ${name}: the token is only for the node ${found.nodeName}`);
+  if (name !== (found.nodeName ?? name)) throw new SpecError(`{nodes.name} ${name}: the token is only for the node ${found.nodeName}`);
   const bundle = await downloadBundle(found.transport, token.id, token.key);
   const { spec, port } = bundle;
   await freePort("0.0.0.0", port).catch(() => {
@@ -72,16 +72,15 @@ export async function enrollControlPlane(
   const joinedControlPlane = { address: await addressOf(server, choices.nodeIp) };
   const settings = { ...spec, ...choices, etcd: spec.etcd && locateEtcdFiles(dir, spec.etcd), nodeName: name, joinedControlPlane };
   checkSupported(spec, "the cluster");
-  const cluster: ClusterFile = { ...dir.open({ ...spec, settings }, new Set()), port };
+  const cluster = dir.create({ ...settings, port });
   try {
-    dir.write(cluster);
     unpack(dir, bundle);
     Pki.open(dir.file("pki")).leaf(adminSpec);
     using api = adminApi(dir, cluster, [server]);
     const records = await readRecords(api);
     if (records.has(name) || (found.nodeName !== name && (await resource(api, nodes).get(name).catch(ignoreMissing)))) {
-      throw new UsageError(
-        `the cluster already has a node named ${name}: choose another name with --node-name, or run 'kubun machines remove ${name}' on a control plane machine if this machine replaces it`,
+      throw new SpecError(
+        `the cluster already has a node named ${name}: choose another name with {nodes.name}, or run 'kubun machines remove ${name}' on a control plane machine if this machine replaces it`,
       );
     }
     const endpoints = Array.from(records.values(), ({ etcd }) => etcd).filter((url) => url !== undefined);

@@ -104,3 +104,12 @@ export async function discover(server: string, token: JoinToken): Promise<Discov
   const groups = await groupsOf(transport, server, token, now);
   return { ca, transport, groups, nodeName: boundNode(groups), settings: await fetchNodeSettings(transport) };
 }
+
+/** Throws a UsageError unless an API server with this CA answers at the URL. */
+export async function checkServer(server: string, ca: string): Promise<void> {
+  await new HttpTransport({ server, ca, tlsServerName: API_SERVER_NAME }, { timeout: TIMEOUT }).raw("/version").catch((error: Error) => {
+    // A refusal has passed the TLS handshake.
+    if (!(error instanceof StatusError))
+      throw new UsageError(`no API server of this node's cluster answers at ${server} (${error.message}); the node was not changed`);
+  });
+}

@@ -12,17 +12,18 @@ import { uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type ClusterSettings, machinesProblem } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import type { NodeFlags } from "../model/node-flags.ts";
 import { nodeHome } from "../model/node-layout.ts";
+import type { NodeFlags } from "../model/node-spec.ts";
 import { orStored } from "../model/offline.ts";
 import { remedy, stopRemedy } from "../model/remedy.ts";
+import { SpecError } from "../model/spec-error.ts";
 import { createNode } from "../node/registration.ts";
 import { bearerOf, caHashOf, type JoinToken } from "../tokens/text.ts";
 import { type Discovered, discover } from "./discovery.ts";
 import { chooseAddress, nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
 
 /** What the user chose for this machine. */
-export type WorkerChoices = NodeFlags & Pick<ClusterFile, "owner" | "runtime" | "runtimeEndpoint" | "mtu">;
+export type WorkerChoices = NodeFlags & Pick<ClusterFile, "owner" | "mtu"> & { runtime?: "embedded" | "containerd" };
 
 /** Why this machine can't have the cluster's networks. A wider route, such as a VPN's to 10.0.0.0/8, does no harm. */
 export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, claims: readonly Claim[]): string | undefined {
@@ -39,9 +40,9 @@ export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, claims
 
 export async function addressOf(server: string, nodeIp: string | undefined, family: Family = "IPv4"): Promise<string> {
   if (nodeIp !== undefined && familyOf(nodeIp) !== family)
-    throw new UsageError(`--node-ip ${nodeIp}: the nodes of this cluster need an ${family} address`);
+    throw new SpecError(`{nodes.ip} ${nodeIp}: the nodes of this cluster need an ${family} address`);
   if (nodeIp !== undefined && !(await uplinkWith(nodeIp)))
-    throw new UsageError(`--node-ip ${nodeIp}: no interface of this machine has this ${family} address`);
+    throw new SpecError(`{nodes.ip} ${nodeIp}: no interface of this machine has this ${family} address`);
   const address = nodeIp ?? (await chooseAddress(server, family));
   if (address === undefined) throw new UsageError(`this machine has no ${family} address besides loopback, and a node needs one`);
   return address;
@@ -61,7 +62,7 @@ export async function enroll(
   const worker = { ca, settings, address: await addressOf(server, choices.nodeIp, familyOf(settings.podCidr)) };
   const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
   const { podCidr, serviceCidr, clusterDomain } = settings;
-  const created = dir.open({ podCidr, serviceCidr, clusterDomain, settings: { worker } }, new Set());
+  const created = dir.create({ podCidr, serviceCidr, clusterDomain, worker });
   const cluster = withSettings({ ...created, ...choices, nodeName: name, nodes: 1, server, worker }, settings);
   try {
     dir.write(cluster);
@@ -70,7 +71,7 @@ export async function enroll(
     await session.identity.start();
     const node = await createNode(session.identity.kubelet, { name, ...nodeSettingsOf(cluster) }).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
-      if (found.nodeName !== name) throw new UsageError(`another machine has just joined as ${name}: choose another name with --node-name`);
+      if (found.nodeName !== name) throw new SpecError(`another machine has just joined as ${name}: choose another name with {nodes.name}`);
     });
     return { isNewNode: node !== undefined };
   } catch (error) {

@@ -14,6 +14,7 @@ import type { Component } from "../../platform/component.ts";
 import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import { SpecError } from "../model/spec-error.ts";
 import type { NodeCredentials, RenewedCertificate } from "../node/credentials.ts";
 import type { ClusterConnection } from "./connection.ts";
 
@@ -162,8 +163,8 @@ export class NodeIdentity implements NodeCredentials, Component {
 
   #withToken(): ApiTransport {
     if (this.#bootstrap) return this.#bootstrap;
-    throw new UsageError(
-      `node ${this.nodeName} has no certificate that is valid now: check this machine's clock, or join again with a token from 'kubun token create --node-name ${this.nodeName}'`,
+    throw new SpecError(
+      `node ${this.nodeName} has no certificate that is valid now: check this machine's clock, or join again with a token from 'kubun token create {nodes.name} ${this.nodeName}'`,
     );
   }
 

@@ -8,9 +8,9 @@ import { uplinkTo, uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile, Worker } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { labelsAndTaints } from "../model/node-flags.ts";
 import { nodeHome, nodeName } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
+import { labelsAndTaints } from "../model/node-spec.ts";
 import { ClusterConnection } from "./connection.ts";
 import { NodeIdentity } from "./identity.ts";
 

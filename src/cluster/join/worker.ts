@@ -15,9 +15,9 @@ import { certificateProblems, diskProblems } from "../health/data-dir.ts";
 import { nodeProblems } from "../health/nodes.ts";
 import { componentProblem, nodeRows } from "../health/report.ts";
 import { restrictionProblems } from "../health/restrictions.ts";
-import { tellNeighbours } from "../machine/neighbours.ts";
+import { claimNetworks } from "../machine/neighbours.ts";
 import { prepareForPods } from "../machine/prepare.ts";
-import { type DataDir, processStartTime } from "../model/data-dir.ts";
+import type { DataDir } from "../model/data-dir.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { orStored } from "../model/offline.ts";
 import { problem } from "../model/problems.ts";
@@ -26,6 +26,7 @@ import { type RunningNode, startNode } from "../node/node.ts";
 import { type ClusterStatus, componentRows } from "../processes/status-socket.ts";
 import { restartProblems } from "../processes/supervisor.ts";
 import { Progress } from "../progress/progress.ts";
+import { beginRun, saveSpec } from "../spec/save.ts";
 import { fetchNodeSettings } from "./discovery.ts";
 import type { NodeIdentity } from "./identity.ts";
 import { ApiTunnel } from "./tunnel.ts";
@@ -54,11 +55,8 @@ async function recordStart(dir: DataDir, stored: WorkerFile): Promise<WorkerFile
   const family = familyOf(stored.podCidr);
   const address = stored.nodeIp ?? (await chooseAddress(stored.server, family, stored.worker.address));
   if (address === undefined) throw new Error(`this machine has no ${family} address besides loopback, and a node needs one`);
-  const cluster = { ...stored, worker: { ...stored.worker, address }, pid: process.pid, startTime: processStartTime(process.pid)! };
-  // Before the first component starts, so that `down` finds everything after a crash.
-  dir.write(cluster);
-  const { id, podCidr, serviceCidr, ipv6 } = cluster;
-  tellNeighbours(cluster.runDir, { id, dataDir: dir.path, podCidr, serviceCidr, ...(ipv6 ? { ipv6 } : {}) });
+  const cluster = beginRun(dir, stored, { worker: { ...stored.worker, address } });
+  claimNetworks(dir.path, { ...cluster, port: undefined });
   return cluster;
 }
 
@@ -124,7 +122,8 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     const host = await machineHost(dir, cluster, cluster.worker.address);
     node = await startNode(identity, host, nodeSettingsOf(cluster), reporter, end.signal);
     cluster = { ...cluster, runtimeEndpoint: node.runtimeEndpoint };
-    dir.write(cluster);
+    // The port in a worker's URL is another machine's.
+    await saveSpec(dir, cluster, { worker: cluster.worker, runtimeEndpoint: node.runtimeEndpoint, port: undefined });
   };
   try {
     await group.start(identity);

@@ -202,7 +202,7 @@ test("a cluster that is deleted leaves every kubeconfig that it was written to, 
     writeFileSync(data.file("pki", name), pem);
   const [first, later, broken] = [fresh(THEIRS), fresh(), fresh("a: [1\n")];
   const kubeconfigs = noteKubeconfig({ kubeconfig: first, kubeconfigs: [broken] }, first);
-  const running = { format: 1, id: "00000000", ...kubeconfigs, server: one.server } as ClusterFile & RunState;
+  const running = { format: 1, id: "00000000", podCidr: "10.244.0.0/16", ...kubeconfigs, server: one.server } as ClusterFile & RunState;
   await writeKubeconfig(first, one);
   await addKubeconfig(data, running, later);
   expect(await loadKubeconfig(later)).toMatchObject({ server: one.server, key: one.keyPem });

@@ -89,7 +89,7 @@ export async function keepKubeconfigs(
   { server, caPem }: Pick<ClusterAccess, "server" | "caPem">,
   admin: Certificate,
 ): Promise<void> {
-  const cluster = dir.read();
+  const cluster = dir.readActive();
   const credentials = ({ cert, key }: KeyPair): Credentials => ({ caPem, copyId: copyIdOf(cluster), certPem: cert, keyPem: key });
   const renew = async (pair: KeyPair) => {
     const failures: unknown[] = [];

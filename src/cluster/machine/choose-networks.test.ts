@@ -57,10 +57,10 @@ describe("a new cluster's networks", () => {
 
   test("are refused with the clash and a free one where the user's own are taken", () => {
     expect(() => chooseNetworks({ serviceCidr: "10.96.0.0/12" }, routes("10.100.1.0/24"))).toThrow(
-      "--service-cidr 10.96.0.0/12 holds 10.100.1.0/24, a network that tun0 of this machine leads to: choose another CIDR, such as 172.16.0.0/20",
+      "networking.serviceCIDR 10.96.0.0/12 holds 10.100.1.0/24, a network that tun0 of this machine leads to: choose another CIDR, such as 172.16.0.0/20",
     );
     expect(() => chooseNetworks({ podCidr: "10.82.0.0/16" }, routes("10.0.0.0/8"))).toThrow(
-      "--pod-cidr 10.82.0.0/16 lies in 10.0.0.0/8, a network that tun0 of this machine leads to: choose another CIDR, such as 172.21.0.0/16",
+      "networking.podCIDR 10.82.0.0/16 lies in 10.0.0.0/8, a network that tun0 of this machine leads to: choose another CIDR, such as 172.21.0.0/16",
     );
   });
 });

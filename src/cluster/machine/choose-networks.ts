@@ -4,7 +4,10 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type Family, formatNetwork, type Network, nthSubnet, overlaps } from "../../api/rules/ip.ts";
 import { parseCidr } from "../model/cidr.ts";
+import { defaultNetworks, defaultNetworksV6 } from "../model/network-settings.ts";
 import { stopRemedy } from "../model/remedy.ts";
+import { fieldOf } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
 import type { Claim } from "./claims.ts";
 
 export interface Networks {
@@ -21,7 +24,6 @@ interface Range {
 }
 
 interface Source {
-  flag: string;
   what: string;
   usual: string;
   /** The index in a range at which the search begins. */
@@ -39,9 +41,8 @@ const range = (within: string, bits: number): Range => ({ within: parseCidr(with
  */
 const networkKinds: Record<Kind, Source> = {
   podCidr: {
-    flag: "pod-cidr",
     what: "pods",
-    usual: "10.244.0.0/16",
+    usual: defaultNetworks.podCidr,
     first: 245,
     ranges: [
       range("10.0.0.0/8", 16),
@@ -52,9 +53,8 @@ const networkKinds: Record<Kind, Source> = {
     ],
   },
   serviceCidr: {
-    flag: "service-cidr",
     what: "services",
-    usual: "10.96.0.0/12",
+    usual: defaultNetworks.serviceCidr,
     first: 112,
     ranges: [
       range("10.0.0.0/8", 16),
@@ -71,21 +71,17 @@ const networkKinds: Record<Kind, Source> = {
 const networkKindsV6: Record<Kind, Source> = {
   podCidr: {
     ...networkKinds.podCidr,
-    usual: "fd00:10:244::/56",
+    usual: defaultNetworksV6.podCidr,
     first: 0,
     ranges: [range("fd00:10:245::/48", 56), range("fd6b:7562:6e01::/48", 56)],
   },
   serviceCidr: {
     ...networkKinds.serviceCidr,
-    usual: "fd00:10:96::/112",
+    usual: defaultNetworksV6.serviceCidr,
     first: 0,
     ranges: [range("fd00:10:97::/104", 112), range("fd6b:7562:6e02::/104", 112)],
   },
 };
-
-export const defaultNetworksV6: Networks = { podCidr: networkKindsV6.podCidr.usual, serviceCidr: networkKindsV6.serviceCidr.usual };
-
-export const defaultNetworks: Networks = { podCidr: networkKinds.podCidr.usual, serviceCidr: networkKinds.serviceCidr.usual };
 
 const clashOf = (cidr: Network, claims: readonly Claim[]) => claims.find((c) => overlaps(c.cidr, cidr));
 
@@ -135,16 +131,15 @@ export function chooseNetworks(given: Partial<Networks>, claims: readonly Claim[
     const clash = clashOf(cidr, taken);
     if (clash) {
       const free = freeNetwork(sources[kind], taken);
-      const flag = networkKinds[kind].flag;
-      throw new UsageError(`--${flag} ${text} ${wordsOf(cidr, clash)}: choose another CIDR${free ? `, such as ${free}` : ""}`);
+      throw new SpecError(`${fieldOf(kind)} ${text} ${wordsOf(cidr, clash)}: choose another CIDR${free ? `, such as ${free}` : ""}`);
     }
     take(kind, text);
   }
   for (const kind of kinds.filter((k) => given[k] === undefined)) {
-    const { flag, what, usual } = sources[kind];
+    const { what, usual } = sources[kind];
     const text = freeNetwork(sources[kind], taken);
     if (text === undefined)
-      throw new UsageError(`no private network is free for ${what}: set --${flag} to a CIDR that this machine does not need`);
+      throw new SpecError(`no private network is free for ${what}: set ${fieldOf(kind)} to a CIDR that this machine does not need`);
     if (text !== usual) {
       const cidr = parseCidr(usual);
       notes.push(`${what} get ${text}, because ${usual} ${wordsOf(cidr, clashOf(cidr, taken)!)}`);

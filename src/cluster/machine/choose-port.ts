@@ -1,5 +1,4 @@
-// Which port an apiserver gets. A core: who has which comes in.
-import { UsageError } from "../../api/options/usage-error.ts";
+import { SpecError } from "../model/spec-error.ts";
 
 /** How many ports after the wanted one are looked at. */
 const NEIGHBOURHOOD = 100;
@@ -18,8 +17,8 @@ export function choosePort(
   // Any free one, where all of them are taken.
   if (port > last) port = 0;
   if (asked)
-    throw new UsageError(
-      `--port ${wanted} is in use by another process (${by}): choose another port${port ? `, such as ${port}` : ""}, or 0 for a free one`,
+    throw new SpecError(
+      `{apiServer.port} ${wanted} is in use by another process (${by}): choose another port${port ? `, such as ${port}` : ""}, or 0 for a free one`,
     );
   return { port, notes: [`the apiserver gets ${port ? `port ${port}` : "any free port"}, because ${by} has ${wanted}`] };
 }

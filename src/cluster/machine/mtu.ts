@@ -1,14 +1,13 @@
 // The MTU of a cluster's links. With more than the machine's uplink has, large
 // downloads hang in pods wherever ICMP "fragmentation needed" is dropped on the way.
 
-import { UsageError } from "../../api/options/usage-error.ts";
 import { removeCniConfig } from "../../network/cni.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
 import { cniConfDirOf, nodeHomes } from "../model/node-layout.ts";
-import type { UpOptions } from "../model/up-options.ts";
+import { SpecError } from "../model/spec-error.ts";
 
 /** Flannel and Calico subtract at most this many bytes for their unencrypted tunnels. */
 const MAX_OVERHEAD = 70;
@@ -41,16 +40,16 @@ export async function uplinkMtu(ip = new IpRoute()): Promise<number | undefined>
  */
 export function chooseMtu({ mtu, ipv6, network, wireguard, podCidr = "" }: Partial<ClusterFile>, uplink: number | undefined): number {
   const min = (hasIPv6({ podCidr, ipv6 }) ? 1280 : 576) + (wireguard ? WIREGUARD_OVERHEAD : network ? MAX_OVERHEAD : 0);
-  if (mtu && mtu < min) throw new UsageError(`--mtu ${mtu}: this cluster's network needs at least ${min}; 0 uses the uplink's MTU`);
+  if (mtu && mtu < min)
+    throw new SpecError(`{networking.mtu} ${mtu}: this cluster's network needs at least ${min}; 0 uses the uplink's MTU`);
   return mtu || Math.max(min, uplink ?? DEFAULT_MTU);
 }
 
-/** The cluster with the MTU for this start. */
-export async function withMtu(dir: DataDir, stored: ClusterFile, options: UpOptions, given: ReadonlySet<string>): Promise<ClusterFile> {
-  const cluster = given.has("mtu") ? { ...stored, mtu: options.mtu ?? 0 } : stored;
-  if (options.controlPlaneOnly) return cluster;
+/** Returns the MTU for this start. */
+export async function prepareLinkMtu(dir: DataDir, cluster: ClusterFile): Promise<number | undefined> {
+  if (cluster.runtime === "none") return cluster.linkMtu;
   const linkMtu = chooseMtu(cluster, await uplinkMtu());
   // A network's daemon writes its configuration only after the kubelet has started, and pods must not start with the old one.
   if (linkMtu !== (cluster.linkMtu ?? DEFAULT_MTU)) for (const home of nodeHomes(dir, cluster)) removeCniConfig(cniConfDirOf(home));
-  return { ...cluster, linkMtu };
+  return linkMtu;
 }

@@ -6,6 +6,7 @@ import { check, libc } from "../../platform/ffi.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
 import type { NetworksV6 } from "../model/dual-stack.ts";
 import { tryMakeStateDir } from "../model/state-index.ts";
 import { isMachineRoot } from "../model/user.ts";
@@ -30,6 +31,9 @@ export function tellNeighbours(runDir: string, self: Neighbour): void {
   mkdirSync(runDir, { recursive: true, mode: 0o700 });
   writeAtomic(noteOf(runDir), JSON.stringify(self));
 }
+
+export const claimNetworks = (dataDir: string, { id, runDir, podCidr, serviceCidr, ipv6, port }: ClusterFile): void =>
+  tellNeighbours(runDir, { id, dataDir, podCidr, serviceCidr, ipv6, port });
 
 /** What the table of a cluster's proxy says of its networks, for clusters of versions that left no note. */
 export function networksOfTable(table: string): Pick<Neighbour, "podCidr" | "serviceCidr"> {
@@ -97,9 +101,4 @@ export function lockChoices(): Disposable | undefined {
       closeSync(fd);
     },
   };
-}
-
-export function alone<R>(choose: () => R): R {
-  using _ = lockChoices();
-  return choose();
 }

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { bool, integer, type Option, optionalText, text } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { parseSchedule } from "../../api/validation/cron.ts";
-import { setting } from "./setting.ts";
+import { clusterSetting } from "./setting.ts";
 
 export const isS3 = (location: string): boolean => location.startsWith("s3://");
 
@@ -39,10 +39,10 @@ const absolute = (option: Option<string | undefined>): Option<string | undefined
 });
 
 export const backupSettings = {
-  backupSchedule: setting("backup.schedule", "restart", schedule),
-  backupTo: setting("backup.to", "restart", absolute(destination)),
-  backupKeep: setting("backup.keep", "restart", integer("N", 14, "number of scheduled backups to keep", [1, 100_000])),
-  backupVolumes: setting("backup.volumes", "restart", bool(false, "include the contents of volumes in scheduled backups")),
+  backupSchedule: clusterSetting("backup.schedule", "restart", { ...schedule, isExclusive: true }),
+  backupTo: clusterSetting("backup.to", "restart", absolute(destination)),
+  backupKeep: clusterSetting("backup.keep", "restart", integer("N", 14, "number of scheduled backups to keep", [1, 100_000])),
+  backupVolumes: clusterSetting("backup.volumes", "restart", bool(false, "include the contents of volumes in scheduled backups")),
   // Not a path of the spec, which would be copied into every backup and to other control planes.
-  backupS3Config: setting("backup.s3Config", "restart", absolute(s3Config)),
+  backupS3Config: clusterSetting("backup.s3Config", "restart", absolute(s3Config)),
 };

@@ -1,7 +1,7 @@
 // CIDRs as `up` takes them from its user.
 
-import { UsageError } from "../../api/options/usage-error.ts";
 import { formatNetwork, type Network, networkOf, overlaps, parseAddress, widthOf } from "../../api/rules/ip.ts";
+import { SpecError } from "./spec-error.ts";
 
 /** Reads "10.244.0.0/16" or "fd00:10:244::/56". Throws a RangeError, also for an address in a network. */
 export function parseCidr(text: string): Network {
@@ -20,12 +20,14 @@ export function parseCidr(text: string): Network {
 export function checkPair(podCidr: string, serviceCidr: string): void {
   const [pods, services] = [parseCidr(podCidr), parseCidr(serviceCidr)];
   if (pods.family !== services.family)
-    throw new UsageError(`--pod-cidr ${podCidr} and --service-cidr ${serviceCidr} must be of the same IP family`);
+    throw new SpecError(`{networking.podCIDR} ${podCidr} and {networking.serviceCIDR} ${serviceCidr} must be of the same IP family`);
   if (pods.family === "IPv6") {
     if (pods.prefix > 64 || pods.prefix < 48)
-      throw new UsageError(`--pod-cidr ${podCidr}: must be from a /48 to a /64, each node gets a /64 of it`);
-    if (services.prefix > 124 || services.prefix < 64) throw new UsageError(`--service-cidr ${serviceCidr}: must be from a /64 to a /124`);
-  } else if (pods.prefix > 24) throw new UsageError(`--pod-cidr ${podCidr}: must be a /24 or larger, each node gets a /24 of it`);
-  else if (services.prefix > 28 || services.prefix < 8) throw new UsageError(`--service-cidr ${serviceCidr}: must be from a /8 to a /28`);
-  if (overlaps(pods, services)) throw new UsageError(`--pod-cidr ${podCidr} and --service-cidr ${serviceCidr} overlap`);
+      throw new SpecError(`{networking.podCIDR} ${podCidr}: must be from a /48 to a /64, each node gets a /64 of it`);
+    if (services.prefix > 124 || services.prefix < 64)
+      throw new SpecError(`{networking.serviceCIDR} ${serviceCidr}: must be from a /64 to a /124`);
+  } else if (pods.prefix > 24) throw new SpecError(`{networking.podCIDR} ${podCidr}: must be a /24 or larger, each node gets a /24 of it`);
+  else if (services.prefix > 28 || services.prefix < 8)
+    throw new SpecError(`{networking.serviceCIDR} ${serviceCidr}: must be from a /8 to a /28`);
+  if (overlaps(pods, services)) throw new SpecError(`{networking.podCIDR} ${podCidr} and {networking.serviceCIDR} ${serviceCidr} overlap`);
 }

@@ -2,7 +2,7 @@
 
 import type { ProcessId } from "../../platform/process.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
-import type { ClusterSpec } from "./spec.ts";
+import type { ClusterSpec, ResolvedSpec } from "./spec.ts";
 import type { Owner } from "./user.ts";
 
 export const DEFAULT_MTU = 1500;
@@ -14,14 +14,8 @@ export interface ClusterConfig extends ClusterSpec {
   path?: string;
   /** Eight hex digits; everything made on the machine carries them. */
   id: string;
-  /** From `up --name`. */
-  name?: string;
   /** Set if it was restored or cloned: the ID of the original, which may still exist, and after a restore has the same CA. */
   restoredFrom?: string;
-  /** Of the first node: the machine's when the cluster came to it. Absent in clusters that no later version has started. */
-  nodeName?: string;
-  /** The MTU of the cluster's links since its last start. DEFAULT_MTU where absent. */
-  linkMtu?: number;
   /** Who can use the cluster without root, if root runs it for somebody. */
   owner?: Owner;
   /** Set if an ordinary user runs its node. The fields are those of its namespaces, until `down`. */
@@ -51,22 +45,30 @@ export interface RunState {
   /** Clock ticks after boot (proc_pid_stat(5), field 22): tells the process from a later one of the same pid. */
   startTime: string;
   server: string;
-  /** Of the apiserver. Chosen before it starts; 0 for any free one. Absent in clusters that no later version has started. */
-  port?: number;
   kubeconfig: string;
   /** Every file that a start wrote it to, for `down --purge`. */
   kubeconfigs?: string[];
-  /** "none" without a node. */
-  runtime: "embedded" | "containerd" | "external" | "none";
-  runtimeEndpoint: string;
-  nodes: number;
-  /** Further ones that are only objects; none where absent. */
-  simulatedNodes?: number;
+  /** The MTU of the cluster's links. DEFAULT_MTU where absent. */
+  linkMtu?: number;
   /** Network of the hosts of nodes after the first, once there were any. */
   hostCidr?: string;
 }
 
 export type ClusterFile = ClusterConfig & { runDir: string } & Partial<RunState>;
+
+/** The record with the spec of the start that is in progress. */
+export type ResolvedCluster = ClusterFile & ResolvedSpec;
+
+/** This machine's part in its cluster: it created the cluster, or joined it as a control plane or as a worker. */
+export type Role = "first" | "control-plane" | "worker";
+
+type Member = Pick<ClusterFile, "worker" | "joinedControlPlane">;
+
+export const roleOf = (cluster: Member | undefined): Role =>
+  cluster?.worker ? "worker" : cluster?.joinedControlPlane ? "control-plane" : "first";
+
+/** The node's address on a machine that joined as a control plane. */
+export const joinedAddress = (cluster: Member): string | undefined => cluster.joinedControlPlane?.address;
 
 /** Whether it has a node, or control planes in network namespaces. */
 export const needsRootToRun = ({ runtime, controlPlanes = 1 }: ClusterFile): boolean => runtime !== "none" || controlPlanes > 1;

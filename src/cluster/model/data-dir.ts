@@ -24,36 +24,17 @@ import { identify } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { isLinux } from "../../platform/system.ts";
-import type { ClusterConfig, ClusterFile, RunState } from "./cluster-file.ts";
-import { rangesOf } from "./dual-stack.ts";
-import { nodeName } from "./node-layout.ts";
+import type { ClusterFile, RunState } from "./cluster-file.ts";
+import { FORMAT, formatOf } from "./format.ts";
+import { isClusterFile } from "./layout.ts";
 import { Access, isMachineRoot, isRoot, makeDirectories, share, shareOpenFile } from "./owner.ts";
-import { recreateRemedy } from "./remedy.ts";
-import { StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
+import { remedy } from "./remedy.ts";
+import { readableJson, StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
 import { addToIndex, removeFromIndex } from "./state-index.ts";
-import { openStored } from "./store-choice.ts";
-import { checkSupported, needsVersionedFormat } from "./upgrade.ts";
-
-/** Raised when what is stored can't be read by the version before. */
-const FORMAT = 4;
-
-/** The oldest format that suffices, so that going back to an earlier kubun stays possible where it is safe. */
-function formatOf(cluster: Partial<ClusterFile>): number {
-  // Versions that read only up to 3 would start without encryption between nodes.
-  if (cluster.wireguard) return 4;
-  if (needsVersionedFormat(cluster)) return 3;
-  // Versions that read only format 1 would start without the encryption key, the audit log or the admission plugins.
-  return cluster.encryptionKey || cluster.apiServerArgs?.length ? 2 : 1;
-}
+import { checkSupported } from "./upgrade.ts";
 
 /** Bytes of a data directory's path. The kernel takes 4095 of a whole one. */
 const MAX_PATH = 3072;
-
-/** What a cluster keeps in its data directory; all else there is the user's. */
-const OWN =
-  /^(cluster\.json|admin\.kubeconfig(\.lock)?|growing|backup-status\.json|spec-files|runtime-fs(\.img)?|pki|etcd(\.recovering|\.before-recovery|\.restoring-\w+)?|\.kubun-restoring|membership\.json|servers\.json|log|history|registry|node\d*|control-plane\d+)(\.\d+\.\d+\.tmp)?$/;
-
-export const isClusterFile = (name: string): boolean => OWN.test(name);
 
 /** Begins the name of a directory in which `up` or `doctor` tests the file system for a moment. */
 export const PROBE_PREFIX = ".kubun-probe-";
@@ -63,6 +44,9 @@ const GITIGNORE = "# Created by kubun: this directory holds private keys.\n*\n";
 
 /** A copy of cluster.json, by which a running cluster is stopped after its data directory was deleted. */
 export const runCopyOf = (runDir: string): string => join(runDir, "cluster.json");
+
+/** The record with the spec of a start that has not succeeded yet. It is deleted with all else that `down` undoes. */
+export const startFileOf = (runDir: string): string => join(runDir, "starting.json");
 
 /** The cluster with those of its paths that lay in its earlier data directory leading into the present one. */
 function afterMove(cluster: ClusterFile, now: string): ClusterFile {
@@ -115,6 +99,15 @@ export class DataDir {
     return afterMove(parsed, this.path);
   }
 
+  /** As `read`, but with the spec that its processes were started with, which is not saved until that start succeeds. */
+  readActive(): ClusterFile | undefined {
+    const saved = this.read();
+    if (saved?.pid === undefined) return saved;
+    const starting = readableJson<ClusterFile>(startFileOf(saved.runDir));
+    // Once more, since the start may have succeeded meanwhile.
+    return starting?.pid === saved.pid ? starting : this.read();
+  }
+
   /** All that a cluster made on the machine is found by its ID, so a copy would take the original's containers for its own. */
   #checkCopy({ path, id }: ClusterFile): void {
     if (path === undefined || path === this.path) return;
@@ -127,45 +120,8 @@ export class DataDir {
     );
   }
 
-  /** Opens the cluster, or makes one. `given` are settings the user asked for: one that differs from the stored one throws UsageError. */
-  open(
-    wanted: Pick<
-      ClusterConfig,
-      "podCidr" | "serviceCidr" | "ipv6" | "clusterDomain" | "network" | "etcd" | "controlPlanes" | "storageMediaType" | "featureGates"
-    > & { loadBalancers?: boolean; settings?: Partial<ClusterConfig> },
-    given: ReadonlySet<string>,
-  ): ClusterFile {
-    const flags = { podCidr: "pod-cidr", serviceCidr: "service-cidr", clusterDomain: "cluster-domain" } as const;
-    const stored = this.read();
-    if (stored) {
-      for (const [key, flag] of Object.entries(flags) as [keyof typeof flags, string][]) {
-        const [has, asked] = [stored, wanted].map((c) => (key === "clusterDomain" ? c[key] : rangesOf(c, key).join()));
-        if (given.has(flag) && has !== asked) {
-          throw new UsageError(
-            `--${flag} ${asked}: ${this.path} holds a cluster made with ${has}, which can't change: ${recreateRemedy(this)}`,
-          );
-        }
-      }
-      const planes = stored.controlPlanes ?? 1;
-      const more = given.has("control-planes") ? (wanted.controlPlanes ?? 1) : planes;
-      if (more < planes) {
-        throw new UsageError(
-          `--control-planes ${more}: ${this.path} holds a cluster of ${planes}, which can grow and not shrink: ${recreateRemedy(this)}`,
-        );
-      }
-      const { storageMediaType = stored.storageMediaType, featureGates = stored.featureGates } = wanted;
-      const { loadBalancers: before, ...kept } = openStored(stored, wanted.etcd, given, this.path);
-      const loadBalancers = given.has("load-balancers") ? wanted.loadBalancers : before;
-      return {
-        ...kept,
-        ...(loadBalancers === false ? { loadBalancers } : {}),
-        nodeName: nodeName(stored, 0),
-        ...(storageMediaType ? { storageMediaType } : {}),
-        ...(featureGates ? { featureGates } : {}),
-        ...(more > 1 ? { controlPlanes: more } : {}),
-        ...wanted.settings,
-      };
-    }
+  /** Creates the directory and its record. Throws UsageError if it holds anything. */
+  create(config: Omit<ClusterFile, keyof ReturnType<typeof newIdentity>>): ClusterFile {
     if (Buffer.byteLength(this.path) > MAX_PATH)
       throw new UsageError(
         `--data-dir ${this.path} is too long: it has ${Buffer.byteLength(this.path)} bytes, and more than ${MAX_PATH} leave no room for the paths of volumes and images`,
@@ -182,23 +138,7 @@ export class DataDir {
       if (e instanceof UsageError) throw e;
       throw new UsageError(`--data-dir ${this.path} can't be used: ${(e as Error).message}`);
     }
-    const id = randomBytes(4).toString("hex");
-    const { podCidr, serviceCidr, ipv6, clusterDomain, network, etcd, controlPlanes, storageMediaType, featureGates } = wanted;
-    const made = {
-      podCidr,
-      serviceCidr,
-      ...(ipv6 ? { ipv6 } : {}),
-      clusterDomain,
-      ...(wanted.loadBalancers === false ? { loadBalancers: false as const } : {}),
-      nodeName: nodeName({}, 0),
-      ...(network && network.name !== "bridge" ? { network } : {}),
-      ...(etcd ? { etcd } : {}),
-      ...(storageMediaType ? { storageMediaType } : {}),
-      ...(featureGates ? { featureGates } : {}),
-      ...(controlPlanes && controlPlanes > 1 ? { controlPlanes } : {}),
-      ...wanted.settings,
-    };
-    const cluster: ClusterFile = { format: formatOf(made), id, ...made, createdAt: new Date().toISOString(), runDir: runDirOf(id) };
+    const cluster = { ...newIdentity(), ...config };
     this.write(cluster);
     return cluster;
   }
@@ -268,7 +208,7 @@ export class DataDir {
   /** Deletes the cluster. Returns the names of what else lies there: it stays, and with it the directory. */
   async purge(): Promise<string[]> {
     const [names, cluster] = [this.#names(), this.read()];
-    const own = names.filter((name) => OWN.test(name) || this.#isDisposable(name));
+    const own = names.filter((name) => isClusterFile(name) || this.#isDisposable(name));
     // Last what says that there is a cluster, so that a purge that failed can be done again.
     for (const name of own.toSorted((a, b) => Number(a === "cluster.json") - Number(b === "cluster.json")))
       await removeTree(this.file(name));
@@ -281,6 +221,11 @@ export class DataDir {
     if (cluster) removeFromIndex(cluster.id);
     return names.filter((name) => !own.includes(name)).sort();
   }
+}
+
+export function newIdentity(): Pick<ClusterFile, "format" | "id" | "runDir" | "createdAt"> {
+  const id = randomBytes(4).toString("hex");
+  return { format: FORMAT, id, runDir: runDirOf(id), createdAt: new Date().toISOString() };
 }
 
 /** A short folder for sockets, whose paths the kernel limits to 107 bytes. */
@@ -315,3 +260,6 @@ export function socketFolder(choices: readonly string[]): string {
 export function isRunning(cluster: ClusterFile | undefined): cluster is ClusterFile & RunState {
   return cluster?.pid !== undefined && cluster.startTime !== undefined && processStartTime(cluster.pid) === cluster.startTime;
 }
+
+export const alreadyStarting = (dir: DataDir): UsageError =>
+  new UsageError(`another 'kubun up' is starting the cluster in ${dir.path}; ${remedy("status")} shows when it is ready`);

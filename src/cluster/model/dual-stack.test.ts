@@ -24,9 +24,9 @@ test("networks of IPv6 that a cluster can't have are refused, and what is wrong 
     () =>
       checkIPv6({ ...own, ...change }, others);
   expect(check({})).not.toThrow();
-  expect(check({ podCidr: undefined })).toThrow("in both --pod-cidr and --service-cidr");
-  expect(check({ podCidr: "fd00::/72" })).toThrow("--pod-cidr fd00::/72: must be from a /48 to a /64");
-  expect(check({ serviceCidr: "fd00::/48" })).toThrow("--service-cidr fd00::/48: must be from a /64 to a /124");
+  expect(check({ podCidr: undefined })).toThrow("in both networking.podCIDR and networking.serviceCIDR");
+  expect(check({ podCidr: "fd00::/72" })).toThrow("networking.podCIDR fd00::/72: must be from a /48 to a /64");
+  expect(check({ serviceCidr: "fd00::/48" })).toThrow("networking.serviceCIDR fd00::/48: must be from a /64 to a /124");
   expect(check({ serviceCidr: "fd00:10:244:1::/112" })).toThrow("overlap");
   expect(check({}, [{ podCidr: "fd00:10:244:1::/64", serviceCidr: "fd01::/112" }])).toThrow(
     "which another kubun cluster on this machine uses",
@@ -38,7 +38,7 @@ test("each node has a part of the pods' network, and their hosts the last one", 
   expect(nodeV6(own.podCidr, 2)).toEqual({ podCidr: "fd00:10:244:2::/64", address: "fd00:10:244:2::1" });
   expect([hostsV6(own), hostsV6({ podCidr: "fd00::/64" }), hostsV6()]).toEqual(["fd00:10:244:ff::/64", undefined, undefined]);
   expect(() => checkNodesV6({ podCidr: "fd00::/62" }, 3)).not.toThrow();
-  expect(() => checkNodesV6({ podCidr: "fd00::/62" }, 4)).toThrow("--pod-cidr fd00::/62 has no /64 for each of 4 nodes");
+  expect(() => checkNodesV6({ podCidr: "fd00::/62" }, 4)).toThrow("networking.podCIDR fd00::/62 has no /64 for each of 4 nodes");
   expect(() => checkNodesV6({ podCidr: "fd00::/64" }, 1)).not.toThrow();
 });
 

@@ -4,6 +4,7 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import { addressIn, familyOf, formatNetwork, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { checkPair, parseCidr } from "./cidr.ts";
+import { SpecError } from "./spec-error.ts";
 
 /** Both where a cluster has dual stack. */
 export interface NetworksV6 {
@@ -43,7 +44,7 @@ export const rangesOf = (cluster: Ranges, kind: keyof NetworksV6): string[] =>
 export function checkIPv6({ podCidr, serviceCidr }: NetworksV6, others: readonly NetworksV6[]): void {
   if (podCidr === undefined && serviceCidr === undefined) return;
   if (podCidr === undefined || serviceCidr === undefined)
-    throw new UsageError("dual stack needs an IPv6 CIDR in both --pod-cidr and --service-cidr");
+    throw new SpecError("dual stack needs an IPv6 CIDR in both {networking.podCIDR} and {networking.serviceCIDR}");
   checkPair(podCidr, serviceCidr);
   for (const other of others.flatMap((o) => [o.podCidr, o.serviceCidr]))
     for (const own of [podCidr, serviceCidr])
@@ -56,7 +57,9 @@ export function checkNodesV6({ podCidr }: NetworksV6, nodes: number): void {
   if (podCidr === undefined || nodes === 1) return;
   const most = 2 ** (64 - parseNetwork(podCidr).prefix) - 1;
   if (nodes > most)
-    throw new UsageError(`--pod-cidr ${podCidr} has no /64 for each of ${nodes} nodes, and one for their hosts: choose a larger CIDR`);
+    throw new SpecError(
+      `{networking.podCIDR} ${podCidr} has no /64 for each of ${nodes} nodes, and one for their hosts: choose a larger CIDR`,
+    );
 }
 
 /** The n-th node's share of the pods' network, and its own address there. */

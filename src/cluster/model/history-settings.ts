@@ -2,7 +2,8 @@
 import { rmSync } from "node:fs";
 import { type Option, text } from "../../api/options/option.ts";
 import { toBytes } from "../../api/quantity.ts";
-import { type Setting, setting } from "./setting.ts";
+import type { Setting } from "./setting.ts";
+import { clusterSetting } from "./setting.ts";
 
 /** In the directory of each control plane. */
 export const HISTORY_DIR = "history";
@@ -16,7 +17,7 @@ const size: Option<string> = {
   },
 };
 
-export const historySize: Setting<string> = setting("apiServer.historySize", "restart", size);
+export const historySize: Setting<string> = clusterSetting("apiServer.historySize", "restart", size);
 
 /** For the API server. Deletes the history of a cluster that is to have none. */
 export function historyOptions(spec: { historySize?: string }, dir: string | undefined): { dir: string; maxBytes: number } | undefined {

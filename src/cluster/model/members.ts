@@ -2,11 +2,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { lockDirectory } from "../../store/wal/lock.ts";
+import { isPlaneDir } from "./layout.ts";
 import { readableNames } from "./state-dir.ts";
 
 /** The data directory itself, and those of its control plane replicas. */
 export function planeDirs(dataDir: string): string[] {
-  return [dataDir, ...readableNames(dataDir).flatMap((name) => (/^control-plane\d+$/.test(name) ? join(dataDir, name) : []))];
+  return [dataDir, ...readableNames(dataDir).flatMap((name) => (isPlaneDir(name) ? join(dataDir, name) : []))];
 }
 
 export const memberDirs = ({ path }: { path: string }): string[] =>

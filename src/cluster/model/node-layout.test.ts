@@ -28,7 +28,7 @@ test("a host name of 64 characters gives node names that are distinct and valid 
 
 test("each node has a /24 of the pod network, and too small a network is told", () => {
   expect([podCidrOf("10.244.0.0/16", 0), podCidrOf("10.244.0.0/16", 255)]).toEqual(["10.244.0.0/24", "10.244.255.0/24"]);
-  expect(() => podCidrOf("10.244.0.0/23", 2)).toThrow("--pod-cidr 10.244.0.0/23 has no /24 left for node 3");
+  expect(() => podCidrOf("10.244.0.0/23", 2)).toThrow("networking.podCIDR 10.244.0.0/23 has no /24 left for node 3");
 });
 
 test("the data directory tells which nodes there were", () => {

@@ -2,11 +2,13 @@
 // things.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { UsageError } from "../../api/options/usage-error.ts";
 import { addressIn, formatNetwork, nthSubnet, parseNetwork } from "../../api/rules/ip.ts";
 import { MAX_NODE_NAME, nodeNameOf, shortened } from "../../api/rules/node-name.ts";
 import type { ClusterFile } from "./cluster-file.ts";
+import { joinedAddress } from "./cluster-file.ts";
 import { nodeV6 } from "./dual-stack.ts";
+import { isNodeDir } from "./layout.ts";
+import { SpecError } from "./spec-error.ts";
 
 /** The data directory. */
 interface Folder {
@@ -25,7 +27,8 @@ export function nodeName({ nodeName: first = nodeNameOf() }: Pick<ClusterFile, "
 export function podCidrOf(clusterPodCidr: string, index: number): string {
   const all = parseNetwork(clusterPodCidr);
   const bits = all.family === "IPv4" ? 24 : 64;
-  if (index >= 2 ** (bits - all.prefix)) throw new UsageError(`--pod-cidr ${clusterPodCidr} has no /${bits} left for node ${index + 1}`);
+  if (index >= 2 ** (bits - all.prefix))
+    throw new SpecError(`{networking.podCIDR} ${clusterPodCidr} has no /${bits} left for node ${index + 1}`);
   return formatNetwork(nthSubnet(all, bits, index));
 }
 
@@ -39,11 +42,7 @@ export const firstPodCidrs = ({ podCidr, ipv6 }: Pick<ClusterFile, "podCidr" | "
 export const firstNodeIp = (clusterPodCidr: string): string => addressIn(podCidrOf(clusterPodCidr, 0), 1);
 
 /** The first node's InternalIP. */
-export const firstNodeAddress = ({
-  nodeIp,
-  podCidr,
-  joinedControlPlane,
-}: Pick<ClusterFile, "nodeIp" | "podCidr" | "joinedControlPlane">): string => joinedControlPlane?.address ?? nodeIp ?? firstNodeIp(podCidr);
+export const firstNodeAddress = (cluster: ClusterFile): string => joinedAddress(cluster) ?? cluster.nodeIp ?? firstNodeIp(cluster.podCidr);
 
 /** The proxy's table in nftables, and the comment of the cluster's rules in others' tables. */
 export const proxyTable = (clusterId: string) => `kubun-proxy-${clusterId}`;
@@ -85,7 +84,7 @@ export const cniConfDirOf = (home: NodeHome): string => join(home.dir, "cni/net.
 export function nodeHomes(dir: Folder, cluster: Pick<ClusterFile, "id" | "runDir">): NodeHome[] {
   if (!existsSync(dir.path)) return [];
   return readdirSync(dir.path)
-    .flatMap((name) => (/^node\d*$/.test(name) ? [Number(name.slice(4) || 1) - 1] : []))
+    .flatMap((name) => (isNodeDir(name) ? [Number(name.slice(4) || 1) - 1] : []))
     .sort((a, b) => a - b)
     .map((index) => nodeHome(dir, cluster, index));
 }

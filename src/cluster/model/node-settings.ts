@@ -1,13 +1,14 @@
 // What a node is configured with: the cluster's settings, and its own. Both are plain JSON.
 import type * as core from "../../api/gen/core/v1.ts";
-import type { ClusterFile, RunState } from "./cluster-file.ts";
+import type { ClusterFile } from "./cluster-file.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { nodeName } from "./node-layout.ts";
+import type { RuntimeKind } from "./spec.ts";
 
 /** Its own arguments take precedence over those of the cluster. Neither name a configuration file: see `expandNodeArguments`. */
 export interface NodeSettings extends Pick<ClusterFile, "kubeletArgs" | "proxyArgs"> {
   cluster: ClusterSettings;
-  runtime: RunState["runtime"];
+  runtime: RuntimeKind;
   /** The CRI socket of an external runtime. */
   runtimeEndpoint: string;
   labels?: Readonly<Record<string, string>>;

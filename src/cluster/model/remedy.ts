@@ -8,6 +8,7 @@ import { isDeno } from "../../platform/runtime/name.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { shellWord } from "../../platform/shell-word.ts";
 import type { ClusterFile } from "./cluster-file.ts";
+import { roleOf } from "./cluster-file.ts";
 import { namedDir, readableJson, stateDirs } from "./state-dir.ts";
 import { isMachineRoot, sudoUser } from "./user.ts";
 
@@ -94,7 +95,7 @@ export function remedy(command: string | readonly string[], subject: Subject | u
 /** The command that starts a cluster, or this machine's part of one that it joined. */
 export function startRemedy(subject: Subject | undefined = current): string {
   const cluster = subject && storedCluster(subject);
-  return remedy(cluster?.worker || cluster?.joinedControlPlane ? "join --detach" : "up --detach", subject);
+  return remedy(roleOf(cluster) === "first" ? "up --detach" : "join --detach", subject);
 }
 
 /** The command that stops another cluster, which is in the way. */
@@ -103,4 +104,6 @@ export const stopRemedy = (id: string, dataDir: string | undefined): string =>
 
 /** The ways out for a setting that is fixed when a cluster is created. */
 export const recreateRemedy = (subject: Subject | undefined = current): string =>
-  `leave the flag out, choose another --name or --data-dir, or delete the cluster first with ${remedy("down --purge", subject)}`;
+  subject && roleOf(storedCluster(subject)) !== "first"
+    ? `leave the flag out, or run ${remedy("leave", subject)} first`
+    : `leave the flag out, choose another --name or --data-dir, or delete the cluster first with ${remedy("down --purge", subject)}`;

@@ -1,15 +1,22 @@
 // A row of the table of cluster settings. The flag of `up`, the field of a ClusterSpec file, its JSON
-// Schema, the default, and what a later `up` may change all follow from it.
+// Schema, the default, what a later `up` may change, and what a join or a clone carries all follow from it.
 import type { Option } from "../../api/options/option.ts";
 
 export interface Setting<T> extends Option<T> {
   /** Its place in a ClusterSpec file: "apiServer.tlsSANs". */
   readonly field: string;
+  /** "cluster" is the same on all control plane machines, and one that joins gets it. "machine" is each machine's own. */
+  readonly scope: "cluster" | "machine";
   /**
-   * What a later `up` may do. "never": only repeat it. "restart": set another value on a stopped cluster; a
-   * ClusterSpec file without the field resets it. "explicit": the same, but only if the flag or field is given.
+   * What a later start may do. A running cluster accepts only the value that it has.
+   * - "never": repeat the value from the cluster's creation.
+   * - "increase": raise it.
+   * - "explicit": set any value.
+   * - "restart": the same, and a ClusterSpec file without the field resets it.
    */
-  readonly change: "never" | "restart" | "explicit";
+  readonly change: "never" | "increase" | "explicit" | "restart";
+  /** Two clusters cannot share the value, so a clone gets the default. */
+  readonly isExclusive?: true;
   /** JSON Schema of the field, where the type of the default does not imply it. */
   readonly schema?: Readonly<Record<string, unknown>>;
   /** The value as a ClusterSpec file has it, where that differs from the stored one. */
@@ -18,9 +25,15 @@ export interface Setting<T> extends Option<T> {
   readonly isPath?: true;
 }
 
-/** @param option its values are stored as JSON */
-export const setting = <T>(field: string, change: Setting<T>["change"], option: Option<T> & Partial<Setting<T>>): Setting<T> => ({
-  ...option,
-  field,
-  change,
-});
+const inScope =
+  (scope: Setting<unknown>["scope"]) =>
+  <T>(field: string, change: Setting<T>["change"], option: Option<T> & Partial<Setting<T>>): Setting<T> => ({
+    ...option,
+    field,
+    scope,
+    change,
+  });
+
+/** The option's values are stored as JSON. */
+export const clusterSetting = inScope("cluster");
+export const machineSetting = inScope("machine");

@@ -1,8 +1,8 @@
 // What describes a cluster, as opposed to how one process runs it. Flags, --config and the
 // library produce it; cluster.json stores it; control planes, nodes and add-ons read it.
 
-import { type GivenGates, kubernetesVersion } from "../../api/features/option.ts";
-import { bool, list, optionalText } from "../../api/options/option.ts";
+import { kubernetesVersion, planeGates } from "../../api/features/option.ts";
+import { bool, integer, list, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
 import { DEFAULT_VERSION, LATEST_VERSION } from "../../api/version.ts";
@@ -12,78 +12,142 @@ import { registryOptions } from "../../registry/settings.ts";
 import { backupSettings } from "./backup-settings.ts";
 import { bindAddress } from "./bind-address.ts";
 import type { NetworksV6 } from "./dual-stack.ts";
+import { etcdSettings } from "./etcd-settings.ts";
 import { historySize } from "./history-settings.ts";
-import { nodeFlags } from "./node-flags.ts";
-import { setting } from "./setting.ts";
-import { argumentsOf, checkedList, configurationOf, hostName, nodeOrIp } from "./setting-values.ts";
+import { networkSettings } from "./network-settings.ts";
+import { nodeFlags, topologySettings } from "./node-spec.ts";
+import type { Setting } from "./setting.ts";
+import { clusterSetting, machineSetting } from "./setting.ts";
+import { argumentsOf, checkedList, configurationOf, hostName } from "./setting-values.ts";
+import { parseClusterName } from "./state-dir.ts";
+
+export const addonNames = [
+  "dns",
+  "provisioner",
+  "runtime-class",
+  "metrics-endpoints",
+  "role-label",
+  "gateway",
+  "image-sync",
+  "registry",
+  "simulation",
+  "manifests",
+  "backups",
+  "load-balancers",
+  "console",
+] as const;
+
+function addonName(name: string): string {
+  if (!addonNames.some((known) => known === name)) throw new Error(`must be among ${addonNames.join(", ")}`);
+  return name;
+}
 
 /** One row for each setting. The flag is the dashed key, unless the row names one. */
 export const specSettings = {
-  kubernetesVersion: setting("kubernetesVersion", "explicit", {
+  name: machineSetting<string | undefined>("metadata.name", "explicit", {
+    ...optionalText(
+      "NAME",
+      "name of the cluster; keeps its data outside the current directory, and adds the context kubun-NAME to your kubeconfig",
+    ),
+    parse: parseClusterName,
+    isExclusive: true,
+  }),
+  kubernetesVersion: clusterSetting("kubernetesVersion", "increase", {
     ...kubernetesVersion,
     help: `${kubernetesVersion.help}; an existing cluster is upgraded to it, one minor version at a time (default: the cluster's own; for a new one, ${LATEST_VERSION} with --name and ${DEFAULT_VERSION} without)`,
     show: () => "",
   }),
-  bindAddress: setting("apiServer.bindAddress", "explicit", bindAddress),
-  tlsSans: setting("apiServer.tlsSANs", "restart", {
+  featureGates: clusterSetting("featureGates", "restart", {
+    ...planeGates,
+    help: "feature gates for all components, as NAME=true|false pairs (an existing cluster keeps its gates by default)",
+    show: () => "",
+    schema: { type: "object", additionalProperties: { type: "boolean" } },
+  }),
+  ...networkSettings,
+  ...topologySettings,
+  ...etcdSettings,
+  port: clusterSetting("apiServer.port", "explicit", integer("N", 6443, "TCP port of the API server; 0 picks a free port", [0, 65535])),
+  bindAddress: machineSetting("apiServer.bindAddress", "explicit", bindAddress),
+  tlsSans: clusterSetting("apiServer.tlsSANs", "restart", {
     ...checkedList(list("NAME", [], "additional DNS name or IP address in the API server's certificate; may be repeated"), hostName),
     flag: "tls-san",
   }),
-  secretsEncryption: setting(
+  secretsEncryption: clusterSetting(
     "apiServer.secretsEncryption",
     "explicit",
     bool(false, "encrypt Secrets in etcd with a key in DATA-DIR/pki; existing Secrets are rewritten"),
   ),
-  testing: setting(
+  testing: clusterSetting(
     "apiServer.testing",
     "restart",
     bool(false, "let administrators inject faults into API requests and advance the clock; for test clusters only"),
   ),
-  apiServerArgs: setting("apiServer.args", "restart", argumentsOf("apiserver", "the API server", "audit-log-path=audit.log")),
-  controllerManagerArgs: setting(
+  apiServerArgs: clusterSetting("apiServer.args", "restart", argumentsOf("apiserver", "the API server", "audit-log-path=audit.log")),
+  controllerManagerArgs: clusterSetting(
     "controllerManager.args",
     "restart",
     argumentsOf("controller-manager", "the controller manager", "node-monitor-grace-period=20s"),
   ),
-  schedulerArgs: setting("scheduler.args", "restart", argumentsOf("scheduler", "the scheduler", "config=scheduler.yaml")),
-  schedulerConfig: setting("scheduler.config", "restart", configurationOf("KubeSchedulerConfiguration")),
+  schedulerArgs: clusterSetting("scheduler.args", "restart", argumentsOf("scheduler", "the scheduler", "config=scheduler.yaml")),
+  schedulerConfig: clusterSetting("scheduler.config", "restart", configurationOf("KubeSchedulerConfiguration")),
   ...nodeFlags,
-  kubeletConfig: setting("kubelet.config", "restart", configurationOf("KubeletConfiguration")),
-  proxyConfig: setting("proxy.config", "restart", configurationOf("KubeProxyConfiguration")),
-  serviceLoadBalancing: setting("proxy.serviceLoadBalancing", "restart", serviceLoadBalancing),
-  manifests: setting("addons.manifests", "restart", {
+  kubeletConfig: clusterSetting("kubelet.config", "restart", configurationOf("KubeletConfiguration")),
+  proxyConfig: clusterSetting("proxy.config", "restart", configurationOf("KubeProxyConfiguration")),
+  serviceLoadBalancing: clusterSetting("proxy.serviceLoadBalancing", "restart", serviceLoadBalancing),
+  manifests: machineSetting("addons.manifests", "restart", {
     ...optionalText("DIR", "directory of YAML and JSON manifests that are applied at the start and whenever they change"),
     isPath: true,
+    isExclusive: true,
   }),
-  registry: setting("registry.enabled", "restart", registryOptions.registry),
-  registryPort: setting("registry.port", "restart", registryOptions.registryPort),
-  loadBalancerAddress: setting("networking.loadBalancerAddress", "restart", {
-    ...optionalText(
-      "node|IP",
-      "also give LoadBalancer Services this machine's address, as k3s does, so that other machines reach them (default: only an address of their own)",
-    ),
-    parse: nodeOrIp,
+  disable: clusterSetting("addons.disable", "restart", {
+    ...checkedList(list("ADDON", [], `add-on that does not run (${addonNames.join(", ")}); may be repeated`), addonName),
+    schema: { type: "array", items: { enum: addonNames } },
   }),
-  wireguard: setting(
-    "networking.wireguard",
-    "explicit",
-    bool(false, "encrypt traffic between the pods of different nodes with WireGuard; needs --network flannel or calico"),
-  ),
-  gatewayApi: setting("gateway.installCRDs", "restart", gatewayOptions.gatewayApi),
-  ingressAddress: setting("gateway.addresses", "restart", gatewayOptions.ingressAddress),
-  ingressHttpPort: setting("gateway.httpPort", "restart", gatewayOptions.ingressHttpPort),
-  ingressHttpsPort: setting("gateway.httpsPort", "restart", gatewayOptions.ingressHttpsPort),
-  ingressAccessLog: setting("gateway.accessLog", "restart", gatewayOptions.ingressAccessLog),
-  ingressIgnoreRestrictions: setting("gateway.ignoreRestrictions", "restart", gatewayOptions.ingressIgnoreRestrictions),
-  ingressTrustedProxies: setting("gateway.trustedProxies", "restart", gatewayOptions.ingressTrustedProxies),
-  ingressMaxHeaderBytes: setting("gateway.maxHeaderBytes", "restart", gatewayOptions.ingressMaxHeaderBytes),
-  ingressClientTimeout: setting("gateway.clientTimeoutSeconds", "restart", gatewayOptions.ingressClientTimeout),
+  registry: clusterSetting("registry.enabled", "restart", registryOptions.registry),
+  registryPort: clusterSetting("registry.port", "restart", { ...registryOptions.registryPort, isExclusive: true }),
+  gatewayApi: clusterSetting("gateway.installCRDs", "restart", gatewayOptions.gatewayApi),
+  ingressAddress: clusterSetting("gateway.addresses", "restart", gatewayOptions.ingressAddress),
+  ingressHttpPort: clusterSetting("gateway.httpPort", "restart", gatewayOptions.ingressHttpPort),
+  ingressHttpsPort: clusterSetting("gateway.httpsPort", "restart", gatewayOptions.ingressHttpsPort),
+  ingressAccessLog: clusterSetting("gateway.accessLog", "restart", gatewayOptions.ingressAccessLog),
+  ingressIgnoreRestrictions: clusterSetting("gateway.ignoreRestrictions", "restart", gatewayOptions.ingressIgnoreRestrictions),
+  ingressTrustedProxies: clusterSetting("gateway.trustedProxies", "restart", gatewayOptions.ingressTrustedProxies),
+  ingressMaxHeaderBytes: clusterSetting("gateway.maxHeaderBytes", "restart", gatewayOptions.ingressMaxHeaderBytes),
+  ingressClientTimeout: clusterSetting("gateway.clientTimeoutSeconds", "restart", gatewayOptions.ingressClientTimeout),
   ...backupSettings,
   historySize,
 };
 
-/** An absent setting has its default, which `withDefaults(specSettings, spec)` fills in. */
-export type SpecSettings = Partial<Settings<typeof specSettings>>;
+export type SettingKey = keyof typeof specSettings;
+
+export const settingRows = Object.entries(specSettings) as readonly [SettingKey, Setting<unknown>][];
+
+/** For the template of a SpecError. */
+export const fieldOf = (key: SettingKey): string => `{${specSettings[key].field}}`;
+
+/**
+ * Values by row: what flags, a file or the library ask for. A start keeps the cluster's value
+ * for a row that is absent, and resets one that is present and undefined.
+ */
+export type SpecValues = Partial<Settings<typeof specSettings>>;
+
+/** Rows that are stored together with others: see spec-values.ts. */
+type Grouped =
+  | "podCidr"
+  | "serviceCidr"
+  | "ipv6Only"
+  | "network"
+  | "flannelBackend"
+  | "runtime"
+  | "controlPlaneOnly"
+  | "containerRuntimeEndpoint"
+  | `etcd${string}`;
+
+/** An absent setting has its row's default. */
+export type SpecSettings = Omit<SpecValues, Grouped>;
+
+/** "none" without a node. */
+export type RuntimeKind = "embedded" | "containerd" | "external" | "none";
 
 export type NetworkChoice = { name: "bridge" | "calico" | "none" } | { name: "flannel"; backend: "vxlan" | "host-gw" | "udp" };
 
@@ -97,7 +161,7 @@ export interface EtcdSettings {
   prefix: string;
 }
 
-/** The fields beside the table's rows are those that several flags, or the machine, decide together. */
+/** Every row, as cluster.json stores it and as components read it. */
 export interface ClusterSpec extends SpecSettings {
   /** This and `serviceCidr` are IPv6 in an IPv6-only cluster, and IPv4 in all others. */
   podCidr: string;
@@ -105,26 +169,22 @@ export interface ClusterSpec extends SpecSettings {
   /** With dual stack. */
   ipv6?: NetworksV6;
   clusterDomain: string;
-  /** False where another controller gives Services of type LoadBalancer their addresses. */
-  loadBalancers?: false;
   /** How pods of different nodes reach each other. A bridge where absent. */
   network?: NetworkChoice;
-  /** Absent or 0 to follow the machine's uplink. */
-  mtu?: number;
-  /** 1 where absent; can grow. */
-  controlPlanes?: number;
+  runtime?: RuntimeKind;
+  /** The first node's CRI socket. A start fills it in, unless the runtime is external. */
+  runtimeEndpoint?: string;
   /** Absent for the built-in etcd. */
   etcd?: EtcdSettings;
-  /** Of the keys in the built-in etcd, if they were restored from an external one that had its own. */
+  /** Of the keys in the built-in etcd, where it is not the default. */
   storePrefix?: string;
-  storageMediaType?: StorageMediaType;
-  /** Features that are on or off against their default. */
-  featureGates?: GivenGates;
   /** The name of the key in ENCRYPTION_FILE, from the first start with `secretsEncryption` on. */
   encryptionKey?: string;
-  /** Names of add-ons that do not run. */
-  disable?: readonly string[];
 }
+
+/** A spec that a start can use as it is. */
+export type ResolvedSpec = ClusterSpec &
+  Required<Pick<ClusterSpec, "runtime" | "port" | "nodes" | "simulatedNodes" | "controlPlanes" | "nodeName">>;
 
 /** Whether the add-on runs in this cluster. */
 export const isEnabled = ({ disable = [], loadBalancers }: Pick<ClusterSpec, "disable" | "loadBalancers">, addon: string): boolean =>

@@ -4,6 +4,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { isMachineRoot, isRoot } from "./owner.ts";
 import { commandLine, currentSubject, runsAsRoot, selectorOf, storedCluster } from "./remedy.ts";
+import { SpecError } from "./spec-error.ts";
 import { nameLength, typedWords } from "./typed-words.ts";
 
 /** What the user typed, with the cluster that it was taken to mean. */
@@ -23,8 +24,8 @@ export const isUsersCluster = (cluster: ClusterFile | undefined): boolean =>
 export function needsRoot(reason: string): UsageError {
   const subject = currentSubject();
   if (typedWords()[0] === "up" && subject && isUsersCluster(storedCluster(subject)))
-    return new UsageError(`${reason}. This cluster was created without root, and stays so: use sudo with another --name`);
-  return new UsageError(`${reason}. Run:\n  ${sudoCommand()}`);
+    return new SpecError(`${reason}. This cluster was created without root, and stays so: use sudo with another --name`);
+  return new SpecError(`${reason}. Run:\n  ${sudoCommand()}`);
 }
 
 /** Throws UsageError if root runs the cluster and this user is not root. Its owner can read it, but not start or stop it. */

@@ -1,11 +1,12 @@
 // The rules for changing a cluster's Kubernetes version (Kubernetes' version skew policy).
 import { UsageError } from "../../api/options/usage-error.ts";
-import { DEFAULT_VERSION, isKubernetesVersion, type KubernetesVersion, kubernetesVersions, minorOf } from "../../api/version.ts";
+import { isKubernetesVersion, type KubernetesVersion, kubernetesVersions, minorOf, UNRECORDED_VERSION } from "../../api/version.ts";
 import type { ClusterSpec } from "./spec.ts";
+import { SpecError } from "./spec-error.ts";
 
 type Versioned = Pick<ClusterSpec, "kubernetesVersion">;
 
-export const versionOf = (cluster: Versioned | undefined): KubernetesVersion => cluster?.kubernetesVersion ?? DEFAULT_VERSION;
+export const versionOf = (cluster: Versioned | undefined): KubernetesVersion => cluster?.kubernetesVersion ?? UNRECORDED_VERSION;
 
 /** Whether a kubun from before the choice of versions would mistake it for a cluster of its own version. */
 export const needsVersionedFormat = (cluster: Versioned): boolean => versionOf(cluster) !== "1.35";
@@ -29,7 +30,7 @@ export type PeerVersions = ReadonlyMap<string, string>;
 /** Throws a UsageError unless `to` is `from` or the version after it, and no other API server is older than `from`. */
 export function checkUpgrade(from: KubernetesVersion, to: KubernetesVersion, peers: PeerVersions): void {
   if (to === from) return;
-  const refuse = (why: string) => new UsageError(`--kubernetes-version ${to}: ${why}`);
+  const refuse = (why: string) => new SpecError(`{kubernetesVersion} ${to}: ${why}`);
   if (minorOf(to) < minorOf(from))
     throw refuse(`the cluster has ${from} and cannot be downgraded: restore a backup from before its upgrade, or create another cluster`);
   if (to !== next(from))

@@ -8,15 +8,16 @@ import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.
 import { programsDir } from "../../runtime/containerd/programs.ts";
 import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
 import { runtimeOptions } from "../../runtime/settings.ts";
-import type { ClusterFile, RunState } from "../model/cluster-file.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
 import type { NodeHome } from "../model/node-layout.ts";
+import type { RuntimeKind } from "../model/spec.ts";
 import { installedPlugins } from "./paths.ts";
 
 /** Where distributions put containerd's socket. */
 export const CONTAINERD_SOCKET = "/run/containerd/containerd.sock";
 
 export interface NodeRuntime {
-  kind: RunState["runtime"];
+  kind: RuntimeKind;
   /** Path of the CRI socket. */
   endpoint: string;
   /** The runtime where it runs in this process. */
@@ -49,7 +50,7 @@ export const runtimeSocket = (cluster: Pick<ClusterFile, "runtime">, home: Pick<
   cluster.runtime === "containerd" ? containerdPaths(home).socket : embeddedPaths(home).socketPath;
 
 /** What of a node its runtime is made of. */
-export type RuntimeSpec = NodeHome & { clusterId: string; cniConfDir: string; runtime: RunState["runtime"]; externalEndpoint: string };
+export type RuntimeSpec = NodeHome & { clusterId: string; cniConfDir: string; runtime: RuntimeKind; externalEndpoint: string };
 
 /**
  * @param cniPrograms plugins that run in the runtime's process, where that is this one

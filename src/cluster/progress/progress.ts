@@ -44,7 +44,7 @@ export type DetachedMessage =
   | { type: "problem"; text: string }
   | { type: "ready"; server: string; kubeconfig: string; rows?: ComponentStatus[] | undefined }
   /** `again`: what it waited for may come yet, so that another start may do. */
-  | { type: "failed"; message: string; usage: boolean; again?: boolean };
+  | { type: "failed"; message: string; usage: boolean; template?: string | undefined; again?: boolean };
 
 export class DetachedProgress extends Progress {
   step(step: StepEvent): void {

@@ -2,10 +2,10 @@
 
 import { statSync } from "node:fs";
 import { featuresOf } from "../../api/features/gates.ts";
-import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { naming } from "../components/model/arguments.ts";
 import { type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
 import { missingInputs } from "./files.ts";
 
 /** Returns warnings. Throws a UsageError that names the argument. */
@@ -34,5 +34,5 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
 
 function checkAuditLog(path: string | undefined): void {
   if (path && statSync(path, { throwIfNoEntry: false })?.isDirectory())
-    throw new UsageError(`--apiserver-arg: --audit-log-path=${path} is a directory: name a file in it`);
+    throw new SpecError(`{apiServer.args}: --audit-log-path=${path} is a directory: name a file in it`);
 }

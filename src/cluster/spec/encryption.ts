@@ -7,6 +7,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { readJson, readText, writeDurable } from "../../platform/files.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type ClusterSpec, ENCRYPTION_ARGUMENT, ENCRYPTION_FILE, ownEncryptionConfig } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
 
 /** Exists while Secrets may still be stored the way they were before the last change. */
 const PENDING = "pki/encryption.pending";
@@ -32,19 +33,21 @@ function hasKey(dir: DataDir, name: string): boolean {
 /** Throws a UsageError for a start after which stored Secrets could not be read. */
 export function checkEncryption(spec: Partial<ClusterSpec>, stored: ClusterSpec | undefined, dir: DataDir): void {
   if (ownEncryptionConfig(spec) && (spec.secretsEncryption || spec.encryptionKey))
-    throw new UsageError(
-      `--apiserver-arg: ${ENCRYPTION_ARGUMENT} can't be used in a cluster that has, or has had, --secrets-encryption, whose key is in ${dir.file(ENCRYPTION_FILE)}`,
+    throw new SpecError(
+      `{apiServer.args}: ${ENCRYPTION_ARGUMENT} can't be used in a cluster that has, or has had, {apiServer.secretsEncryption}, whose key is in ${dir.file(ENCRYPTION_FILE)}`,
     );
   if (ownEncryptionConfig(stored) && ownEncryptionConfig(spec) === undefined)
-    throw new UsageError(
-      `--apiserver-arg: the cluster encrypts with ${ENCRYPTION_ARGUMENT}=${ownEncryptionConfig(stored)}, and can't read those objects without it: repeat that argument, or give ${ENCRYPTION_ARGUMENT}= once they are all decrypted`,
+    throw new SpecError(
+      `{apiServer.args}: the cluster encrypts with ${ENCRYPTION_ARGUMENT}=${ownEncryptionConfig(stored)}, and can't read those objects without it: repeat that argument, or give ${ENCRYPTION_ARGUMENT}= once they are all decrypted`,
     );
   if (spec.encryptionKey && !hasKey(dir, spec.encryptionKey))
     throw new UsageError(
       `${dir.file(ENCRYPTION_FILE)} is missing or damaged, and Secrets can't be read without its key ${spec.encryptionKey}: restore the file from a backup`,
     );
   if (spec.secretsEncryption && !spec.encryptionKey && stored && existsSync(dir.file("membership.json")))
-    throw new UsageError("--secrets-encryption: the other control plane machines would not have the key: switch it on before they join");
+    throw new SpecError(
+      "{apiServer.secretsEncryption}: the other control plane machines would not have the key: switch it on before they join",
+    );
 }
 
 /** Writes the EncryptionConfiguration, before anything is encrypted with it. Returns the name of its key, if there is one. */

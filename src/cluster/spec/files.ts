@@ -4,9 +4,8 @@ import { basename, join, resolve } from "node:path";
 import { writeDurable } from "../../platform/files.ts";
 import type { ComponentFlags } from "../components/model/arguments.ts";
 import { COPIES, copyOf, mapPaths, type PathUse } from "../components/model/paths.ts";
-import type { SettingTable } from "../model/setting-changes.ts";
-import type { ClusterSpec } from "../model/spec.ts";
-import { settingRows } from "./table.ts";
+import type { ClusterSpec, SettingKey, SpecSettings } from "../model/spec.ts";
+import { specSettings } from "../model/spec.ts";
 
 const components: Readonly<Record<string, () => Promise<ComponentFlags>>> = {
   apiServerArgs: async () => (await import("../components/apiserver/flags.ts")).apiServerFlags,
@@ -17,9 +16,9 @@ const components: Readonly<Record<string, () => Promise<ComponentFlags>>> = {
 };
 
 /** The settings with each path replaced. A row's own path counts as an "output": it is not copied. */
-export async function mapSpecPaths<S extends Partial<ClusterSpec>>(spec: S, replace: (path: string, use: PathUse) => string): Promise<S> {
+export async function mapSpecPaths<S extends SpecSettings>(spec: S, replace: (path: string, use: PathUse) => string): Promise<S> {
   const entries = Object.entries(spec).map(async ([key, value]: [string, unknown]) => {
-    if ((settingRows as SettingTable)[key]?.isPath && value) return [key, replace(value as string, "output")];
+    if (specSettings[key as SettingKey]?.isPath && value) return [key, replace(value as string, "output")];
     const load = components[key];
     return [key, load && Array.isArray(value) && value.length > 0 ? mapPaths(await load(), value, replace) : value];
   });

@@ -4,6 +4,7 @@ import type { Component } from "../../platform/component.ts";
 import type { PlaneContext } from "../addons/addon.ts";
 import { addons } from "../addons/table.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
+import { roleOf } from "../model/cluster-file.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import { isEnabled } from "../model/spec.ts";
 import { runtimeSocket } from "../node/runtime.ts";
@@ -13,35 +14,22 @@ import { setupSteps } from "./setup-step.ts";
 import type { Start } from "./start.ts";
 
 export function addonContext(start: Start, { nodeIp }: Machine, plane: ControlPlane, hostPorts?: HostPorts): PlaneContext {
-  const { options, dir, cluster, runtime, renewal, progress } = start;
+  const { dir, cluster, progress } = start;
+  const { runtime } = cluster;
   const adopt = (component: Component): void => {
     start.group.adopt(component);
     start.shown.push(component);
   };
   const keep = (component: Component): void => start.group.adopt(component);
-  const socket = runtime === "embedded" || runtime === "containerd" ? runtimeSocket(start, nodeHome(dir, cluster, 0)) : undefined;
+  const socket = runtime === "embedded" || runtime === "containerd" ? runtimeSocket(cluster, nodeHome(dir, cluster, 0)) : undefined;
   const api = plane.transport("system:kubun", "system:masters");
-  return {
-    options,
-    dir,
-    cluster,
-    plane,
-    api,
-    nodeIp,
-    hostPorts,
-    runtimeSocket: socket,
-    renewal,
-    progress,
-    adopt,
-    keep,
-    setup: setupSteps(progress, adopt),
-  };
+  return { ...start, plane, api, nodeIp, hostPorts, runtimeSocket: socket, adopt, keep, setup: setupSteps(progress, adopt) };
 }
 
 /** Starts the enabled add-ons of a phase side by side. After the nodes, removes what disabled ones left in the API. */
 export async function startAddons(phase: "withControlPlane" | "afterNodes", context: PlaneContext): Promise<void> {
-  const starts = Object.entries(addons).map(([name, { [phase]: start, uninstall }]) => {
-    if (isEnabled(context.cluster, name)) return start?.(context);
+  const starts = Object.entries(addons).map(([name, { [phase]: start, uninstall, roles }]) => {
+    if (isEnabled(context.cluster, name)) return roles?.includes(roleOf(context.cluster)) === false ? undefined : start?.(context);
     return phase === "afterNodes" && uninstall ? context.setup(`${name}-removal`, () => uninstall(context.api)) : undefined;
   });
   await Promise.all(starts);

@@ -5,24 +5,23 @@ import { startControlPlanes } from "../control-plane/several.ts";
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { boundAddress, isWildcard, LOCAL, listenHosts } from "../model/bind-address.ts";
+import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import type { Machine } from "./machine.ts";
 import type { Start } from "./start.ts";
 
 export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Machine): Promise<ControlPlane> {
-  const { options, dir, cluster, runtime, renewal, progress } = start;
-  const several = options.controlPlanes > 1;
+  const { cluster } = start;
+  const several = cluster.controlPlanes > 1;
   // Replicas are hosts that have to reach each other.
   if (several) await firewall;
   // The first is the one that pods are given, and stays.
   const family = familyOf(cluster.podCidr);
   const ips = [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
   const links = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
-  const listen = listenHosts(cluster, runtime !== "none", links);
-  const address = cluster.joinedControlPlane?.address ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
+  const listen = listenHosts(cluster, cluster.runtime !== "none", links);
+  const address = joinedAddress(cluster) ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
   const starting =
-    several && hosts
-      ? startControlPlanes(options, dir, cluster, hosts, { ips, listen, address }, renewal, progress)
-      : startControlPlane(options, dir, cluster, { ips, listen, address }, renewal, progress);
+    several && hosts ? startControlPlanes(start, hosts, { ips, listen, address }) : startControlPlane(start, { ips, listen, address });
   const plane = await starting;
   start.group.adopt(...plane.components);
   start.shown.push(...plane.components);
@@ -41,5 +40,5 @@ export async function admitPeers({ cluster, group, progress }: Start, { machine 
   if (!machine) return;
   // Once more, so that its DNS server is withdrawn before anything stops.
   group.adopt(machine);
-  await (cluster.joinedControlPlane ? progress.run("control plane membership", () => machine.start()) : machine.start());
+  await (roleOf(cluster) === "control-plane" ? progress.run("control plane membership", () => machine.start()) : machine.start());
 }

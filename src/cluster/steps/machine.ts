@@ -8,11 +8,11 @@ import { hostBridge, makeHosts } from "../hosts/namespaces.ts";
 import { type BridgedNode, makeBridge } from "../machine/bridge.ts";
 import { firewallKeeper, prepareForPods } from "../machine/prepare.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
-import { firstNodeIp, firstPodCidrs, type NodeHome, nodeHomes } from "../model/node-layout.ts";
-import { removeNodes } from "../node/removal.ts";
+import { firstNodeIp, firstPodCidrs } from "../model/node-layout.ts";
 import type { Start } from "./start.ts";
 
 export interface Machine {
@@ -22,8 +22,6 @@ export interface Machine {
   nodeIp: string | undefined;
   /** The network of the namespaces of worker nodes and control plane replicas, if there is one. */
   hosts: HostNetwork | undefined;
-  /** Nodes that this start removed from the machine, and that the API still has. */
-  removed: readonly NodeHome[];
   /** On a machine that joined: the settings that the first machine published, once `prepareNodes` has read them. */
   published?: ClusterSettings | undefined;
   /** Resolves when the machine's firewall lets the cluster's links through. */
@@ -33,33 +31,23 @@ export interface Machine {
 const firstNode = (cluster: ClusterFile): BridgedNode => ({ address: firstNodeIp(cluster.podCidr), podCidrs: firstPodCidrs(cluster) });
 
 export async function prepareMachine(start: Start): Promise<Machine> {
-  const { options, cluster, runtime } = start;
-  const network = runtime === "none" ? undefined : await podNetwork(cluster);
+  const { cluster } = start;
+  const network = cluster.runtime === "none" ? undefined : await podNetwork(cluster);
   if (network) await prepareForPods(start.dir, cluster, network, start.progress);
   // The node makes its own bridge there, once the cluster has assigned its pod CIDR.
-  if (cluster.joinedControlPlane)
-    return { network, nodeIp: cluster.joinedControlPlane.address, hosts: undefined, removed: [], firewall: undefined };
-  // A control plane alone leaves the nodes as they are.
-  const removed = network ? await removeSurplusNodes(start) : [];
+  if (roleOf(cluster) === "control-plane") return { network, nodeIp: joinedAddress(cluster), hosts: undefined, firewall: undefined };
   const nodeIp = network && firstNodeIp(cluster.podCidr);
   // A network's daemon needs the link to other nodes before there are any.
   const linked = network !== undefined && cluster.network !== undefined;
   const hosts =
-    linked || (network && options.nodes > 1) || options.controlPlanes > 1
+    linked || (network && cluster.nodes > 1) || cluster.controlPlanes > 1
       ? hostNetwork(hostCidrOf(cluster), hostsV6(cluster.ipv6))
       : undefined;
   if (nodeIp) await makeBridge(cluster, firstNode(cluster));
   // The API server may listen on its address.
   if (hosts) await makeHosts(cluster, hosts, []);
   const links = [...(network ? [bridgeName(cluster.id), ...network.links(cluster.id)] : []), ...(hosts ? [hostBridge(cluster.id)] : [])];
-  return { network, nodeIp, hosts, removed, firewall: links.length > 0 ? openFirewall(start, network, links) : undefined };
-}
-
-async function removeSurplusNodes({ options, dir, cluster, progress }: Start): Promise<NodeHome[]> {
-  const surplus = nodeHomes(dir, cluster).filter(({ index }) => index >= options.nodes);
-  if (surplus.length === 0) return [];
-  await progress.run("removing nodes", () => removeNodes(dir, cluster, surplus));
-  return surplus;
+  return { network, nodeIp, hosts, firewall: links.length > 0 ? openFirewall(start, network, links) : undefined };
 }
 
 /** Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports what it can't do. */

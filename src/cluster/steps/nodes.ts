@@ -5,16 +5,18 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { nodes } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
 import { readRecords } from "../control-plane/machines/records.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
+import { roleOf } from "../model/cluster-file.ts";
 import { type ClusterSettings, machinesProblem } from "../model/cluster-settings.ts";
-import { labelsAndTaints } from "../model/node-flags.ts";
-import { firstNodeAddress, nodeHome, nodeName } from "../model/node-layout.ts";
+import { firstNodeAddress, nodeHome, nodeHomes, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
+import { labelsAndTaints } from "../model/node-spec.ts";
 import { certificateSpecs } from "../node/credentials.ts";
 import { NodeProcesses } from "../node/processes.ts";
-import { forgetNodes } from "../node/removal.ts";
-import { CONTAINERD_SOCKET, runtimeSocket } from "../node/runtime.ts";
+import { forgetNodes, removeNodes } from "../node/removal.ts";
+import { runtimeSocket } from "../node/runtime.ts";
 import { fetchSettings, publishSettings } from "../tokens/published.ts";
 import type { Machine } from "./machine.ts";
 import type { Setup } from "./setup-step.ts";
@@ -23,10 +25,11 @@ import type { Start } from "./start.ts";
 /** Writes what the API must have, and deletes what it must not have, before nodes start. */
 export async function prepareNodes(start: Start, machine: Machine, plane: ControlPlane, setup: Setup): Promise<void> {
   const { cluster } = start;
-  const { network, removed, firewall } = machine;
+  const { network, firewall } = machine;
   const api = plane.transport("system:kubun", "system:masters");
-  if (removed.length > 0) await setup("node-removal", () => forgetNodes(api, cluster, removed));
-  if (cluster.joinedControlPlane) {
+  // A control plane alone leaves the nodes as they are.
+  if (network) await removeSurplusNodes(start, api, setup);
+  if (roleOf(cluster) === "control-plane") {
     machine.published = await fetchSettings(api);
     // The settings are the first machine's to publish, for as long as it belongs to the cluster.
     if ((await readRecords(api)).has(machine.published.firstNode)) return;
@@ -45,6 +48,14 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
   );
 }
 
+/** Not before the API server has started with the new spec, since their data is deleted. */
+async function removeSurplusNodes({ dir, cluster, progress }: Start, api: ApiTransport, setup: Setup): Promise<void> {
+  const surplus = nodeHomes(dir, cluster).filter(({ index }) => index >= cluster.nodes);
+  if (surplus.length === 0) return;
+  await progress.run("removing nodes", () => removeNodes(dir, cluster, surplus));
+  await setup("node-removal", () => forgetNodes(api, cluster, surplus));
+}
+
 /** What describes the machine on which the cluster was created, and has to be the same on all nodes. */
 const originOf = ({ clusterId, firstNode, hostCidr, hasNamespaces }: ClusterSettings) => ({
   clusterId,
@@ -53,11 +64,11 @@ const originOf = ({ clusterId, firstNode, hostCidr, hasNamespaces }: ClusterSett
   hasNamespaces,
 });
 
-const nodeSettingsOf = ({ options, cluster, runtime, nodeArguments }: Start, { hosts, published }: Machine): NodeSettings => ({
-  cluster: { ...clusterSettings({ ...cluster, ...nodeArguments }, hosts?.cidr, options.nodes), ...(published && originOf(published)) },
+const nodeSettingsOf = ({ cluster, nodeArguments }: Start, { hosts, published }: Machine): NodeSettings => ({
+  cluster: { ...clusterSettings({ ...cluster, ...nodeArguments }, hosts?.cidr, cluster.nodes), ...(published && originOf(published)) },
   ...labelsAndTaints(cluster),
-  runtime,
-  runtimeEndpoint: options.containerRuntimeEndpoint,
+  runtime: cluster.runtime,
+  runtimeEndpoint: cluster.runtime === "external" ? cluster.runtimeEndpoint! : "",
 });
 
 /** They are stopped with the cluster, and not started yet. */
@@ -67,7 +78,7 @@ function nodeProcesses(start: Start, machine: Machine, plane: ControlPlane, inde
     settings: nodeSettingsOf(start, machine),
     server: plane.server,
     api: plane.transport("system:kubun", "system:masters"),
-    verbosity: start.options.verbosity,
+    verbosity: start.verbosity,
   });
   start.group.adopt(processes);
   return processes;
@@ -86,17 +97,18 @@ export async function startFirstNode(start: Start, machine: Machine, plane: Cont
 }
 
 /** The CRI socket of the first node. */
-export function runtimeEndpointOf({ options, dir, cluster, runtime }: Start): string {
+export function runtimeEndpointOf({ dir, cluster }: Start): string {
+  const { runtime } = cluster;
   if (runtime === "none") return "";
-  if (runtime === "external") return options.containerRuntimeEndpoint || CONTAINERD_SOCKET;
+  if (runtime === "external") return cluster.runtimeEndpoint!;
   return runtimeSocket({ runtime }, nodeHome(dir, cluster, 0));
 }
 
 /** Resolves when they are Ready. Undefined if there are none. */
 export async function startWorkerNodes(start: Start, machine: Machine, plane: ControlPlane): Promise<NodeProcesses | undefined> {
-  const { options, cluster, runtime, progress } = start;
-  if (options.nodes === 1 || runtime === "none") return undefined;
-  const indexes = Array.from({ length: options.nodes - 1 }, (_, i) => i + 1);
+  const { cluster, progress } = start;
+  if (cluster.nodes === 1 || cluster.runtime === "none") return undefined;
+  const indexes = Array.from({ length: cluster.nodes - 1 }, (_, i) => i + 1);
   const workers = nodeProcesses(start, machine, plane, indexes);
   start.shown.push(workers);
   await progress.run("worker nodes", () => workers.start());

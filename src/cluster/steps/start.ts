@@ -4,56 +4,56 @@ import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { Renewal } from "../certificates/renewal.ts";
 import type { NodeArguments } from "../components/node.ts";
-import { planeDir } from "../control-plane/several.ts";
-import { markGrowing } from "../control-plane/store-growth.ts";
+import type { PlaneStart } from "../control-plane/single.ts";
 import { noteKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { nodeAddress } from "../machine/address.ts";
-import { withMtu } from "../machine/mtu.ts";
-import { tellNeighbours } from "../machine/neighbours.ts";
+import { prepareLinkMtu } from "../machine/mtu.ts";
+import { claimNetworks } from "../machine/neighbours.ts";
 import { uplinkWith } from "../machine/uplink.ts";
-import type { ClusterFile, RunState } from "../model/cluster-file.ts";
-import { DataDir, processStartTime } from "../model/data-dir.ts";
-import { chooseRuntime } from "../model/kept-settings.ts";
-import type { UpOptions } from "../model/up-options.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { joinedAddress } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import type { ResolvedSpec } from "../model/spec.ts";
+import { hasNodeArguments } from "../model/spec.ts";
+import { withSpec } from "../model/spec-values.ts";
 import type { Progress } from "../progress/progress.ts";
-import { nodeArgumentsOf, prepareSpec } from "./spec.ts";
+import { prepareEncryption } from "../spec/encryption.ts";
+import { beginRun, saveSpec } from "../spec/save.ts";
 
-export interface Start {
-  options: UpOptions;
-  dir: DataDir;
-  cluster: ClusterFile;
-  runtime: RunState["runtime"];
+/** What a command hands to the main process, as JSON if that is another process. */
+export interface StartPlan {
+  spec: ResolvedSpec;
+  /** The file that gets the admin kubeconfig. */
+  kubeconfig: string;
+  verbosity: number;
+}
+
+export interface Start extends PlaneStart {
   /** As nodes get them: see `expandNodeArguments`. */
   nodeArguments: NodeArguments;
-  progress: Progress;
-  renewal: Renewal;
   /** Everything that has to be stopped. */
   group: ComponentGroup;
   /** The members of `group` that `status` shows without a node's name. */
   shown: Component[];
 }
 
-const thisProcess = () => ({ pid: process.pid, startTime: processStartTime(process.pid)! });
-
-export async function beginStart(wanted: UpOptions, given: ReadonlySet<string>, progress: Progress): Promise<Start> {
-  const dir = new DataDir(wanted.dataDir);
-  const before = dir.read()?.controlPlanes ?? 1;
-  const opened = await prepareSpec(noteKubeconfig(dir.open(wanted, given), wanted.kubeconfig), dir);
-  const cluster = await withMtu(dir, await withJoinedAddress(opened), wanted, given);
-  const nodes = given.has("nodes") ? wanted.nodes : (cluster.nodes ?? wanted.nodes);
-  const options = { ...wanted, nodes, controlPlanes: cluster.controlPlanes ?? 1 };
-  if (options.controlPlanes > before && !cluster.etcd) {
-    markGrowing(dir, planeDir(0));
-  }
-  // Before the first component starts, so that `down` finds everything after a crash.
-  dir.write({ ...cluster, ...thisProcess() });
-  const runtime = options.controlPlaneOnly ? "none" : chooseRuntime(options);
-  const nodeArguments = await nodeArgumentsOf(cluster, dir);
+export async function beginStart(dir: DataDir, previous: ClusterFile, { spec, ...plan }: StartPlan, progress: Progress): Promise<Start> {
+  const wanted = withSpec(previous, spec);
+  // The command has printed the warnings already.
+  const nodeArguments = hasNodeArguments(spec)
+    ? await (await import("../components/node.ts")).expandNodeArguments(spec, dir.path, () => {})
+    : {};
+  const cluster = beginRun(dir, wanted, {
+    encryptionKey: prepareEncryption(spec, dir),
+    kubeconfigs: noteKubeconfig(previous, plan.kubeconfig).kubeconfigs,
+    linkMtu: await prepareLinkMtu(dir, wanted),
+    joinedControlPlane: await currentAddress(wanted),
+  });
   return {
-    options,
+    ...plan,
     dir,
     cluster,
-    runtime,
+    previous,
     nodeArguments,
     progress,
     renewal: new Renewal(),
@@ -63,33 +63,16 @@ export async function beginStart(wanted: UpOptions, given: ReadonlySet<string>, 
 }
 
 /** A machine that joined may have another address than at its last start. */
-async function withJoinedAddress(cluster: ClusterFile): Promise<ClusterFile> {
-  if (!cluster.joinedControlPlane) return cluster;
-  const before = cluster.joinedControlPlane.address;
-  const address = cluster.nodeIp ?? ((await uplinkWith(before)) ? before : (nodeAddress() ?? before));
-  return { ...cluster, joinedControlPlane: { address } };
+async function currentAddress(cluster: ClusterFile): Promise<{ address: string } | undefined> {
+  const before = joinedAddress(cluster);
+  return before === undefined
+    ? undefined
+    : { address: cluster.nodeIp ?? ((await uplinkWith(before)) ? before : (nodeAddress() ?? before)) };
 }
 
-/** Records what the start came to, such as the port where any free one would do. */
-export function recordStart(
-  { options, dir, cluster, runtime }: Start,
-  { server, runtimeEndpoint = "", hostCidr = cluster.hostCidr }: Pick<RunState, "server"> & Partial<RunState>,
-): void {
+/** Saves the spec, with what the start came to, such as the port where any free one would do. */
+export function finishStart({ dir, cluster, kubeconfig }: Start, server: string, state: Partial<ClusterFile>): Promise<void> {
   const port = Number(new URL(server).port);
-  if (runtime !== "none") {
-    const { id, podCidr, serviceCidr, ipv6 } = cluster;
-    tellNeighbours(cluster.runDir, { id, dataDir: dir.path, podCidr, serviceCidr, ...(ipv6 ? { ipv6 } : {}), port });
-  }
-  dir.write({
-    ...cluster,
-    ...thisProcess(),
-    server,
-    port,
-    kubeconfig: options.kubeconfig,
-    runtime,
-    runtimeEndpoint,
-    nodes: options.controlPlaneOnly ? cluster.nodes : options.nodes,
-    simulatedNodes: options.simulatedNodes,
-    hostCidr,
-  });
+  if (cluster.runtime !== "none") claimNetworks(dir.path, { ...cluster, port });
+  return saveSpec(dir, cluster, { ...state, server, port, kubeconfig });
 }

@@ -1,40 +1,42 @@
 // kube-apiserver for envtest: with the clock, fault injection and, if asked, the rest of a control plane.
 import { featuresOf } from "../../api/features/gates.ts";
 import { ApiServer, type ApiServerOptions } from "../../apiserver/mod.ts";
+import type { Placement } from "../../cluster/control-plane/control-plane.ts";
+import { controlPlane } from "../../cluster/control-plane/control-plane.ts";
 import { testParts } from "../../cluster/control-plane/test-controls.ts";
-import { ControllerManager } from "../../controllers/mod.ts";
-import type { Clock } from "../../platform/clock.ts";
+import { specFrom } from "../../cluster/model/spec-values.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { type EnvtestSettings, envtestSettings } from "./mode.ts";
 
-const POD_CIDR = "10.244.0.0/16";
-
-async function componentsOf(
-  api: ApiServer,
+async function startAll(
+  apiServer: ApiServer,
   options: ApiServerOptions,
   { mode, nodes }: EnvtestSettings,
-  clock?: Clock,
-): Promise<Component[]> {
-  if (mode === "api") return [];
-  // As an administrator, because a suite may choose authorization modes that know nothing of the controllers.
-  const common = (name: string) => ({ transport: api.transport({ name, groups: ["system:masters", "system:authenticated"] }), clock });
-  const controllers = new ControllerManager({
-    ...common("system:kube-controller-manager"),
-    ...featuresOf(options),
-    controllers: mode === "gc" ? ["garbage-collector-controller", "namespace-controller"] : ["*"],
-    tokenKeyPem: options.serviceAccount.signingKeyPem,
-    // envtest does not keep the CA of the serving certificate, but clients can trust the certificate itself.
-    rootCaPem: options.tls.cert,
-    clusterCidr: POD_CIDR,
+  { group, clock }: Pick<Placement, "group" | "clock">,
+): Promise<void> {
+  if (mode === "api") return void (await group.start(apiServer));
+  const { signingKeyPem } = options.serviceAccount;
+  const spec = specFrom({ ...featuresOf(options), loadBalancers: false });
+  // envtest does not keep the CA of the serving certificate, but clients can trust the certificate itself.
+  const pki = { ca: { cert: options.tls.cert, key: "" }, serviceAccountKeys: { privateKey: signingKeyPem ?? "", publicKey: "" } };
+  const controllerOptions = {
+    tokenKeyPem: signingKeyPem,
+    authorityOf: undefined,
+    admitsNodes: false,
+    components: undefined,
+    ...(mode === "gc" && { controllers: ["garbage-collector-controller", "namespace-controller"] }),
+  };
+  const { transport } = await controlPlane(spec, pki, options.store, {
+    group,
+    clock,
+    listen: options.listen,
+    apiServer,
+    controllerOptions,
   });
-  if (mode === "gc") return [controllers];
-  const [{ Scheduler }, { Simulation }] = await Promise.all([import("../../scheduler/mod.ts"), import("../../simulation/mod.ts")]);
-  return [
-    controllers,
-    new Scheduler({ ...common("system:kube-scheduler"), ...featuresOf(options) }),
-    new Simulation({ ...common("system:kubun"), simulatedNodes: nodes }),
-  ];
+  if (mode === "gc") return;
+  const { Simulation } = await import("../../simulation/mod.ts");
+  await group.start(new Simulation({ transport: transport("system:kubun"), clock, simulatedNodes: nodes }));
 }
 
 /** `component` starts and stops the server with all that runs beside it. Throws UsageError for an environment that is not valid. */
@@ -45,10 +47,7 @@ export function envtestServer(options: ApiServerOptions): { server: ApiServer; c
   const group = new ComponentGroup();
   const component: Component = {
     name: server.name,
-    async start() {
-      await group.start(server);
-      await group.startTogether(await componentsOf(server, options, settings, clock));
-    },
+    start: () => startAll(server, options, settings, { group, clock }),
     notReady: () => server.notReady(),
     stop: () => group.stop(),
   };

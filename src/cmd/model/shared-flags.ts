@@ -24,16 +24,6 @@ export const calicoNodeFlags = {
 
 export const hostnameOverride = text("NAME", "", "name of this node (default: the hostname)");
 
-export const clusterDomain = (help: string): Flag<string> => ({
-  ...text("DOMAIN", "cluster.local", help),
-  parse: (s) => {
-    if (!/^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/.test(s)) {
-      throw new Error('must be a DNS name in lower case, such as "cluster.local"');
-    }
-    return s;
-  },
-});
-
 /** Of what is installed: where, and for which init system. */
 export const rootFlag = text("DIR", "", "root directory of a file system that is booted later, to use instead of this machine's");
 export const initFlag = choice(["auto", "systemd", "openrc"], "auto", "init system; auto detects the one that runs this machine");

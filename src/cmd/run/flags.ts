@@ -1,9 +1,9 @@
 // The flags of `kubun run`. Most are those of `up`, which gets them as they were written.
 import { bool, type Flag, type FlagTable, optionalText, parseFlags } from "../model/flags.ts";
-import { allFlags } from "../up/fields.ts";
+import { allFlags } from "../up/flags.ts";
 
 /** These say where a cluster lives and how its process runs, which `run` decides. */
-const DECIDED = /^(name|data-dir|kubeconfig|detach|detached-child|preload|control-plane-only)$/;
+const DECIDED = /^(name|data-dir|kubeconfig|detach|detached-child|preload|request|control-plane-only)$/;
 
 /** Where `run` has another default. */
 const help: Readonly<Record<string, string>> = {

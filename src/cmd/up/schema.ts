@@ -1,6 +1,32 @@
 // The JSON Schema of a ClusterSpec file.
+
+import type { Setting } from "../../cluster/model/setting.ts";
+import { settingRows } from "../../cluster/model/spec.ts";
 import type { Flag } from "../model/flags.ts";
-import { API_VERSION, allFlags, type Field, fields, KIND, nested } from "./fields.ts";
+
+export const API_VERSION = "kubun.dev/v1alpha1";
+export const KIND = "ClusterSpec";
+
+/** An object with each value at its dotted path. `section` wraps the members of each level. */
+export function nested(
+  entries: readonly (readonly [string, unknown])[],
+  section: (members: object) => object = (members) => members,
+): object {
+  const groups = Map.groupBy(entries, ([path]) => path.split(".")[0]!);
+  const members = [...groups].map(([name, group]) => {
+    const own = group.find(([path]) => path === name);
+    return [
+      name,
+      own
+        ? own[1]
+        : nested(
+            group.map(([path, value]) => [path.slice(name.length + 1), value]),
+            section,
+          ),
+    ];
+  });
+  return section(Object.fromEntries(members));
+}
 
 function typeOf({ boolean, choices, fallback, placeholder }: Flag<unknown>): Record<string, unknown> {
   if (boolean) return { type: "boolean" };
@@ -9,10 +35,10 @@ function typeOf({ boolean, choices, fallback, placeholder }: Flag<unknown>): Rec
   return { type: typeof fallback === "number" && placeholder !== "DURATION" ? "integer" : "string" };
 }
 
-export const schemaOf = ({ flag, schema }: Field): Readonly<Record<string, unknown>> => schema ?? typeOf(allFlags[flag]!);
+export const schemaOf = (row: Setting<unknown>): Readonly<Record<string, unknown>> => row.schema ?? typeOf(row);
 
 export function specSchema(): object {
-  const properties = fields.map((field) => [field.field, { description: allFlags[field.flag]!.help, ...schemaOf(field) }] as const);
+  const properties = settingRows.map(([, row]) => [row.field, { description: row.help, ...schemaOf(row) }] as const);
   const section = (members: object) => ({ type: "object", additionalProperties: false, properties: members });
   return {
     $schema: "http://json-schema.org/draft-07/schema#",

@@ -3,16 +3,18 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { checkChanges, droppedArguments, givenSettings } from "../../cluster/model/setting-changes.ts";
-import { settingRows } from "../../cluster/spec/table.ts";
+import { settingRows } from "../../cluster/model/spec.ts";
+import { SpecError } from "../../cluster/model/spec-error.ts";
+import { resolveSpec } from "../../cluster/spec/resolve.ts";
 import { specFileOf } from "../config.ts";
 import { flagsIn, settingsText } from "../install/settings-file.ts";
 import { withFile } from "../model/flag-file.ts";
-import { parseFlags, UsageError } from "../model/flags.ts";
+import { parseFlags } from "../model/flags.ts";
 import up from "../up.ts";
-import { allFlags, fields } from "./fields.ts";
+import { allFlags, flagOf } from "./flags.ts";
+import { withRequest } from "./request.ts";
 import { flagsForService } from "./service.ts";
-import { readSpecFile, withSpecFile } from "./spec-file.ts";
+import { readSpecFile } from "./spec-file.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-spec-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -25,8 +27,8 @@ function save(text: string): string {
 }
 
 test("every flag of up has a field, except those about this process and this user", () => {
-  const without = Object.keys(allFlags).filter((flag) => !fields.some((field) => field.flag === flag));
-  expect(without.sort()).toEqual(["config", "data-dir", "detach", "detached-child", "kubeconfig", "owner", "preload", "v"]);
+  const without = Object.keys(allFlags).filter((flag) => !settingRows.some(([key]) => flagOf(key) === flag));
+  expect(without.sort()).toEqual(["config", "data-dir", "detach", "detached-child", "kubeconfig", "owner", "preload", "request", "v"]);
 });
 
 test.each([
@@ -57,32 +59,32 @@ addons: { manifests: ./manifests }
 `),
   );
   expect(values).toMatchObject({
-    "apiserver-arg": [
+    apiServerArgs: [
       `audit-policy-file=${dir}/policy.yaml`,
       "oidc-required-claim=a=b",
       "oidc-required-claim=c=d",
       "feature-gates=A=true,B=false",
     ],
-    "kubelet-arg": ["max-pods=010"],
-    "etcd-cafile": `${dir}/ca.crt`,
-    "backup-to": `${dir}/backups`,
+    kubeletArgs: ["max-pods=010"],
+    etcdCafile: `${dir}/ca.crt`,
+    backupTo: `${dir}/backups`,
     manifests: `${dir}/manifests`,
   });
 });
 
 test("a file resets the arguments that it leaves out, and neither encryption, the bind address nor the nodes", async () => {
-  const { values, given } = await readSpecFile(save(`${HEAD}apiServer:\n`));
-  expect(values).toMatchObject({ "apiserver-arg": [], "feature-gates": {} });
-  expect(["secrets-encryption", "bind-address", "nodes", "port"].filter((flag) => given.has(flag))).toEqual([]);
+  const { values } = await readSpecFile(save(`${HEAD}apiServer:\n`));
+  expect(values).toContainKeys(["apiServerArgs", "featureGates"]);
+  expect(["secretsEncryption", "bindAddress", "nodes", "port"].filter((key) => key in values)).toEqual([]);
 });
 
 test("flags take precedence, and a later error about a field names its line", async () => {
   const file = save(`${HEAD}nodes: { count: 3 }\nnetworking:\n  mtu: 100\n`);
-  const line = parseFlags(up, ["--nodes=2"]);
-  expect(await withSpecFile(file, line, async ({ values }) => values)).toMatchObject({ nodes: 2, mtu: 100 });
-  const failing = (message: string) => withSpecFile(file, line, () => Promise.reject(new UsageError(message)));
-  await expect(failing("--mtu 100: too small")).rejects.toThrow(`${file}:5: networking.mtu: 100: too small`);
-  await expect(failing("--nodes 2: too many")).rejects.toThrow(/^--nodes 2/);
+  const line = parseFlags(up, ["--nodes=2", `--config=${file}`]);
+  expect(await withRequest(line, async (values) => values)).toMatchObject({ nodes: 2, mtu: 100 });
+  const failing = (message: string) => withRequest(line, () => Promise.reject(new SpecError(message)));
+  await expect(failing("{networking.mtu} 100: too small")).rejects.toThrow(`${file}:5: networking.mtu: 100: too small`);
+  await expect(failing("{nodes.count} 2: too many")).rejects.toThrow(/^nodes.count 2/);
 });
 
 test("a flag file is still one, also with the word kind in a comment or a value", async () => {
@@ -104,27 +106,16 @@ const cluster: ClusterFile = {
 };
 
 test("what `kubun config` prints changes nothing in a running cluster", async () => {
-  const { values, given } = await readSpecFile(save(JSON.stringify(await specFileOf(cluster, "/data"))));
+  const { values } = await readSpecFile(save(JSON.stringify(await specFileOf(cluster, "/data"))));
   expect(values).toMatchObject({
-    "pod-cidr": "10.1.0.0/16,fd00:1::/56",
+    podCidr: "10.1.0.0/16,fd00:1::/56",
     network: "flannel",
-    "flannel-backend": "udp",
+    flannelBackend: "udp",
     nodes: 2,
     port: 7443,
   });
-  const settings = givenSettings(settingRows, values, given);
-  expect(settings).toMatchObject({ apiServerArgs: cluster.apiServerArgs, nodeLabels: cluster.nodeLabels, secretsEncryption: true });
-  expect(() => checkChanges(settingRows, settings, cluster, true, "/data")).not.toThrow();
-});
-
-test("a setting changes only in a stopped cluster, some never, and a list that loses items says so", () => {
-  const change = (wanted: object, isRunning: boolean) => () => checkChanges(settingRows, wanted, cluster, isRunning, "/data");
-  expect(change({ tlsSans: ["a.test"] }, false)).not.toThrow();
-  expect(change({ tlsSans: ["a.test"] }, true)).toThrow("--tls-san: the cluster in /data runs with []: run 'kubun down' first");
-  expect(change({ nodeName: "other" }, false)).toThrow('--node-name: /data holds a cluster made with "box", which can\'t change');
-  expect(droppedArguments(settingRows, { kubeletArgs: ["max-pods=1"] }, cluster)).toEqual([
-    "--kubelet-arg no longer includes fail-swap-on",
-  ]);
+  expect(values).toMatchObject({ apiServerArgs: cluster.apiServerArgs, nodeLabels: cluster.nodeLabels, secretsEncryption: true });
+  expect(() => resolveSpec(cluster, values, { path: "/data", state: "running", nodeName: "host" })).not.toThrow();
 });
 
 test("a service gets absolute paths in arguments, and none that up would refuse", async () => {
@@ -142,5 +133,5 @@ test("an installed service reads its ClusterSpec, whose fields replace the flags
   expect(saved).toBe(`port: 7443\nconfig: ${file}\n`);
   writeFileSync(join(dir, "up.yaml"), saved);
   const line = await withFile(up, parseFlags(up, [`--config=${join(dir, "up.yaml")}`]));
-  expect(await withSpecFile(line.values.config as string, line, async ({ values }) => values)).toMatchObject({ nodes: 2, port: 7443 });
+  expect(await withRequest(line, async (values) => values)).toMatchObject({ nodes: 2, port: 7443 });
 });

@@ -1,23 +1,30 @@
-// Reads a ClusterSpec file as the flags that its fields stand for.
+// Reads a ClusterSpec file.
 import { dirname } from "node:path";
 import { parseDocument } from "../../api/config/documents.ts";
 import { type Document, isMap, parseTree } from "../../api/config/syntax-tree.ts";
 import { nearest } from "../../api/options/nearest.ts";
 import { dashed } from "../../api/options/settings.ts";
-import { givenSettings, type SettingTable } from "../../cluster/model/setting-changes.ts";
+import type { Setting } from "../../cluster/model/setting.ts";
+import type { SettingKey, SpecValues } from "../../cluster/model/spec.ts";
+import { settingRows } from "../../cluster/model/spec.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
-import { settingRows } from "../../cluster/spec/table.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { overlay, parseValue, type Said } from "../model/flag-file.ts";
+import { parseValue } from "../model/flag-file.ts";
 import { UsageError } from "../model/flags.ts";
-import { API_VERSION, allFlags, type Field, fields, KIND } from "./fields.ts";
-import { schemaOf } from "./schema.ts";
+import { allFlags, flagOf } from "./flags.ts";
+import { API_VERSION, KIND, schemaOf } from "./schema.ts";
 
-export interface SpecFile extends Said {
-  /** "cluster.yaml:7: nodes.count", by flag. */
-  readonly places: ReadonlyMap<string, string>;
+export interface SpecFile {
+  /** With absolute paths, and the defaults of the rows that a file resets. */
+  readonly values: SpecValues;
+  /** "cluster.yaml:7: nodes.count", for the rows that the file has. */
+  readonly places: ReadonlyMap<SettingKey, string>;
 }
+
+type Field = Setting<unknown> & { key: SettingKey; flag: string };
+
+const fields: readonly Field[] = settingRows.map(([key, row]) => ({ ...row, key, flag: flagOf(key) }));
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null && !Array.isArray(value);
 const isNull = (value: unknown): boolean => value === null || value === "" || value === "null" || value === "~";
@@ -102,21 +109,20 @@ const argumentsIn = (mapping: Record<string, unknown>): string[] =>
   );
 
 function parseField(source: Source, field: Field, written: unknown): unknown {
-  const flag = allFlags[field.flag]!;
-  if (flag.placeholder === "JSON") {
+  if (field.placeholder === "JSON") {
     const typed = field.field.split(".").reduce((section, name) => (section as Record<string, unknown>)[name], source.typed);
-    return flag.parse(JSON.stringify(typed));
+    return field.parse(JSON.stringify(typed));
   }
-  if (flag.placeholder === "FLAG=VALUE") return parseValue(field.flag, flag, isObject(written) ? argumentsIn(written) : written);
+  if (field.placeholder === "FLAG=VALUE") return parseValue(field.flag, field, isObject(written) ? argumentsIn(written) : written);
   const { type } = schemaOf(field);
   if (typeof written === "object" && type !== "object" && (type !== "array" || isObject(written)))
     throw new Error(type === "array" ? "must be a list" : "must be a single value");
-  return parseValue(field.flag, flag, written);
+  return parseValue(field.flag, field, written);
 }
 
 /** Some of these flags also take a URL. */
-const isPath = ({ flag }: Field, written: unknown): written is string =>
-  typeof written === "string" && /\b(FILE|DIR)\b/.test(allFlags[flag]!.placeholder ?? "") && !written.includes("://");
+const isPath = ({ placeholder = "" }: Field, written: unknown): written is string =>
+  typeof written === "string" && /\b(FILE|DIR)\b/.test(placeholder) && !written.includes("://");
 
 /** Paths are relative to the file. Throws a UsageError that names the file, the line and the field. */
 export async function readSpecFile(path: string): Promise<SpecFile> {
@@ -124,31 +130,17 @@ export async function readSpecFile(path: string): Promise<SpecFile> {
   checkKind(source);
   const { apiVersion: _, kind: __, ...rest } = source.written;
   const values: Record<string, unknown> = {};
-  const places = new Map<string, string>();
+  const places = new Map<SettingKey, string>();
   const absolute = (file: string) => absolutePath(dirname(path), file);
   for (const [field, written] of walk(source, rest, "")) {
     const place = source.placeOf(field.field);
-    places.set(field.flag, place);
+    places.set(field.key, place);
     try {
-      values[field.flag] = parseField(source, field, isPath(field, written) ? absolute(written) : written);
+      values[field.key] = parseField(source, field, isPath(field, written) ? absolute(written) : written);
     } catch (error) {
       throw new UsageError(`${place}: invalid value ${JSON.stringify(written)}: ${(error as Error).message}`);
     }
   }
-  const rows = await mapSpecPaths(givenSettings(settingRows, values, new Set(places.keys())), absolute);
-  for (const [key, value] of Object.entries(rows)) values[(settingRows as SettingTable)[key]!.flag ?? dashed(key)] = value;
-  for (const { flag, reset } of fields) if (reset && !places.has(flag)) values[flag] = reset.value;
-  return { values, given: new Set(Object.keys(values)), places };
-}
-
-/** Runs `work` with the file's flags below those of the command line. An error about one of the file's flags names its field. */
-export async function withSpecFile<T>(path: string, line: Said, work: (all: Said) => Promise<T>): Promise<T> {
-  const file = await readSpecFile(path);
-  try {
-    return await work(overlay(allFlags, line, file));
-  } catch (error) {
-    const [prefix, flag = ""] = (error instanceof UsageError && /^--([\w-]+):? /.exec(error.message)) || [];
-    const place = line.given.has(flag) ? undefined : file.places.get(flag);
-    throw prefix && place ? new UsageError(`${place}: ${(error as Error).message.slice(prefix.length)}`) : error;
-  }
+  for (const { key, change } of fields) if (change === "restart" && !places.has(key)) values[key] = undefined;
+  return { values: await mapSpecPaths(values, absolute), places };
 }

@@ -7,6 +7,8 @@ import { nearest } from "../../../api/options/nearest.ts";
 import { flagsByField, flagsOf, type Options, type Settings, settingsOf } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { splitPair } from "../../model/setting-values.ts";
+import { settingRows } from "../../model/spec.ts";
+import { SpecError } from "../../model/spec-error.ts";
 import { versionOf } from "../../model/upgrade.ts";
 import { type ConfigKind, configDirFlag, configFlag, flagsOfConfig, readConfig } from "./component-config.ts";
 import { gateWarnings } from "./gate-warnings.ts";
@@ -45,12 +47,14 @@ export function tableOf({ flags, settings, unused, managed, config }: ComponentF
   };
 }
 
-/** Runs `work`, and puts the flag of `up` in front of what is wrong. */
+/** Runs `work`, and puts the field of its arguments in front of what is wrong. */
 export async function naming<T>({ name }: Pick<ComponentFlags, "name">, work: () => Promise<T> | T): Promise<T> {
   try {
     return await work();
   } catch (error) {
-    throw error instanceof UsageError ? new UsageError(`--${name}-arg: ${error.message}`) : error;
+    throw error instanceof UsageError
+      ? new SpecError(`{${settingRows.find(([, { flag }]) => flag === `${name}-arg`)?.[1].field}}: ${error.message}`)
+      : error;
   }
 }
 

@@ -4,10 +4,12 @@ import { randomUUID } from "node:crypto";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { readJson, writeDurable } from "../../../platform/files.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
+import { roleOf } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
-import { portOf } from "../../model/kept-settings.ts";
 import { remedy } from "../../model/remedy.ts";
-import type { UpOptions } from "../../model/up-options.ts";
+import type { ResolvedSpec } from "../../model/spec.ts";
+import { SpecError } from "../../model/spec-error.ts";
+import { portOf } from "../../model/spec-values.ts";
 
 export const MEMBERSHIP_FILE = "membership.json";
 
@@ -42,15 +44,15 @@ export function writeMembership(dir: DataDir, membership: Membership): void {
 }
 
 /** Throws UsageError for what `up` cannot do on one of several control plane machines. */
-export function checkMemberOptions(dir: DataDir, stored: ClusterFile, { port, nodes, controlPlanes, controlPlaneOnly }: UpOptions): void {
+export function checkMemberSpec(dir: DataDir, stored: ClusterFile, { port, nodes, controlPlanes, runtime }: ResolvedSpec): void {
   const isMember = readMembership(dir) !== undefined;
-  if (stored.joinedControlPlane && !isMember)
+  if (roleOf(stored) === "control-plane" && !isMember)
     throw new UsageError(`the join in ${dir.path} was interrupted: run the same 'kubun join' line again`);
   if (!isMember) return;
-  const refuse = (flag: string, why: string) =>
-    new UsageError(`${flag}: this cluster has or expects several control plane machines, ${why}`);
-  if (controlPlanes > 1) throw refuse(`--control-planes ${controlPlanes}`, `which ${remedy("token create --control-plane")} adds`);
-  if (port !== portOf(stored)) throw refuse(`--port ${port}`, `whose API servers all use port ${portOf(stored)}`);
-  if (stored.joinedControlPlane && (nodes > 1 || controlPlaneOnly))
-    throw refuse(controlPlaneOnly ? "--control-plane-only" : `--nodes ${nodes}`, "and one that joined has exactly one node");
+  const refuse = (field: string, why: string) =>
+    new SpecError(`${field}: this cluster has or expects several control plane machines, ${why}`);
+  if (controlPlanes > 1) throw refuse(`{controlPlane.replicas} ${controlPlanes}`, `which ${remedy("token create --control-plane")} adds`);
+  if (port !== portOf(stored)) throw refuse(`{apiServer.port} ${port}`, `whose API servers all use port ${portOf(stored)}`);
+  if (roleOf(stored) === "control-plane" && (nodes > 1 || runtime === "none"))
+    throw refuse(runtime === "none" ? "{controlPlane.only}" : `{nodes.count} ${nodes}`, "and one that joined has exactly one node");
 }

@@ -1,14 +1,14 @@
 // --kubelet-arg and --proxy-arg of a machine that joins.
 import type { Features } from "../../api/features/gates.ts";
-import type { NodeFlags } from "../../cluster/model/node-flags.ts";
-import { hasNodeArguments } from "../../cluster/model/spec.ts";
+import type { NodeFlags } from "../model/node-spec.ts";
+import { hasNodeArguments } from "../model/spec.ts";
 
 const warn = (warning: string): void => void process.stderr.write(`${warning}\n`);
 
 /** Reads the configuration files that the arguments name: a restart does not need those. */
 export async function expandArguments(flags: NodeFlags): Promise<NodeFlags> {
   if (!hasNodeArguments(flags)) return flags;
-  const { expandNodeArguments } = await import("../../cluster/components/node.ts");
+  const { expandNodeArguments } = await import("../components/node.ts");
   const expanded = await expandNodeArguments(flags, process.cwd(), warn);
   return {
     ...flags,
@@ -18,6 +18,6 @@ export async function expandArguments(flags: NodeFlags): Promise<NodeFlags> {
 }
 
 /** Throws a UsageError for expanded arguments that are invalid with the cluster's version and feature gates. */
-export async function checkArguments(flags: NodeFlags, cluster: Features): Promise<void> {
-  if (hasNodeArguments(flags)) await (await import("../../cluster/components/node.ts")).configureNode([flags], cluster, warn);
+export async function checkNodeArguments(flags: NodeFlags, cluster: Features): Promise<void> {
+  if (hasNodeArguments(flags)) await (await import("../components/node.ts")).configureNode([flags], cluster, warn);
 }

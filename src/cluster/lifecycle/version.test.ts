@@ -2,13 +2,13 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Pki } from "../../cluster/certificates/pki.ts";
-import { newMembership, writeMembership } from "../../cluster/control-plane/machines/membership.ts";
-import { SERVERS_FILE } from "../../cluster/control-plane/machines/server-list.ts";
-import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { DataDir, processStartTime } from "../../cluster/model/data-dir.ts";
-import { type ClusterStatus, serveControl } from "../../cluster/processes/status-socket.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
+import { Pki } from "../certificates/pki.ts";
+import { newMembership, writeMembership } from "../control-plane/machines/membership.ts";
+import { SERVERS_FILE } from "../control-plane/machines/server-list.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { DataDir, processStartTime } from "../model/data-dir.ts";
+import { type ClusterStatus, serveControl } from "../processes/status-socket.ts";
 import { upgradeOf } from "./version.ts";
 
 /** A control plane machine of 1.36 whose peer has 1.37. Its main process lasts until `exit`, and has no status socket. */

@@ -1,6 +1,7 @@
 // What the commands do on macOS, where only the control plane runs.
+
+import { UsageError } from "../../api/options/usage-error.ts";
 import { isLinux } from "../../platform/system.ts";
-import { UsageError } from "./flags.ts";
 
 /** The commands that work with containers, kernel networking or init systems, by their first words. */
 const linuxOnly =

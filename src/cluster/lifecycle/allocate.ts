@@ -1,0 +1,129 @@
+// Chooses the networks and the port that a cluster gets on this machine, and creates the record of a new one.
+
+import { existsSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
+import { familyOf } from "../../api/rules/ip.ts";
+import { bridgeName } from "../../network/bridge.ts";
+import { isLinux } from "../../platform/system.ts";
+import { reservedBy } from "../catalog/catalog.ts";
+import { readMembership } from "../control-plane/machines/membership.ts";
+import type { Choice } from "../machine/choose-networks.ts";
+import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
+import { choosePort } from "../machine/choose-port.ts";
+import { claimsOfNeighbours, machineClaims } from "../machine/claims.ts";
+import { canListen, holderOf, listeners, processOf } from "../machine/listeners.ts";
+import { claimNetworks, lockChoices, type Neighbour, neighbours } from "../machine/neighbours.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { alreadyStarting, isRunning } from "../model/data-dir.ts";
+import { checkIPv6 } from "../model/dual-stack.ts";
+import { podCidrOf } from "../model/node-layout.ts";
+import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
+import { pickSpec, portOf } from "../model/spec-values.ts";
+import type { Owner } from "../model/user.ts";
+import { isSupervised } from "../processes/supervisor.ts";
+
+/**
+ * Who has a port, in words; undefined where it is free. `own` is the cluster that
+ * asks. Another one that starts at this moment, or crashed, has its port in name
+ * only, which counts unless the user asked for this one.
+ */
+function portHolder(
+  own: string | undefined,
+  everywhere: boolean,
+  asked: boolean,
+  reserved: readonly Neighbour[],
+): (port: number) => string | undefined {
+  const all = listeners();
+  const clusters = [...neighbours(), ...reserved].filter((c) => c.id !== own);
+  return (port) => {
+    const holder = holderOf(port, all, everywhere);
+    const cluster = clusters.find((c) => c.port === port);
+    const isTaken = isLinux ? holder !== undefined : !canListen(port);
+    if (!isTaken && (asked || !cluster)) return undefined;
+    if (cluster?.dataDir) return `the kubun cluster in ${cluster.dataDir}`;
+    return (holder && processOf(holder)) ?? (isLinux ? "another user's program" : "another program");
+  };
+}
+
+function allocateNetworks(
+  stored: ClusterFile | undefined,
+  spec: ResolvedSpec,
+  request: SpecValues,
+  reserved: readonly Neighbour[],
+): Choice {
+  const { podCidr, serviceCidr, runtime } = spec;
+  const claims = machineClaims(stored?.id);
+  if (!stored) {
+    const fixed = { podCidr: request.podCidr && podCidr, serviceCidr: request.serviceCidr && serviceCidr };
+    const avoided = fixed.podCidr || fixed.serviceCidr || runtime === "none" ? [] : claimsOfNeighbours(reserved);
+    return chooseNetworks(fixed, [...claims, ...avoided], familyOf(podCidr));
+  }
+  const ofNodes = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
+  // Routes to the pods of other machines stay with the bridge, and look like anybody's.
+  const isInPlace = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
+  // Without a node it has its networks in name only.
+  return { podCidr, serviceCidr, notes: runtime === "none" ? [] : checkNetworks(spec, isInPlace ? [] : ofNodes, claims) };
+}
+
+function allocatePort(
+  dir: DataDir,
+  stored: ClusterFile | undefined,
+  spec: ResolvedSpec,
+  request: SpecValues,
+  reserved: readonly Neighbour[],
+): { port: number; notes: string[] } {
+  if (stored && spec.port === portOf(stored)) {
+    // The load balancer in front of several control planes outlives the main process, and keeps its port.
+    if ((stored.controlPlanes ?? 1) > 1) return { port: request.port ?? spec.port, notes: [] };
+    if (stored.pid !== undefined && (isSupervised(stored) || isRunning(stored))) return { port: spec.port, notes: [] };
+  }
+  // All API servers of a cluster have the same port.
+  const isFixed = Boolean(request.port) || (stored !== undefined && readMembership(dir) !== undefined);
+  return choosePort(spec.port, isFixed, portHolder(stored?.id, spec.runtime !== "none", isFixed, reserved));
+}
+
+/**
+ * The spec with free networks and a free port in place of defaults that are taken, and a line about each. Changes nothing.
+ *
+ * @throws UsageError if a requested or fixed one is taken
+ */
+export function allocate(
+  dir: DataDir,
+  stored: ClusterFile | undefined,
+  spec: ResolvedSpec,
+  request: SpecValues,
+): { spec: ResolvedSpec; notes: string[] } {
+  const reserved = stored ? [] : reservedBy(spec.name);
+  const { notes, ...networks } = allocateNetworks(stored, spec, request, reserved);
+  podCidrOf(networks.podCidr, spec.nodes - 1);
+  checkIPv6(
+    spec.ipv6 ?? {},
+    neighbours().flatMap((other) => (other.id === stored?.id ? [] : (other.ipv6 ?? other))),
+  );
+  const { port, notes: ofPort } = allocatePort(dir, stored, spec, request, reserved);
+  return { spec: { ...spec, ...networks, port }, notes: [...(notes.length > 0 ? [notes.join("; ")] : []), ...ofPort] };
+}
+
+/**
+ * Allocates, and keeps other clusters from choosing the same. A new cluster's record gets only the settings that give it its shape.
+ *
+ * @param newOwner undefined to keep the cluster's; root for none
+ */
+export function reserve(
+  dir: DataDir,
+  stored: ClusterFile | undefined,
+  wanted: ResolvedSpec,
+  request: SpecValues,
+  newOwner?: Owner,
+): ResolvedSpec {
+  using _ = lockChoices();
+  if (!stored && dir.read()) throw alreadyStarting(dir);
+  const { spec, notes } = allocate(dir, stored, wanted, request);
+  const owner = newOwner?.uid === 0 ? undefined : (newOwner ?? stored?.owner);
+  const cluster = stored ?? dir.create({ ...pickSpec(spec, ({ change }) => change !== "restart"), owner });
+  if (!isDeepStrictEqual(owner, cluster.owner)) dir.write({ ...dir.read()!, owner });
+  if (spec.runtime !== "none") claimNetworks(dir.path, { ...cluster, ...spec });
+  for (const note of notes) process.stdout.write(`${note}\n`);
+  return spec;
+}

@@ -1,0 +1,136 @@
+// What can be known about a start beforehand. None of these checks changes the cluster, which may still be running.
+import { existsSync, statSync } from "node:fs";
+import { networkInterfaces } from "node:os";
+import { resolve } from "node:path";
+import { gatesOf } from "../../api/features/gates.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { checkEndpoints } from "../../client/external-etcd.ts";
+import { readText } from "../../platform/files.ts";
+import { isDeno } from "../../platform/runtime/name.ts";
+import { isLinux } from "../../platform/system.ts";
+import { gateWarnings } from "../components/model/gate-warnings.ts";
+import { checkMemberSpec } from "../control-plane/machines/membership.ts";
+import { preflight } from "../doctor/preflight.ts";
+import { diskProblems, stateProblems } from "../health/data-dir.ts";
+import { faultsFile } from "../hosts/faults.ts";
+import { clockBehind, clockProblem, ownAge, validitiesOf } from "../machine/clock-check.ts";
+import { holderOf, listeners } from "../machine/listeners.ts";
+import { chooseMtu } from "../machine/mtu.ts";
+import { boundAddress } from "../model/bind-address.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { hasIPv6, isIPv6Only } from "../model/dual-stack.ts";
+import { checkLinux } from "../model/needs-linux.ts";
+import { checkNetwork } from "../model/network-choice.ts";
+import type { Problem } from "../model/problems.ts";
+import { isError, preventsStart } from "../model/problems.ts";
+import { remedy } from "../model/remedy.ts";
+import type { ClusterSpec, ResolvedSpec, SettingKey, SpecValues } from "../model/spec.ts";
+import { fieldOf, hasArguments } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
+import { valuesOf } from "../model/spec-values.ts";
+import { needsRoot } from "../model/sudo.ts";
+import { versionOf } from "../model/upgrade.ts";
+import type { Owner } from "../model/user.ts";
+import { isRoot } from "../model/user.ts";
+import { fetchStatus } from "../processes/status-socket.ts";
+import { checkArguments } from "../spec/check.ts";
+import { checkEncryption } from "../spec/encryption.ts";
+import { droppedItems } from "../spec/resolve.ts";
+
+/** Throws a UsageError for a spec that this user, operating system or JavaScript runtime cannot start. */
+export function checkPlatform(spec: ResolvedSpec, owner: Owner | undefined): void {
+  const hasNode = spec.runtime !== "none";
+  if (hasNode) checkLinux("a node");
+  if (spec.controlPlanes > 1) checkLinux("--control-planes");
+  if (!isLinux && isRoot()) throw new UsageError("on macOS, run the control plane as your own user, without sudo");
+  if (isDeno && hasNode) throw new SpecError("a node needs Bun, and this is Deno: run with {controlPlane.only}, or 'npm run up'");
+  if (isRoot()) return;
+  if (spec.controlPlanes > 1) throw needsRoot("{controlPlane.replicas} needs root, for the network namespace of each");
+  if (owner) throw needsRoot("--owner needs root");
+  if (hasNode && isIPv6Only(spec)) throw new UsageError("an IPv6-only cluster does not support rootless nodes: use IPv4 or dual stack");
+}
+
+async function checkGates(spec: ResolvedSpec, request: SpecValues): Promise<string[]> {
+  if (request.featureGates) return gateWarnings(["apiserver", "kubelet"], spec);
+  try {
+    if (spec.featureGates) gatesOf(spec);
+  } catch (error) {
+    throw new SpecError(
+      `the cluster's feature gates are not valid in Kubernetes ${versionOf(spec)}: ${(error as Error).message}; replace them with {featureGates}`,
+    );
+  }
+  return [];
+}
+
+function checkAddress(key: SettingKey, ip: string | undefined, otherwise: string): void {
+  if (ip === undefined || ip.startsWith("127.")) return;
+  const own = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address));
+  if (!own.includes(ip))
+    throw new SpecError(`${fieldOf(key)} ${ip}: this machine has no such address: choose one of ${own.join(", ")}, or ${otherwise}`);
+}
+
+function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec): void {
+  const manifests = spec.manifests && spec.manifests !== stored?.manifests ? resolve(dir.path, spec.manifests) : undefined;
+  if (manifests && !statSync(manifests, { throwIfNoEntry: false })?.isDirectory())
+    throw new SpecError(`{addons.manifests} ${manifests}: no such directory: create it, or choose another`);
+  const values = valuesOf(spec);
+  for (const key of ["etcdCafile", "etcdCertfile", "etcdKeyfile"] as const)
+    if (values[key] && !existsSync(values[key])) throw new SpecError(`${fieldOf(key)} ${values[key]}: no such file`);
+}
+
+/** Checks the files, addresses and arguments that a spec names. Returns warnings, as templates of a SpecError; throws a UsageError. */
+export async function checkSpec(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec, request: SpecValues): Promise<string[]> {
+  if (stored) checkMemberSpec(dir, stored, spec);
+  checkEncryption(spec, stored, dir);
+  checkAddress("bindAddress", boundAddress(spec), "local");
+  checkAddress("nodeIp", spec.nodeIp, '"" for the default');
+  checkPaths(dir, stored, spec);
+  if (spec.etcd) checkEndpoints(spec.etcd.servers);
+  if (spec.runtime !== "none") chooseMtu(spec, undefined);
+  return [
+    ...(await checkGates(spec, request)),
+    ...(stored ? droppedItems(stored, request) : []),
+    ...(hasArguments(spec) ? await checkArguments(spec, dir.path) : []),
+  ];
+}
+
+/** Throws a UsageError if the node could not run pods here. Returns whether images need a file system of their own. */
+export async function checkNode(dir: DataDir, spec: ClusterSpec): Promise<boolean> {
+  const { runtime = "embedded" } = spec;
+  if (runtime === "none") return false;
+  const { overlay } = await preflight(dir, { runtime, dualStack: hasIPv6(spec) });
+  await checkNetwork(spec);
+  return Boolean(overlay);
+}
+
+function refuse(found: Problem | undefined, state = ""): void {
+  if (found) throw new UsageError(`${found.message} (${found.code}): ${found.remedy}${state}`);
+}
+
+/** Checks the clock, the keys and etcd. Returns notes; throws a UsageError. */
+export async function checkData(dir: DataDir, stored: ClusterFile | undefined, { etcd }: ResolvedSpec): Promise<string[]> {
+  const wrongClock = clockProblem(Date.now(), validitiesOf(dir.file("pki")));
+  if (wrongClock) throw new UsageError(wrongClock);
+  refuse(stored && stateProblems(dir, stored, false, Date.now()).find(preventsStart));
+  if (etcd) await (await import("../control-plane/external-etcd.ts")).lookAt(etcd);
+  const faults =
+    stored &&
+    existsSync(faultsFile(stored)) &&
+    `network faults are injected between hosts: ${remedy("hosts list")} shows them, ${remedy("hosts heal")} removes them`;
+  return [faults, clockBehind(Date.now(), ownAge())].filter((note) => typeof note === "string");
+}
+
+/** Throws a UsageError if a running cluster would not come back after it was stopped. */
+export async function checkRestartable(dir: DataDir, stored: ClusterFile, spec: ResolvedSpec): Promise<void> {
+  const state = `\nThe cluster in ${dir.path} is still running, and was not changed.`;
+  refuse(diskProblems(dir).find(isError), state);
+  const status = await fetchStatus(stored.runDir).catch(() => undefined);
+  refuse(
+    status?.problems?.find(({ code }) => code === "QuorumLost"),
+    state,
+  );
+  const port = spec.registry && spec.registryPort;
+  if (port && port !== Number(readText(dir.file("registry/port"))) && holderOf(port, listeners(), false))
+    throw new SpecError(`the registry's port ${port} is in use: choose another port with {registry.port}${state}`);
+}

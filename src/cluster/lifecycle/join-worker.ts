@@ -1,0 +1,120 @@
+// Adds this machine to a cluster as a worker node, or starts that node again.
+
+import { rmSync } from "node:fs";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { familyOf } from "../../api/rules/ip.ts";
+import { SERVERS_FILE } from "../control-plane/machines/server-list.ts";
+import { checkServer, discover } from "../join/discovery.ts";
+import type { WorkerChoices } from "../join/enroll.ts";
+import { addressOf, checkSameCluster, enroll, enrollAgain } from "../join/enroll.ts";
+import { tryDeregister } from "../join/leave.ts";
+import type { WorkerFile } from "../join/worker-dir.ts";
+import { isWorker } from "../join/worker-dir.ts";
+import { enableRuntimeFs } from "../machine/runtime-fs.ts";
+import type { MainProcess } from "../main-process.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { startRemedy } from "../model/remedy.ts";
+import type { ResolvedSpec } from "../model/spec.ts";
+import { sudoUser } from "../model/user.ts";
+import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
+import { Checklist } from "../progress/checklist.ts";
+import { takeDown } from "../take-down.ts";
+import type { JoinToken } from "../tokens/text.ts";
+import { checkNode } from "./checks.ts";
+import { launch, resolveOnMachine } from "./launch.ts";
+import type { LaunchOptions } from "./launch-options.ts";
+import { checkNodeArguments } from "./node-arguments.ts";
+import { keepsRunning } from "./version.ts";
+
+export interface Join extends LaunchOptions {
+  dir: DataDir;
+  server: string | undefined;
+  token: JoinToken | undefined;
+  /** Only those that the user set, so that the others stay as they are. */
+  choices: WorkerChoices;
+}
+
+/** Leaves nothing of a first start that failed, on the machine or in the cluster. */
+async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
+  await takeDown(dir, { gracePeriod: 0 });
+  // A Node that this machine was to replace stays as it is.
+  if (isNewNode) for (const line of await tryDeregister(dir)) process.stderr.write(`${line}\n`);
+  await dir.purge();
+}
+
+const mainProcess = ({ dir, verbosity }: Join, spec: ResolvedSpec, onReady: () => Promise<void>): MainProcess => ({
+  dir,
+  command: "join",
+  plan: { spec, kubeconfig: "", verbosity },
+  onReady,
+});
+
+async function joinFirstTime(join: Join, onReady: () => Promise<void>): Promise<number> {
+  const { dir, server, token, choices } = join;
+  if (!server || !token)
+    throw new UsageError("a first join needs a URL and --token: 'kubun token create' on the control plane prints the line");
+  const found = await discover(server, token);
+  await checkNodeArguments(choices, found.settings);
+  const needsRuntimeFs = await checkNode(dir, { ...found.settings, ...choices });
+  const checklist = new Checklist();
+  const { isNewNode } = await checklist
+    .run("TLS bootstrap", () => enroll(dir, server, token, found, { runtime: "embedded", owner: sudoUser(), ...choices }))
+    .finally(() => checklist.close());
+  let wasReady = false;
+  try {
+    if (needsRuntimeFs) enableRuntimeFs(dir);
+    const main = mainProcess(join, resolveOnMachine(dir, dir.read(), {}), () => {
+      wasReady = true;
+      return onReady();
+    });
+    return await launch(main, undefined, join.detach);
+  } finally {
+    if (!wasReady) await undoJoin(dir, isNewNode);
+  }
+}
+
+/** Stops the main process, which has the earlier URLs. Throws a UsageError first if no API server with the cluster's CA is there. */
+async function moveTo(server: string, dir: DataDir, stored: WorkerFile): Promise<void> {
+  await checkServer(server, stored.worker.ca);
+  await cancelRestart(dir, stored);
+  rmSync(dir.file(SERVERS_FILE), { force: true });
+  dir.write({ ...stored, server });
+}
+
+async function restart(join: Join, stored: WorkerFile, onReady: () => Promise<void>): Promise<number> {
+  const { dir, server = stored.server, token, choices } = join;
+  if (token) checkSameCluster(stored, token);
+  await checkNodeArguments(choices, stored.worker.settings);
+  const runs = await keepsRunning(stored);
+  // Naming the address that the node already has is no change.
+  const spec = resolveOnMachine(
+    dir,
+    choices.nodeIp === stored.worker.address ? { ...stored, nodeIp: choices.nodeIp } : stored,
+    choices,
+    runs,
+  );
+  const moves = server !== stored.server;
+  if (runs && !moves) {
+    process.stdout.write(`already running (process ${stored.pid})\n`);
+    await onReady();
+    return 0;
+  }
+  if (runs && !isSupervised(stored))
+    throw new UsageError(
+      `the node runs in the foreground or as a service, with the server ${stored.server}: for a service, pass the URL to 'kubun install join'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
+    );
+  await checkNode(dir, spec);
+  if (choices.nodeIp) await addressOf(server, choices.nodeIp, familyOf(spec.podCidr));
+  if (moves) await moveTo(server, dir, stored);
+  if (token) await enrollAgain(dir, { ...stored, server }, token);
+  return launch(mainProcess(join, spec, onReady), stored, join.detach || runs);
+}
+
+/** Resolves with the exit code. */
+export function joinWorker(join: Join, onReady: () => Promise<void>): Promise<number> {
+  const stored = join.dir.read();
+  if (!stored) return joinFirstTime(join, onReady);
+  if (!isWorker(stored))
+    throw new UsageError(`${join.dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`);
+  return restart(join, stored, onReady);
+}

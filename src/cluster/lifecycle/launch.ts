@@ -1,0 +1,118 @@
+// Runs the main process with a plan, and goes back to the saved spec if that fails.
+
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { nodeNameOf } from "../../api/rules/node-name.ts";
+import { interpretUntilReady } from "../../platform/runtime/jit.ts";
+import type { MainProcess, Preloaded } from "../main-process.ts";
+import { detach, receivePlan, redirectErrorsToLog, runAsDetachedChild, runInForeground } from "../main-process.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { roleOf } from "../model/cluster-file.ts";
+import { DataDir, isRunning } from "../model/data-dir.ts";
+import { setSubject, startRemedy } from "../model/remedy.ts";
+import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
+import { settingRows } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
+import { isSameValue, valuesOf } from "../model/spec-values.ts";
+import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
+import { checkEncryption } from "../spec/encryption.ts";
+import { resolveSpec } from "../spec/resolve.ts";
+import type { StartPlan } from "../steps/start.ts";
+
+export function resolveOnMachine(dir: DataDir, stored: ClusterFile | undefined, request: SpecValues, isKept = false): ResolvedSpec {
+  return resolveSpec(stored, request, {
+    path: dir.path,
+    state: isKept ? "running" : stored?.pid === undefined ? "stopped" : "containers",
+    nodeName: nodeNameOf(),
+    lostRuntime: !isKept && stored?.runtime === "external" && !existsSync(stored.runtimeEndpoint ?? ""),
+  });
+}
+
+/** That of the last start, unless its directory is gone. */
+export const lastKubeconfig = (dir: DataDir, stored: ClusterFile | undefined): string =>
+  stored?.kubeconfig && existsSync(dirname(stored.kubeconfig)) ? stored.kubeconfig : dir.file("admin.kubeconfig");
+
+function savedPlan(dir: DataDir, verbosity: number): StartPlan {
+  const stored = dir.read();
+  if (!stored) throw new UsageError(`no cluster in ${dir.path}`);
+  checkEncryption(stored, stored, dir);
+  return { spec: resolveOnMachine(dir, stored, {}), kubeconfig: lastKubeconfig(dir, stored), verbosity };
+}
+
+const silently = async (): Promise<void> => {};
+
+/** The detached process. Without a plan from its parent, as after a crash, it starts the saved spec. */
+export async function runDetached(
+  command: MainProcess["command"],
+  dataDir: string,
+  verbosity: number,
+  isPreloaded = false,
+): Promise<number> {
+  if (isPreloaded) {
+    interpretUntilReady();
+    // A failure comes up again where the code is used.
+    await Promise.allSettled([
+      import("../start.ts"),
+      import("../../store/mod.ts"),
+      import("../../apiserver/mod.ts"),
+      import("../../apiserver/sockets.ts"),
+      import("../../scheduler/mod.ts"),
+    ]);
+  }
+  const plan = receivePlan();
+  if (isPreloaded && !plan) return 0;
+  const dir = new DataDir(dataDir);
+  setSubject(dir);
+  if (isPreloaded) redirectErrorsToLog(dir);
+  return runAsDetachedChild({ dir, command, plan: plan ?? savedPlan(dir, verbosity), onReady: silently });
+}
+
+/** The error with one more line. */
+export function withLine(error: unknown, line: string): unknown {
+  if (error instanceof SpecError) return new SpecError(`${error.template}\n${line}`);
+  if (error instanceof Error) error.message += `\n${line}`;
+  return error;
+}
+
+function describeState(dir: DataDir, before: ClusterFile, now: ClusterFile): string {
+  const [earlier, current] = [valuesOf(before), valuesOf(now)];
+  const changed = settingRows.flatMap(([key, { field }]) =>
+    isSameValue(key, earlier[key], current[key]) ? [] : `${field} ${JSON.stringify(current[key])}`,
+  );
+  const settings = `its earlier settings${changed.length > 0 ? `, except ${changed.join(", ")}, which cannot be undone` : ""}`;
+  const subject = `The ${roleOf(now) === "worker" ? "node" : "cluster"} in ${dir.path}`;
+  if (now.pid !== process.pid && isRunning(now)) return `${subject} is running with ${settings}.`;
+  return `${subject} is stopped, and keeps ${settings}. ${startRemedy()} starts it.`;
+}
+
+/**
+ * Replaces the detached main process, if there is one. Resolves with the exit code.
+ *
+ * @throws an error that also says in which state the cluster is. One that was running has been started again
+ */
+export async function launch(
+  main: MainProcess,
+  stored: ClusterFile | undefined,
+  detaches: boolean,
+  preloaded?: Preloaded,
+): Promise<number> {
+  const { dir, plan } = main;
+  const wasRunning = stored?.pid !== undefined && isSupervised(stored);
+  if (stored) await cancelRestart(dir, stored);
+  try {
+    return await (detaches ? detach(main, preloaded?.child) : runInForeground(main));
+  } catch (error) {
+    if (!stored?.server) throw error;
+    try {
+      if (wasRunning) {
+        process.stdout.write("the start failed; going back to the earlier settings\n");
+        await detach({ ...main, plan: savedPlan(dir, plan.verbosity), onReady: silently });
+      }
+    } catch (second) {
+      process.stderr.write(`kubun: failed to start with the earlier settings: ${(second as Error).message}\n`);
+    }
+    const now = dir.read();
+    throw now ? withLine(error, describeState(dir, stored, now)) : error;
+  }
+}

@@ -1,0 +1,84 @@
+// `kubun up` for an ordinary user: creates the namespaces in which that user is root, and continues in them.
+import { closeSync, existsSync, openSync } from "node:fs";
+import { tryLock } from "../../platform/ffi.ts";
+import { renderChecks } from "../doctor/finding.ts";
+import { packagesByRuntime } from "../doctor/packages.ts";
+import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
+import { freePort } from "../machine/free-port.ts";
+import { boundAddress, LOCAL } from "../model/bind-address.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { alreadyStarting } from "../model/data-dir.ts";
+import { nodeHomes } from "../model/node-layout.ts";
+import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
+import { needsRoot } from "../model/sudo.ts";
+import { runForwardingSignals } from "../processes/foreground.ts";
+import { cancelRestart } from "../processes/supervisor.ts";
+import { createNamespaces, hasNamespaces, inNamespaces, removeNamespaces } from "../rootless/namespaces.ts";
+import { reserve } from "./allocate.ts";
+import type { LaunchOptions } from "./launch-options.ts";
+import { upCommand } from "./launch-options.ts";
+
+const USAGE_EXIT_CODE = 2;
+
+/** Throws UsageError, before anything is created, for what this user cannot start here. */
+function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): void {
+  const refuse = (what: string) => needsRoot(`${what} needs root`);
+  if (spec.runtime === "containerd" || spec.runtime === "external") throw refuse("a container runtime other than the embedded one");
+  if (spec.etcd) throw refuse("a node with an external etcd");
+  if (spec.nodeIp || boundAddress(spec)) throw refuse("a node on one address of this machine");
+  if (stored && hasNamespaces(stored)) return;
+  const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
+  if (problems.length === 0) return;
+  const list = renderChecks(problems);
+  throw needsRoot(
+    `a node needs root for containers and their networks; --control-plane-only does not.\nTo run it without root, this machine needs:\n${list}A cluster that root runs needs none of this`,
+  );
+}
+
+/** Chooses the networks and the port here, where the machine's are in view. Returns the port. */
+async function prepare(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec, request: SpecValues): Promise<number> {
+  if (stored?.rootless) await removeNamespaces(dir, stored);
+  else if (stored) await cancelRestart(dir, stored);
+  return reserve(dir, dir.read(), { bindAddress: LOCAL, ...spec, port: spec.port || (await freePort("127.0.0.1", 0)) }, request).port;
+}
+
+/** Throws UsageError if another `up` is doing this, or has just done it. */
+function lockCreation(dir: DataDir): Disposable {
+  const fd = openSync(dir.path, "r");
+  if (tryLock(fd) && !hasNamespaces(dir.read()!)) return { [Symbol.dispose]: () => closeSync(fd) };
+  closeSync(fd);
+  throw alreadyStarting(dir);
+}
+
+/** After a start that failed before it had a node, `sudo kubun up` can still take the directory. */
+async function abandon(dir: DataDir, isNew: boolean): Promise<void> {
+  const cluster = dir.read();
+  if (!cluster || nodeHomes(dir, cluster).length > 0) return;
+  dir.write({ ...cluster, rootless: undefined });
+  if (isNew && !existsSync(dir.file("log/kubun.log"))) await dir.purge();
+}
+
+/** Resolves with the exit code. The namespaces stay for as long as the cluster or its containers run. */
+export async function upRootless(dir: DataDir, spec: ResolvedSpec, request: SpecValues, options: LaunchOptions): Promise<number> {
+  const stored = dir.read();
+  checkRootless(spec, stored);
+  const creates = !stored || !hasNamespaces(stored);
+  const inside = creates ? { ...request, port: await prepare(dir, stored, spec, request) } : request;
+  const lock = creates ? lockCreation(dir) : undefined;
+  let code: number | undefined;
+  try {
+    if (lock) await createNamespaces(dir).finally(() => lock[Symbol.dispose]());
+    const launch = inNamespaces(dir.read()!, upCommand(dir.path, inside, options), process.cwd());
+    const [program = "", ...args] = launch.argv;
+    code = await runForwardingSignals(program, program, args, { ...process.env, ...launch.env });
+    return code;
+  } finally {
+    const cluster = dir.read();
+    // A command that was refused leaves them to the `up` that created them.
+    if (cluster && cluster.pid === undefined && (creates || code !== USAGE_EXIT_CODE)) {
+      await removeNamespaces(dir, cluster);
+      await abandon(dir, stored === undefined);
+    }
+  }
+}

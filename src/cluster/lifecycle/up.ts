@@ -1,0 +1,91 @@
+// Brings a cluster into the requested state: resolve, check, start.
+
+import { UsageError } from "../../api/options/usage-error.ts";
+import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
+import { enableRuntimeFs } from "../machine/runtime-fs.ts";
+import type { Preloaded } from "../main-process.ts";
+import { preloadDetached } from "../main-process.ts";
+import type { ClusterFile, RunState } from "../model/cluster-file.ts";
+import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { remedy } from "../model/remedy.ts";
+import type { SpecValues } from "../model/spec.ts";
+import { storedPath } from "../model/stored-path.ts";
+import { checkMayChange } from "../model/sudo.ts";
+import { versionOf } from "../model/upgrade.ts";
+import { isRoot, sudoUser } from "../model/user.ts";
+import { mapSpecPaths } from "../spec/files.ts";
+import { reserve } from "./allocate.ts";
+import { checkData, checkNode, checkPlatform, checkRestartable, checkSpec } from "./checks.ts";
+import { lastKubeconfig, launch, resolveOnMachine } from "./launch.ts";
+import type { LaunchOptions } from "./launch-options.ts";
+import { keepsRunning, upgradeOf } from "./version.ts";
+
+/** What a command prints. */
+export interface Reporter {
+  /** @param template as that of a SpecError */
+  warn(template: string): void;
+  ready(dir: DataDir, kubeconfig: string): Promise<void>;
+}
+
+/** The request with its paths as they are stored. */
+export const withStoredPaths = (request: SpecValues, dir: DataDir): Promise<SpecValues> =>
+  mapSpecPaths(request, (path, use) => (use === "node" ? path : storedPath(path, dir.path)));
+
+async function useRunning(
+  dir: DataDir,
+  cluster: ClusterFile & RunState,
+  { kubeconfig, owner }: LaunchOptions,
+  report: Reporter,
+): Promise<number> {
+  if (owner && owner.uid !== (cluster.owner?.uid ?? 0))
+    throw new UsageError(`--owner: the cluster in ${dir.path} runs for another user: run ${remedy("down")} first`);
+  if (kubeconfig) await addKubeconfig(dir, cluster, kubeconfig);
+  process.stdout.write(`already running at ${cluster.server} (process ${cluster.pid})\n`);
+  await report.ready(dir, kubeconfig ?? cluster.kubeconfig);
+  return 0;
+}
+
+/**
+ * Creates, starts or upgrades the cluster in `dir`. Resolves with the exit code once it is ready, or in the foreground once it has stopped.
+ *
+ * @param request has absolute paths
+ * @param spawned a process that the caller has preloaded for this directory
+ */
+export async function up(
+  dir: DataDir,
+  request: SpecValues,
+  options: LaunchOptions,
+  report: Reporter,
+  spawned?: Preloaded,
+): Promise<number> {
+  const stored = dir.read();
+  checkMayChange(stored);
+  // Whether a rootless cluster runs shows only in its namespaces, where this function is called again.
+  const isOutside = !isRoot() && stored?.rootless?.cgroup !== undefined;
+  const upgrade = stored && (await upgradeOf(dir, stored, request.kubernetesVersion));
+  const isKept = stored !== undefined && !upgrade && !isOutside && (await keepsRunning(stored));
+  const changes = { ...(await withStoredPaths(request, dir)), ...(upgrade && { kubernetesVersion: upgrade }) };
+  const wanted = resolveOnMachine(dir, stored, changes, isKept);
+
+  checkPlatform(wanted, options.owner);
+  if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
+  if (isKept) return useRunning(dir, dir.read() as ClusterFile & RunState, options, report);
+  const warnings = await checkSpec(dir, stored, wanted, changes);
+  if (isOutside || (!isRoot() && wanted.runtime !== "none"))
+    return (await import("./rootless.ts")).upRootless(dir, wanted, request, options);
+  warnings.forEach(report.warn);
+  const replaces = upgrade !== undefined && isRunning(stored);
+  const detaches = options.detach || replaces;
+  // Replicas load the control plane themselves, and without a node the checks take no time.
+  const preloads = detaches && wanted.runtime !== "none" && !wanted.etcd;
+  using preloaded = wanted.controlPlanes > 1 ? undefined : (spawned ?? (preloads ? preloadDetached(dir, options.verbosity) : undefined));
+  if (replaces) await checkRestartable(dir, stored, wanted);
+  const needsRuntimeFs = await checkNode(dir, wanted);
+  for (const note of await checkData(dir, stored, wanted)) process.stdout.write(`${note}\n`);
+
+  const spec = reserve(dir, stored, wanted, changes, options.owner ?? sudoUser());
+  if (needsRuntimeFs) enableRuntimeFs(dir);
+  if (upgrade) process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
+  const plan = { spec, kubeconfig: options.kubeconfig ?? lastKubeconfig(dir, stored), verbosity: options.verbosity };
+  return await launch({ dir, command: "up", plan, onReady: () => report.ready(dir, plan.kubeconfig) }, stored, detaches, preloaded);
+}

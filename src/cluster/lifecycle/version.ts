@@ -1,0 +1,42 @@
+import type { KubernetesVersion } from "../../api/version.ts";
+import { readMembership } from "../control-plane/machines/membership.ts";
+import { answers } from "../main-process.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { SpecError } from "../model/spec-error.ts";
+import { checkUpgrade, type PeerVersions, versionOf, versionToFollow } from "../model/upgrade.ts";
+import { isRestarting, isSupervised } from "../processes/supervisor.ts";
+
+async function peersOf(dir: DataDir, cluster: ClusterFile): Promise<PeerVersions> {
+  if (!readMembership(dir)) return new Map();
+  const { versions, silent } = await (await import("../control-plane/machines/peer-versions.ts")).peerVersions(dir, cluster);
+  for (const server of silent)
+    process.stderr.write(
+      `the API server at ${server} did not report its Kubernetes version; once it responds, restart kubun on the machine that has the older one, if they differ\n`,
+    );
+  return versions;
+}
+
+/** Waits for a process that is stopping, as after `kill PID`: this start replaces that one. */
+export const keepsRunning = async (cluster: ClusterFile): Promise<boolean> =>
+  isRunning(cluster) && !isRestarting(cluster) && (await answers(cluster));
+
+/**
+ * The version that an existing cluster is upgraded to by this start, if any: the one asked for, or that of the
+ * cluster's other control plane machines. Throws a UsageError for an upgrade that is not possible.
+ */
+export async function upgradeOf(
+  dir: DataDir,
+  stored: ClusterFile,
+  asked: KubernetesVersion | undefined,
+): Promise<KubernetesVersion | undefined> {
+  const own = versionOf(stored);
+  if (asked === own) return undefined;
+  if (!asked) return !readMembership(dir) || (await keepsRunning(stored)) ? undefined : versionToFollow(own, await peersOf(dir, stored));
+  checkUpgrade(own, asked, await peersOf(dir, stored));
+  if (!isSupervised(stored) && (await keepsRunning(stored)))
+    throw new SpecError(
+      `{kubernetesVersion} ${asked}: the cluster runs in the foreground or as a service: for a service, pass the flag to 'kubun install'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
+    );
+  return asked;
+}

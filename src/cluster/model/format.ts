@@ -1,0 +1,24 @@
+// The format number of cluster.json, by which an older release refuses a directory that it would misread.
+
+import type { ClusterFile } from "./cluster-file.ts";
+import { roleOf } from "./cluster-file.ts";
+import type { SettingKey } from "./spec.ts";
+import { isSameValue, valuesOf } from "./spec-values.ts";
+import { needsVersionedFormat } from "./upgrade.ts";
+
+/** The newest format that this release reads. */
+export const FORMAT = 4;
+
+/** The rows that releases with format 1 honor, or can safely ignore. */
+const inFormat1 =
+  /^(name|(pod|service)Cidr|clusterDomain|network|flannelBackend|loadBalancers|featureGates|controlPlane.*|nodes|nodeName|simulatedNodes|runtime|containerRuntimeEndpoint|port|etcd.*|storageMediaType|backup.*|historySize)$/;
+
+/** The oldest format that suffices, so that going back to an earlier kubun stays possible where it is safe. */
+export function formatOf(cluster: ClusterFile): number {
+  if (cluster.wireguard) return 4;
+  if (needsVersionedFormat(cluster)) return 3;
+  if (roleOf(cluster) !== "first" || cluster.rootless || cluster.encryptionKey || cluster.storePrefix || cluster.network?.name === "none")
+    return 2;
+  const values = Object.entries(valuesOf(cluster)) as [SettingKey, unknown][];
+  return values.every(([key, value]) => inFormat1.test(key) || isSameValue(key, value, undefined)) ? 1 : 2;
+}

@@ -1,0 +1,60 @@
+// What a data directory holds. `down --purge` deletes these entries; all else there is the user's.
+
+interface Entry {
+  /** Whether a backup has it. */
+  backup?: boolean;
+  /** Whether a clone gets a copy. */
+  clone?: boolean;
+}
+
+/** The first node's directory has no number. */
+export const NODE_DIR = "node\\d*";
+export const PLANE_DIR = "control-plane\\d+";
+
+/** By a regular expression for each component of the path. A row covers all below it, unless a later row says otherwise. */
+const layout: Readonly<Record<string, Entry>> = {
+  "cluster\\.json": {},
+  "membership\\.json": {},
+  "servers\\.json": {},
+  "backup-status\\.json": {},
+  "admin\\.kubeconfig(\\.lock)?": {},
+  growing: {},
+  "\\.kubun-restoring": {},
+  log: {},
+  history: {},
+  // Backups and clones read its objects, not its files.
+  "etcd(\\.recovering|\\.before-recovery|\\.restoring-\\w+)?": {},
+  [PLANE_DIR]: {},
+  pki: { backup: true },
+  // A restored etcd has other members.
+  "pki/etcd": {},
+  "spec-files": { backup: true, clone: true },
+  registry: { clone: true },
+  "registry/(port|uploads)": {},
+  "runtime-fs(\\.img)?": {},
+  // A clone shares its images by hard links.
+  [NODE_DIR]: {},
+  [`${NODE_DIR}/volumes`]: { backup: true, clone: true },
+  // The kubelet's records of who may use which image.
+  [`${NODE_DIR}/kubelet/image_manager`]: { clone: true },
+};
+
+const exactly = (pattern: string): RegExp => new RegExp(`^${pattern}$`);
+
+const rows = Object.entries(layout).map(([path, entry]) => ({ ...entry, parts: path.split("/").map(exactly) }));
+
+/** Also true for the temporary file of an atomic write. */
+export const isClusterFile = (name: string): boolean => rows.some(({ parts }) => parts[0]!.test(name.replace(/\.\d+\.\d+\.tmp$/, "")));
+
+export const isNodeDir = (name: string): boolean => exactly(NODE_DIR).test(name);
+export const isPlaneDir = (name: string): boolean => exactly(PLANE_DIR).test(name);
+
+/** Whether a backup or a clone has this path below the data directory, or something in it. */
+export function isCarried(by: keyof Entry, path: string): boolean {
+  const names = path.split("/");
+  const related = rows.filter(({ parts }) => parts.every((part, i) => i >= names.length || part.test(names[i]!)));
+  return (
+    Boolean(related.findLast(({ parts }) => parts.length <= names.length)?.[by]) ||
+    related.some((row) => row.parts.length > names.length && row[by])
+  );
+}

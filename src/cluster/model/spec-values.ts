@@ -1,0 +1,101 @@
+// Converts between a ClusterSpec and the values of its rows. They differ only for the CIDRs, the
+// pod network, the runtime and etcd, whose rows are stored in groups.
+import { isDeepStrictEqual } from "node:util";
+import { withDefaults } from "../../api/options/settings.ts";
+import { isIPv6Only, rangesOf, readPair } from "./dual-stack.ts";
+import type { Setting } from "./setting.ts";
+import type { ClusterSpec, SettingKey, SpecValues } from "./spec.ts";
+import { settingRows, specSettings } from "./spec.ts";
+
+/** The port that clients know. The first release recorded it only in the server's URL. */
+export const portOf = (cluster: { port?: number; server?: string } | undefined): number | undefined =>
+  cluster?.port ?? (cluster?.server ? Number(new URL(cluster.server).port) : undefined);
+
+const withoutUndefined = <T extends object>(object: T): T =>
+  Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
+
+/** Has no value for a row that the spec leaves at its default. */
+export function valuesOf(spec: ClusterSpec): SpecValues {
+  const { network, runtime, etcd } = spec;
+  const values: SpecValues = {
+    ...spec,
+    port: portOf(spec),
+    podCidr: rangesOf(spec, "podCidr").join(),
+    serviceCidr: rangesOf(spec, "serviceCidr").join(),
+    ipv6Only: isIPv6Only(spec) || undefined,
+    network: network?.name,
+    flannelBackend: network?.name === "flannel" ? network.backend : undefined,
+    controlPlaneOnly: runtime === "none" || undefined,
+    runtime: runtime === "none" || runtime === "external" ? undefined : (runtime ?? "embedded"),
+    containerRuntimeEndpoint: runtime === "external" ? spec.runtimeEndpoint : undefined,
+    etcdServers: etcd?.servers,
+    etcdCafile: etcd?.caFile,
+    etcdCertfile: etcd?.certFile,
+    etcdKeyfile: etcd?.keyFile,
+    etcdPrefix: etcd?.prefix ?? spec.storePrefix,
+  };
+  return withoutUndefined(Object.fromEntries(settingRows.map(([key]) => [key, values[key]])));
+}
+
+export function specFrom(values: SpecValues): ClusterSpec {
+  const {
+    ipv6Only,
+    flannelBackend,
+    controlPlaneOnly,
+    containerRuntimeEndpoint,
+    etcdServers,
+    etcdCafile,
+    etcdCertfile,
+    etcdKeyfile,
+    etcdPrefix,
+    ...plain
+  } = values;
+  const { network: name, flannelBackend: backend, etcdPrefix: prefix, ...all } = withDefaults(specSettings, values);
+  const [pods, services] = [readPair(all.podCidr), readPair(all.serviceCidr)];
+  const etcd = etcdServers?.length
+    ? { servers: [...etcdServers], caFile: etcdCafile, certFile: etcdCertfile, keyFile: etcdKeyfile, prefix }
+    : undefined;
+  // "auto" never means the machine's containerd: that has no "bun" handler, and gives pods addresses outside the pod CIDR.
+  const ownRuntime = all.runtime === "auto" ? "embedded" : all.runtime;
+  return withoutUndefined<ClusterSpec>({
+    ...plain,
+    podCidr: pods.primary,
+    serviceCidr: services.primary,
+    ipv6: pods.ipv6 || services.ipv6 ? { podCidr: pods.ipv6, serviceCidr: services.ipv6 } : undefined,
+    clusterDomain: all.clusterDomain,
+    network: name === "bridge" ? undefined : name === "flannel" ? { name, backend } : { name },
+    runtime: controlPlaneOnly ? "none" : containerRuntimeEndpoint ? "external" : ownRuntime,
+    runtimeEndpoint: containerRuntimeEndpoint || undefined,
+    etcd,
+    storePrefix: etcd || prefix === specSettings.etcdPrefix.fallback ? undefined : prefix,
+  });
+}
+
+/** The spec alone, without the rest of a cluster's record. Rows that `keeps` rejects get their defaults. */
+export function pickSpec(spec: ClusterSpec, keeps: (row: Setting<unknown>) => boolean = () => true): ClusterSpec {
+  const values = Object.entries(valuesOf(spec)).filter(([key]) => keeps(specSettings[key as SettingKey]));
+  return withoutUndefined({ ...specFrom(Object.fromEntries(values)), encryptionKey: spec.encryptionKey });
+}
+
+/** A cluster's record with another spec. */
+export function withSpec<C extends ClusterSpec, S extends ClusterSpec>(cluster: C, spec: S): C & S {
+  const cleared = Object.fromEntries(Object.keys(pickSpec(cluster)).map((key) => [key, undefined]));
+  return withoutUndefined({ ...cluster, ...cleared, ...spec });
+}
+
+/** "max-pods" of "max-pods=250". */
+export const itemName = (item: unknown): string => String(item).split("=")[0]!;
+
+/** Whether two values of a row mean the same. In a list, only the order of items with the same name matters. */
+export function isSameValue(key: SettingKey, ...values: [unknown, unknown]): boolean {
+  const [a, b] = values
+    .map((value) => value ?? specSettings[key].fallback)
+    .map((value) => (Array.isArray(value) ? value.toSorted((x, y) => itemName(x).localeCompare(itemName(y))) : value));
+  return isDeepStrictEqual(a, b);
+}
+
+/** For another process. JSON would drop the rows that are reset. */
+export const encodeValues = (values: SpecValues): string => JSON.stringify(Object.entries(values));
+
+export const decodeValues = (text: string): SpecValues =>
+  Object.fromEntries((JSON.parse(text) as [string, unknown][]).map(([key, value]) => [key, value ?? undefined]));

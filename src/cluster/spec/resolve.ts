@@ -1,0 +1,119 @@
+// The one place where stored and requested settings are merged. It does no I/O.
+
+import { withDefaults } from "../../api/options/settings.ts";
+import type { Family } from "../../api/rules/ip.ts";
+import { familyOf } from "../../api/rules/ip.ts";
+import { LATEST_VERSION } from "../../api/version.ts";
+import { LOCAL } from "../model/bind-address.ts";
+import { readPair } from "../model/dual-stack.ts";
+import { defaultNetworksV6 } from "../model/network-settings.ts";
+import { recreateRemedy, remedy } from "../model/remedy.ts";
+import type { ClusterSpec, ResolvedSpec, SettingKey, SpecValues } from "../model/spec.ts";
+import { fieldOf, specSettings, storageOptions } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
+import { isSameValue, itemName, specFrom, valuesOf } from "../model/spec-values.ts";
+import { validateSpec } from "./validate.ts";
+
+export interface ResolveFacts {
+  /** The data directory. */
+  path: string;
+  /** "containers": the main process has exited or is about to be replaced, and containers may still run. */
+  state: "stopped" | "containers" | "running";
+  /** The hostname as a node name. */
+  nodeName: string;
+  /** Whether the socket of the stored external runtime is gone. */
+  lostRuntime?: boolean;
+}
+
+type Draft = { -readonly [K in SettingKey]?: SpecValues[K] };
+
+/** The request with what its values imply for other rows, and without the values that mean "whatever the cluster has". */
+function normalize(request: SpecValues, stored: ClusterSpec | undefined, { lostRuntime }: ResolveFacts): SpecValues {
+  const draft: Draft = { ...request };
+  if (request.nodes || request.runtime || request.containerRuntimeEndpoint) draft.controlPlaneOnly ??= false;
+  if (request.runtime === "auto" || request.containerRuntimeEndpoint || request.controlPlaneOnly) delete draft.runtime;
+  if (draft.runtime || lostRuntime || (request.nodes ?? 1) > 1) draft.containerRuntimeEndpoint ??= "";
+  if (stored && request.port === 0) delete draft.port;
+  if (stored && request.storageMediaType === storageOptions(stored).storageMediaType) delete draft.storageMediaType;
+  // Other servers may need no TLS.
+  return request.etcdServers ? { etcdCafile: undefined, etcdCertfile: undefined, etcdKeyfile: undefined, ...draft } : draft;
+}
+
+/** The defaults of a new cluster that depend on its other settings. */
+function initialValues(request: SpecValues): SpecValues {
+  const kinds = ["podCidr", "serviceCidr"] as const;
+  const withFamily = (family: Family) => kinds.find((kind) => request[kind] && familyOf(readPair(request[kind]).primary) === family);
+  const [ipv4, ipv6] = [withFamily("IPv4"), request.ipv6Only || withFamily("IPv6")];
+  if (ipv4 && ipv6)
+    throw new SpecError(
+      `${fieldOf(ipv4)} ${request[ipv4]}: an IPv6-only cluster needs one IPv6 CIDR, such as ${defaultNetworksV6[ipv4]}; for dual stack, give both an IPv4 CIDR, a comma and an IPv6 CIDR`,
+    );
+  return { ...(ipv6 && defaultNetworksV6), ...(request.name && { bindAddress: LOCAL, kubernetesVersion: LATEST_VERSION }) };
+}
+
+const shown = (value: unknown): string =>
+  value === undefined || value === "" ? "the default" : typeof value === "object" ? JSON.stringify(value) : String(value);
+
+/** Throws a SpecError for a value that its row's change rule forbids. */
+function checkChanges(current: SpecValues, request: SpecValues, { path, state }: Pick<ResolveFacts, "path" | "state">): void {
+  for (const key of Object.keys(request) as SettingKey[]) {
+    if (isSameValue(key, current[key], request[key])) continue;
+    const { change, fallback } = specSettings[key];
+    const [has, wanted] = [shown(current[key] ?? fallback), shown(request[key])];
+    const subject = request[key] && typeof request[key] !== "object" && request[key] !== true ? `${fieldOf(key)} ${wanted}` : fieldOf(key);
+    if (change === "never")
+      throw new SpecError(`${subject}: ${path} holds a cluster made with ${has}, which can't change: ${recreateRemedy()}`);
+    if (change === "increase" && wanted.localeCompare(has, "en", { numeric: true }) < 0)
+      throw new SpecError(`${subject}: ${path} holds a cluster of ${has}, which can grow and not shrink: ${recreateRemedy()}`);
+    if (state !== "running") continue;
+    const nodeless = current.controlPlaneOnly && ["controlPlaneOnly", "nodes", "runtime"].includes(key);
+    const how = nodeless ? "without a node" : key === "controlPlaneOnly" ? "with a node" : `with ${has}`;
+    throw new SpecError(`${subject}: the cluster in ${path} runs ${how}: run ${remedy("down")} first`);
+  }
+}
+
+/** Objects and containers stay where they are. */
+function checkTransition(stored: ClusterSpec, spec: ClusterSpec, { path, state, lostRuntime }: ResolveFacts): void {
+  if (!stored.etcd !== !spec.etcd) {
+    const where = stored.etcd
+      ? `the etcd at ${stored.etcd.servers.join()}, not in the built-in etcd`
+      : "the built-in etcd, and they would be missing there";
+    throw new SpecError(`{etcd.servers}: ${path} keeps its objects in ${where}: ${recreateRemedy()}`);
+  }
+  const [before, after] = [stored, spec].map(({ runtime = "none", runtimeEndpoint }) =>
+    runtime === "external" ? runtimeEndpoint : runtime !== "none" && `the ${runtime} runtime`,
+  );
+  if (state === "stopped" || lostRuntime || !before || !after || before === after) return;
+  const subject = spec.runtime === "external" ? `{nodes.containerRuntimeEndpoint} ${after}` : `{nodes.runtime} ${spec.runtime}`;
+  throw new SpecError(`${subject}: containers of this cluster run in ${before}: run ${remedy("down")} first`);
+}
+
+/**
+ * The spec that a start uses: the request, and for all else what the cluster has.
+ *
+ * @param stored undefined for a new cluster
+ * @throws SpecError for a change that is not allowed, and for settings that contradict each other
+ */
+export function resolveSpec(stored: ClusterSpec | undefined, request: SpecValues, facts: ResolveFacts): ResolvedSpec {
+  const current = { nodeName: facts.nodeName, ...(stored ? valuesOf(stored) : initialValues(request)) };
+  const changes = normalize(request, stored, facts);
+  const values = { ...current, ...changes };
+  const { port, nodes, simulatedNodes, controlPlanes } = withDefaults(specSettings, values);
+  const spec = { ...specFrom(values), port, nodes, simulatedNodes, controlPlanes, encryptionKey: stored?.encryptionKey } as ResolvedSpec;
+  if (stored) {
+    checkTransition(stored, spec, facts);
+    checkChanges(current, changes, facts);
+  }
+  validateSpec(spec, request);
+  return Object.freeze(spec);
+}
+
+/** A list replaces the one that the cluster has. Returns a warning for each list that loses items, as a SpecError's template. */
+export function droppedItems(stored: ClusterSpec, request: SpecValues): string[] {
+  const namesOf = (list: unknown) => (Array.isArray(list) ? list.map(itemName) : []);
+  const current = valuesOf(stored);
+  return (Object.keys(request) as SettingKey[]).flatMap((key) => {
+    const dropped = namesOf(current[key]).filter((name) => !namesOf(request[key]).includes(name));
+    return dropped.length > 0 ? [`${fieldOf(key)} no longer includes ${[...new Set(dropped)].join(", ")}`] : [];
+  });
+}

@@ -1,0 +1,191 @@
+// Every row of the spec, on each way that a spec travels.
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { specFileOf } from "../../cmd/config.ts";
+import { readSpecFile } from "../../cmd/up/spec-file.ts";
+import { Store } from "../../store/mod.ts";
+import { decodeArchive, encodeArchive } from "../backup/archive.ts";
+import { headerOf, readState } from "../backup/read-state.ts";
+import { prefixOf } from "../backup/state.ts";
+import { writeState } from "../backup/write-state.ts";
+import { cloneCluster } from "../clone/clone.ts";
+import { cloneSettings } from "../clone/settings.ts";
+import { bundleOf } from "../join/control-plane-token.ts";
+import { resolveOnMachine } from "../lifecycle/launch.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { DataDir } from "../model/data-dir.ts";
+import type { ClusterSpec, SettingKey, SpecValues } from "../model/spec.ts";
+import { settingRows, specSettings } from "../model/spec.ts";
+import { decodeValues, encodeValues, isSameValue, specFrom, valuesOf, withSpec } from "../model/spec-values.ts";
+import { saveSpec } from "./save.ts";
+
+const root = realpathSync(mkdtempSync(join(tmpdir(), "kubun-rows-")));
+process.env.KUBUN_HOME ??= join(root, "home");
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+const pem = join(root, "any.pem");
+writeFileSync(pem, "");
+
+/** A value other than the default. A new row does not compile without one. */
+const samples: Record<SettingKey, string> = {
+  name: "sample",
+  kubernetesVersion: "1.36",
+  featureGates: "ImageVolume=false",
+  podCidr: "198.18.0.0/16,fd00:1::/56",
+  serviceCidr: "198.19.0.0/16,fd00:2::/112",
+  ipv6Only: "true",
+  clusterDomain: "a.test",
+  network: "flannel",
+  flannelBackend: "udp",
+  mtu: "1400",
+  loadBalancers: "false",
+  loadBalancerAddress: "node",
+  wireguard: "true",
+  controlPlaneOnly: "true",
+  controlPlanes: "3",
+  nodes: "2",
+  simulatedNodes: "4",
+  runtime: "containerd",
+  containerRuntimeEndpoint: pem,
+  etcdServers: "https://etcd.test:2379",
+  etcdCafile: pem,
+  etcdCertfile: pem,
+  etcdKeyfile: pem,
+  etcdPrefix: "/prod",
+  storageMediaType: "application/vnd.kubernetes.protobuf",
+  port: "7443",
+  bindAddress: "0.0.0.0",
+  tlsSans: "api.test",
+  secretsEncryption: "true",
+  testing: "true",
+  apiServerArgs: "anonymous-auth=false",
+  controllerManagerArgs: "node-monitor-grace-period=20s",
+  schedulerArgs: "profiling=false",
+  schedulerConfig: '{"parallelism":2}',
+  nodeName: "box",
+  nodeIp: "203.0.113.77",
+  nodeLabels: "a=b",
+  nodeTaints: "c:NoSchedule",
+  kubeletArgs: "max-pods=9",
+  proxyArgs: "masquerade-all=true",
+  kubeletConfig: '{"maxPods":9}',
+  proxyConfig: '{"mode":"nftables"}',
+  serviceLoadBalancing: specSettings.serviceLoadBalancing.choices!.at(-1)!,
+  manifests: root,
+  disable: "dns",
+  registry: "true",
+  registryPort: "5555",
+  gatewayApi: String(!specSettings.gatewayApi.fallback),
+  ingressAddress: "0.0.0.0",
+  ingressHttpPort: "8001",
+  ingressHttpsPort: "8002",
+  ingressAccessLog: "true",
+  ingressIgnoreRestrictions: "true",
+  ingressTrustedProxies: "192.0.2.0/24",
+  ingressMaxHeaderBytes: "20000",
+  ingressClientTimeout: "7",
+  backupSchedule: "@every 6h",
+  backupTo: root,
+  backupKeep: "3",
+  backupVolumes: "true",
+  backupS3Config: pem,
+  historySize: "2Mi",
+};
+
+const externalEtcd: SettingKey[] = ["etcdServers", "etcdCafile", "etcdCertfile", "etcdKeyfile"];
+/** Rows that exclude some of the others. */
+const apart: SettingKey[][] = [["ipv6Only", "controlPlaneOnly", "testing"], ["containerRuntimeEndpoint"], externalEtcd];
+const groups = [settingRows.map(([key]) => key).filter((key) => !apart.flat().includes(key)), ...apart];
+
+/** A copy uses the built-in etcd, and this machine lacks the node's address. */
+const notRestored: SettingKey[] = ["name", "nodeIp", ...externalEtcd];
+const notCloned: SettingKey[] = [
+  ...notRestored,
+  "port",
+  "ingressHttpPort",
+  "ingressHttpsPort",
+  "registryPort",
+  "loadBalancerAddress",
+  "manifests",
+  "backupSchedule",
+  "containerRuntimeEndpoint",
+  "podCidr",
+  "serviceCidr",
+];
+const notShared: SettingKey[] = [
+  "name",
+  "nodeName",
+  "nodeIp",
+  "nodeLabels",
+  "nodeTaints",
+  "bindAddress",
+  "manifests",
+  "mtu",
+  "nodes",
+  "simulatedNodes",
+  "controlPlanes",
+  "controlPlaneOnly",
+  "runtime",
+  "containerRuntimeEndpoint",
+];
+
+const newDir = (): DataDir => new DataDir(mkdtempSync(join(root, "cluster-")));
+const note = (): void => {};
+
+describe.each(groups.map((keys) => [keys.slice(0, 3).join(), keys] as const))("the rows from %s on", (_, keys) => {
+  const request: SpecValues = Object.fromEntries(keys.map((key) => [key, specSettings[key].parse(samples[key])]));
+  const lostIn = (spec: ClusterSpec) => keys.filter((key) => !isSameValue(key, valuesOf(spec)[key], request[key]));
+  const among = (expected: SettingKey[]) => keys.filter((key) => expected.includes(key));
+
+  /** A stopped cluster after one successful start. */
+  async function started(): Promise<[DataDir, ClusterFile]> {
+    const dir = newDir();
+    const spec = resolveOnMachine(dir, undefined, decodeValues(encodeValues(request)));
+    await saveSpec(dir, withSpec(dir.create(specFrom({})), spec), {});
+    const store = new Store({ dataDir: dir.file("etcd"), unsafeNoFsync: true });
+    await store.start();
+    await store.client().txn([], [{ type: "put", key: Buffer.from(`${prefixOf(spec)}configmaps/default/a`), value: Buffer.from("{}") }]);
+    await store.stop();
+    return [dir, dir.read()!];
+  }
+
+  test("differ from their defaults", () => expect(lostIn(specFrom({}))).toEqual(keys));
+
+  test("survive a restart, also with the file that `kubun config` prints", async () => {
+    const [dir, cluster] = await started();
+    expect(lostIn(resolveOnMachine(dir, cluster, {}))).toEqual([]);
+    writeFileSync(join(root, "spec.json"), JSON.stringify(await specFileOf(cluster, dir.path)));
+    const { values } = await readSpecFile(join(root, "spec.json"));
+    expect(lostIn(resolveOnMachine(dir, cluster, values, true))).toEqual([]);
+    expect(lostIn(resolveOnMachine(dir, undefined, values))).toEqual([]);
+  });
+
+  test("reach a control plane that joins, unless they are one machine's", async () => {
+    const { spec, files } = bundleOf(...(await started()), 7443);
+    const joined = newDir();
+    joined.create(spec);
+    const asFiles = among(externalEtcd.slice(1));
+    expect(lostIn(resolveOnMachine(joined, joined.read(), {}))).toEqual(among([...notShared, ...asFiles]));
+    for (const key of asFiles) expect(files).toContainKey(valuesOf(spec)[key] as string);
+  });
+
+  test("are restored from a backup", async () => {
+    const [dir, cluster] = await started();
+    // The objects of an external etcd come from the built-in one here.
+    const [, ...parts] = await Array.fromAsync(readState(dir, { ...cluster, etcd: undefined }, { volumes: false, note }));
+    const state = (async function* () {
+      yield* [headerOf(cluster, false), ...parts];
+    })();
+    const restored = newDir();
+    await writeState(decodeArchive(encodeArchive(state), "backup"), restored, { note });
+    expect(lostIn(resolveOnMachine(restored, restored.read(), {}))).toEqual(among(notRestored));
+  });
+
+  test("are cloned, unless two clusters cannot share them", async () => {
+    const [[dir, cluster], clone] = [await started(), newDir()];
+    if (cluster.etcd) clone.create(cloneSettings(cluster, undefined, note));
+    else await cloneCluster(dir, cluster, clone, { note });
+    expect(lostIn(resolveOnMachine(clone, clone.read(), {}))).toEqual(among(notCloned));
+  });
+});

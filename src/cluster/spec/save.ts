@@ -1,0 +1,43 @@
+// When a start writes what. What `down` needs is recorded first. The spec is saved last, so that a failed start leaves the earlier one.
+
+import { existsSync, rmSync } from "node:fs";
+import { writeAtomic } from "../../platform/files.ts";
+import { COPIES } from "../components/model/paths.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { roleOf } from "../model/cluster-file.ts";
+import { type DataDir, processStartTime, startFileOf } from "../model/data-dir.ts";
+import type { ClusterSpec } from "../model/spec.ts";
+import { hasArguments, ownEncryptionConfig } from "../model/spec.ts";
+import { pickSpec, withSpec } from "../model/spec-values.ts";
+import { versionOf } from "../model/upgrade.ts";
+import { copyInputs } from "./files.ts";
+
+/**
+ * Records this process before it starts a component, and the spec for its child processes and for `down`.
+ *
+ * @param state what holds from now on, whether the start succeeds or not
+ */
+export function beginRun<C extends ClusterFile>(dir: DataDir, cluster: C, state: Partial<ClusterFile>): C {
+  const run = { ...state, pid: process.pid, startTime: processStartTime(process.pid)! };
+  writeAtomic(startFileOf(cluster.runDir), JSON.stringify({ ...cluster, ...run }), 0o600);
+  dir.write({ ...dir.read()!, ...run });
+  return { ...cluster, ...run };
+}
+
+async function save(dir: DataDir, cluster: ClusterFile): Promise<void> {
+  if (roleOf(cluster) !== "worker" && (hasArguments(cluster) || existsSync(dir.file(COPIES)))) await copyInputs(cluster, dir.path);
+  dir.write(cluster);
+}
+
+/** Once an API server has written objects with another version or encryption, the earlier settings may no longer read them. */
+export async function saveStorageSettings(dir: DataDir, saved: ClusterSpec, spec: ClusterSpec): Promise<void> {
+  if (versionOf(saved) === versionOf(spec) && ownEncryptionConfig(saved) === ownEncryptionConfig(spec)) return;
+  const { kubernetesVersion, featureGates, apiServerArgs } = spec;
+  await save(dir, { ...dir.read()!, kubernetesVersion, featureGates, apiServerArgs });
+}
+
+/** Makes the spec of a successful start the cluster's own. */
+export async function saveSpec(dir: DataDir, cluster: ClusterFile, state: Partial<ClusterFile>): Promise<void> {
+  await save(dir, { ...withSpec(dir.read()!, pickSpec(cluster)), ...state });
+  rmSync(startFileOf(cluster.runDir), { force: true });
+}

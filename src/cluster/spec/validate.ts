@@ -1,0 +1,73 @@
+// The rules between the settings of a spec. It does no I/O.
+
+import { familyOf } from "../../api/rules/ip.ts";
+import { checkPair } from "../model/cidr.ts";
+import { checkIPv6, checkNodesV6, isIPv6Only } from "../model/dual-stack.ts";
+import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
+import { fieldOf, isEnabled } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
+
+/** Returns the template of a SpecError if the rule is broken. */
+type Rule = (spec: ResolvedSpec, request: SpecValues) => unknown;
+
+const withoutIPv4 = (what: string): string => `an IPv6-only cluster does not support ${what}: use IPv4 or dual stack`;
+const needsNode = (what: string): string => `${what} needs a node, and the cluster has {controlPlane.only}: leave one of them out`;
+
+const conflicts: readonly Rule[] = [
+  (s) =>
+    s.runtime === "external" &&
+    s.nodes > 1 &&
+    "{nodes.containerRuntimeEndpoint} and several nodes exclude each other: each node needs a runtime of its own",
+  (s) =>
+    s.runtime === "external" &&
+    hasDaemon(s) &&
+    `{networking.network} ${s.network?.name}: ${s.runtimeEndpoint} connects pods as its own CNI configuration says: leave one of them out`,
+  (s) =>
+    s.wireguard &&
+    !hasDaemon(s) &&
+    `{networking.wireguard} needs a cluster made with {networking.network} flannel or {networking.network} calico, not {networking.network} ${s.network?.name ?? "bridge"}`,
+  (s) =>
+    s.nodeIp &&
+    familyOf(s.nodeIp) !== familyOf(s.podCidr) &&
+    `{nodes.ip} ${s.nodeIp}: the nodes of this cluster need an ${familyOf(s.podCidr)} address`,
+  (s) => isIPv6Only(s) && s.controlPlanes > 1 && withoutIPv4("{controlPlane.replicas}"),
+  (s) => isIPv6Only(s) && s.simulatedNodes > 0 && withoutIPv4("{nodes.simulated}"),
+  (s) =>
+    s.simulatedNodes > 0 &&
+    !isEnabled(s, "simulation") &&
+    `{addons.disable} simulation: the cluster has ${s.simulatedNodes} simulated nodes: add {nodes.simulated} 0`,
+  (s) =>
+    s.testing &&
+    s.controlPlanes > 1 &&
+    "{apiServer.testing} needs a single control plane: faults and the clock are not shared between replicas",
+  (s) => !s.etcd?.certFile !== !s.etcd?.keyFile && "{etcd.certFile} and {etcd.keyFile} must be set together",
+];
+
+/** Requested values that the start would ignore. */
+const unusedValues: readonly Rule[] = [
+  (_, r) =>
+    r.containerRuntimeEndpoint &&
+    r.runtime === "embedded" &&
+    "{nodes.containerRuntimeEndpoint} and {nodes.runtime} embedded exclude each other",
+  (s, r) =>
+    r.flannelBackend && s.network?.name !== "flannel" && "{networking.flannelBackend} has no effect without {networking.network} flannel",
+  (s, r) => r.ipv6Only === false && isIPv6Only(s) && `{networking.ipv6Only}=false: the cluster's pod CIDR is ${s.podCidr}`,
+  (s, r) => s.runtime === "none" && (r.nodes ?? 1) > 1 && needsNode(`{nodes.count} ${r.nodes}`),
+  (s, r) => s.runtime === "none" && r.containerRuntimeEndpoint && needsNode("{nodes.containerRuntimeEndpoint}"),
+  ...(["etcdCafile", "etcdCertfile", "etcdKeyfile"] as const).map(
+    (key): Rule =>
+      (s, r) =>
+        r[key] && !s.etcd && `${fieldOf(key)} needs {etcd.servers}`,
+  ),
+];
+
+const hasDaemon = ({ network }: ResolvedSpec): boolean => network?.name === "flannel" || network?.name === "calico";
+
+/** Throws a SpecError for the first rule that is broken. */
+export function validateSpec(spec: ResolvedSpec, request: SpecValues): void {
+  const broken = [...unusedValues, ...conflicts].map((rule) => rule(spec, request)).find(Boolean);
+  if (broken) throw new SpecError(String(broken));
+  checkPair(spec.podCidr, spec.serviceCidr);
+  checkIPv6(spec.ipv6 ?? {}, []);
+  checkNodesV6(spec.ipv6 ?? {}, spec.nodes);
+}

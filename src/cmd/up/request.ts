@@ -1,0 +1,39 @@
+// From flags and a ClusterSpec file to the values of settings, and from errors about fields back to flags and lines.
+
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { SpecValues } from "../../cluster/model/spec.ts";
+import { fieldOf, settingRows } from "../../cluster/model/spec.ts";
+import { SpecError } from "../../cluster/model/spec-error.ts";
+import { decodeValues } from "../../cluster/model/spec-values.ts";
+import { absolutePath } from "../../cluster/model/stored-path.ts";
+import { mapSpecPaths } from "../../cluster/spec/files.ts";
+import type { Said } from "../model/flag-file.ts";
+import { flagOf } from "./flags.ts";
+
+export const withFlags = (error: SpecError): string =>
+  error.render((field) => settingRows.flatMap(([key, row]) => (row.field === field ? `--${flagOf(key)}` : []))[0]);
+
+/** The settings whose flags were given, with absolute paths. */
+export function requestOf({ values, given }: Said): Promise<SpecValues> {
+  const request = Object.fromEntries(settingRows.flatMap(([key]) => (given.has(flagOf(key)) ? [[key, values[flagOf(key)]]] : [])));
+  return mapSpecPaths(request as SpecValues, (path) => absolutePath(".", path));
+}
+
+/** --name can also be an ID, and KUBUN_CLUSTER a name. */
+export const withName = ({ name: _, ...request }: SpecValues, name: string | undefined): SpecValues =>
+  name ? { ...request, name } : request;
+
+/** Runs `work` with the flags over the fields of --config. An error that begins with one of the file's fields names its line. */
+export async function withRequest<T>(line: Said, work: (request: SpecValues) => Promise<T>): Promise<T> {
+  const { config, request } = line.values as { config?: string; request?: string };
+  const flags = request ? decodeValues(request) : await requestOf(line);
+  if (!config) return work(flags);
+  const { values, places } = await (await import("./spec-file.ts")).readSpecFile(config);
+  try {
+    return await work({ ...values, ...flags, featureGates: { ...values.featureGates, ...flags.featureGates } });
+  } catch (error) {
+    if (!(error instanceof SpecError)) throw error;
+    const key = places.keys().find((key) => !(key in flags) && error.template.startsWith(fieldOf(key)));
+    throw key ? new UsageError(`${places.get(key)}: ${error.message.replace(/^[\w.]+:? ?/, "")}`) : error;
+  }
+}
