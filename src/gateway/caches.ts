@@ -24,7 +24,7 @@ const BY_SERVICE = "service";
 const serviceOf = ({ metadata }: KubeObject) => `${metadata.namespace}/${metadata.labels?.[SERVICE_NAME_LABEL]}`;
 const identity = ({ metadata: { namespace, name, uid, resourceVersion } }: KubeObject) => ({ namespace, name, uid, resourceVersion });
 
-/** No other secrets stay in the memory of a process that faces the network. */
+/** Drops all other data, so that no other secret stays in the memory of a process that faces the network. */
 const onlyTls = (secret: core.Secret): core.Secret =>
   ({
     metadata: identity(secret),
@@ -44,10 +44,10 @@ export class Caches {
   readonly #ingressClasses;
   readonly #ingresses;
   readonly #gatewayApi;
-  /** The Services, Secrets and namespaces that the last snapshot was asked for. Changes of others need no new plan. */
+  /** The Services, Secrets and namespaces that the last plan looked up. Changes to others need no new plan. */
   #referenced = new Set<string>();
 
-  /** @param nodeName whose pods' host ports to watch; "" for none */
+  /** @param nodeName the node whose pods' host ports are watched; "" for none */
   constructor(transport: ApiTransport, nodeName: string, { changed, endpointsChanged }: CacheEvents) {
     const informers = new InformerFactory(transport, { log: logger("gateway") });
     const watch = <T extends KubeObject>(informer: Informer<T>, onChange: (object: T) => unknown) => {

@@ -40,7 +40,7 @@ export class ClassController {
   readonly #services;
   readonly #gatewayClasses;
   readonly #gateways;
-  /** Each class is created once for a start, so that deleting it is not undone at once. */
+  /** Each class is created only once per start, so that a user's deletion is not undone immediately. */
   readonly #created = new Set<string>();
 
   /** @param onDemand is called whenever something changes while `isNeeded` is true */
@@ -93,7 +93,7 @@ export class ClassController {
       await this.#create(gatewayClasses, this.#gatewayClasses.list(), { controllerName: CONTROLLER });
     for (const gatewayClass of this.#gatewayClasses.list().filter(isOurs)) {
       const status = classStatus(gatewayClass, timestamp(Date.now()));
-      // Old CRDs prune supportedFeatures; the write is then without effect, and wakes nobody.
+      // Old CRDs prune supportedFeatures. The write is then a no-op, so it does not trigger another reconcile.
       if (deepEqual(status, gatewayClass.status)) continue;
       await resource(this.#transport, gatewayClasses)
         .updateStatus({ ...gatewayClass, status }, write)

@@ -23,9 +23,9 @@ const log = logger("gateway");
 export interface GatewayOptions extends Partial<GatewaySettings> {
   /** Its responses must include managedFields. */
   transport: ApiTransport;
-  /** An IP address of this machine that pods and nodes can reach. The controller's Services lead to it. */
+  /** An IP address of this machine that pods and nodes can reach. It is the endpoint of the controller's Services. */
   advertiseAddress: string;
-  /** The node on this machine, whose pods' host ports are left to them. */
+  /** The node on this machine. The gateway avoids the host ports of its pods. */
   nodeName?: string;
 }
 
@@ -50,7 +50,7 @@ export class Gateway implements Component {
   });
   #hostPorts: HostPorts | undefined;
   #plan: Plan | undefined;
-  #trouble: string | undefined = "waiting for the API server";
+  #notReadyReason: string | undefined = "waiting for the API server";
 
   constructor({ transport, advertiseAddress, nodeName = "", ...given }: GatewayOptions) {
     const settings = withDefaults(gatewayOptions, given);
@@ -90,9 +90,9 @@ export class Gateway implements Component {
     this.#queue.start();
   }
 
-  /** Without the API server it goes on with its last view. */
+  /** The gateway stays ready while the API server is down, and serves its last routing table. */
   notReady(): string | undefined {
-    return this.#trouble;
+    return this.#notReadyReason;
   }
 
   /** In Prometheus' text format. */
@@ -116,11 +116,11 @@ export class Gateway implements Component {
         ({ service, port }) => caches.endpointSlices.lister.get(service)?.ports?.find(({ name }) => name === portName(port))?.port,
       );
       this.#plan = next;
-      // First the machine's ports: an address in a status tells users that their URL works.
+      // Open the host ports before publishing: users take an address in a status to mean that their URL works.
       await this.#hostPorts!.update(next.frontends, caches.pods).finally(() => this.#queue.add("publish"));
-      this.#trouble = undefined;
+      this.#notReadyReason = undefined;
     } catch (error) {
-      this.#trouble = (error as Error).message;
+      this.#notReadyReason = (error as Error).message;
       throw error;
     }
   }

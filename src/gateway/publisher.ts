@@ -19,7 +19,7 @@ export interface PublisherOptions {
   readonly endpointSlices: Lister<discovery.EndpointSlice>;
   /** The IP address at which the controller listens behind its Services. */
   readonly address: string;
-  /** The port that it listens on for a port of a Service. */
+  /** Returns the port on which the controller listens for a Service port. */
   portOf(service: string, port: number): number | undefined;
 }
 
@@ -38,7 +38,7 @@ export class Publisher {
   readonly #options: PublisherOptions;
   readonly #family: "IPv4" | "IPv6";
   readonly #events: EventRecorder;
-  /** What was last applied to each object, so that it is applied again only if it or the wish has changed. */
+  /** The last apply of each object. It is repeated only if the live object or the desired state has changed. */
   readonly #applied = new Map<string, { wanted: object; result: KubeObject }>();
   #warned = new Set<string>();
 

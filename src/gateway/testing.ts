@@ -20,7 +20,10 @@ import { CONTROLLER } from "./model/ownership.ts";
 
 let created = 0;
 
-/** Each object is younger than the one before. @param key "name" in the namespace default, or "namespace/name" */
+/**
+ * Each object is newer than the previous one.
+ * @param key "name" in the default namespace, or "namespace/name"
+ */
 export function metadata(key: string): KubeObject["metadata"] {
   const [name, namespace = "default"] = key.split("/").reverse();
   return { namespace, name, uid: `uid-${++created}`, generation: 1, creationTimestamp: new Date(created * 1000).toISOString() };

@@ -41,13 +41,13 @@ export class Blobs {
     const blob = this.#storage.blob(repository, checkedDigest(reference));
     if (!blob) throw unknown(reference);
     const { path, size } = blob;
-    const always = { "content-type": "application/octet-stream", "docker-content-digest": reference, "accept-ranges": "bytes" };
-    const asked = rangeOf(String(headers.range), size);
-    if (asked === undefined) return { status: 200, headers: { ...always, "content-length": size }, body: () => createReadStream(path) };
-    const { start, end } = asked;
+    const common = { "content-type": "application/octet-stream", "docker-content-digest": reference, "accept-ranges": "bytes" };
+    const requested = rangeOf(String(headers.range), size);
+    if (requested === undefined) return { status: 200, headers: { ...common, "content-length": size }, body: () => createReadStream(path) };
+    const { start, end } = requested;
     if (start > end) return { status: 416, headers: { "content-range": `bytes */${size}` } };
     const range = { "content-length": end - start + 1, "content-range": `bytes ${start}-${end}/${size}` };
-    return { status: 206, headers: { ...always, ...range }, body: () => createReadStream(path, { start, end }) };
+    return { status: 206, headers: { ...common, ...range }, body: () => createReadStream(path, { start, end }) };
   }
 
   delete({ repository, reference }: RepositoryRequest): RegistryResponse {

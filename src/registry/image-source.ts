@@ -1,10 +1,10 @@
-/** An image that the registry serves though nobody has pushed it. */
+/** An image from the cluster's image store, which the registry serves without a push. */
 export interface SourceImage {
   repository: string;
   tag: string;
-  /** What the source calls it. */
+  /** The image's name in the source. */
   name: string;
-  /** Changes with its content. */
+  /** Changes when the content does. */
   id: string;
 }
 

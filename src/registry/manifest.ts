@@ -43,6 +43,6 @@ export function parseManifest(bytes: Buffer): Manifest {
   return value;
 }
 
-/** The digests of its config and layers. */
+/** The digests of a manifest's config and layers. */
 export const blobsOf = ({ config, layers }: Manifest): string[] =>
   [...(config ? [config] : []), ...(layers ?? [])].flatMap(({ digest, urls }) => (urls?.length ? [] : [digest]));

@@ -7,7 +7,7 @@ import { blobsOf, type Descriptor, INDEX_TYPE, MANIFEST_TYPE, parseManifest } fr
 import { algorithmOf, checkedDigest, isDigest, isTag } from "./names.ts";
 import type { Storage, StoredManifest } from "./storage.ts";
 
-/** Bytes; what the specification asks every registry to accept. */
+/** Bytes. The specification asks every registry to accept this size. */
 const MAX_MANIFEST = 4 << 20;
 
 const digestOf = (bytes: Uint8Array, algorithm = "sha256"): string => `${algorithm}:${hash(algorithm, bytes)}`;
@@ -26,7 +26,7 @@ async function readManifest(body: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** The names that `n` and `last` ask for, under `key`, with a link to the next page if there is one. */
+/** Paginates by the `n` and `last` parameters, with a Link header if there is a next page. */
 function page({ url }: RegistryRequest, all: readonly string[], key: string, fields: object = {}): RegistryResponse {
   const [n, last] = [url.searchParams.get("n"), url.searchParams.get("last") ?? ""];
   if (n !== null && !/^\d+$/.test(n)) throw new RegistryError("UNSUPPORTED", `n must be a number, not ${JSON.stringify(n)}`, 400);
@@ -69,7 +69,7 @@ export class Manifests {
     if (missing) throw new RegistryError("MANIFEST_BLOB_UNKNOWN", `the manifest refers to ${missing}, which is not in this repository`);
     const declared = String(headers["content-type"] ?? "").split(";")[0]!;
     const mediaType = declared.startsWith("application/vnd.") ? declared : manifest.manifests ? INDEX_TYPE : MANIFEST_TYPE;
-    // An index may refer to an image of the cluster, which has to outlive this process now.
+    // An index may refer to an exported cluster image, which must now survive a restart.
     for (const child of manifest.manifests ?? []) this.#storage.addManifest(repository, this.#storage.manifest(repository, child.digest)!);
     this.#storage.addManifest(repository, { digest, mediaType, bytes });
     if (isTag(reference)) this.#storage.tag(repository, reference, digest);
@@ -87,15 +87,15 @@ export class Manifests {
 
   async tags(request: RepositoryRequest): Promise<RegistryResponse> {
     const { repository } = request;
-    const ofCluster = (await this.#source.list()).flatMap((image) => (image.repository === repository ? [image.tag] : []));
-    if (ofCluster.length === 0 && !this.#storage.repositories().includes(repository))
+    const fromCluster = (await this.#source.list()).flatMap((image) => (image.repository === repository ? [image.tag] : []));
+    if (fromCluster.length === 0 && !this.#storage.repositories().includes(repository))
       throw new RegistryError("NAME_UNKNOWN", `there is no repository ${repository}`);
-    return page(request, [...this.#storage.tags(repository), ...ofCluster], "tags", { name: repository });
+    return page(request, [...this.#storage.tags(repository), ...fromCluster], "tags", { name: repository });
   }
 
   async catalog(request: RegistryRequest): Promise<RegistryResponse> {
-    const ofCluster = (await this.#source.list()).map(({ repository }) => repository);
-    return page(request, [...this.#storage.repositories(), ...ofCluster], "repositories");
+    const fromCluster = (await this.#source.list()).map(({ repository }) => repository);
+    return page(request, [...this.#storage.repositories(), ...fromCluster], "repositories");
   }
 
   referrers({ repository, reference, url }: RepositoryRequest): RegistryResponse {
@@ -111,7 +111,7 @@ export class Manifests {
     return response;
   }
 
-  /** A tag that was pushed comes before the cluster's image of that name. */
+  /** A pushed tag takes precedence over a cluster image of the same name. */
   async #resolve(repository: string, tag: string): Promise<string | undefined> {
     const pushed = isTag(tag) ? this.#storage.tagged(repository, tag) : undefined;
     if (pushed !== undefined) return pushed;

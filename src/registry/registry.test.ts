@@ -133,7 +133,7 @@ test("an image of the cluster is exported once for each version, until its tag i
   expect(await text("imported/manifests/1")).toBe(manifestOf("pushed"));
 });
 
-test("what was pushed outlives a restart, and what no manifest refers to is collected", async () => {
+test("pushed images survive a restart, and unreferenced blobs are garbage-collected", async () => {
   await push("kept", "1", "kept layer");
   expect((await send("DELETE", `gone/manifests/${await push("gone", "1", "gone layer")}`)).status).toBe(202);
   await registry.stop();

@@ -21,7 +21,7 @@ export interface NodeAccess {
   ca: string;
   cert: string;
   key: string;
-  /** What a client certificate must have among its organizations. */
+  /** The organization that a client certificate must have. */
   group: string;
 }
 
@@ -33,7 +33,7 @@ export interface RegistryOptions {
   nodes?: NodeAccess;
 }
 
-/** Milliseconds for which an upload, or a blob that no manifest refers to, may be part of a push. Also between two collections. */
+/** Milliseconds for which an upload or an unreferenced blob is kept, as it may belong to a push. Also the GC interval. */
 const GARBAGE_AGE = 3_600_000;
 const LOOPBACK_HOST = /^(?:(?:[\w-]+\.)*localhost|127\.0\.0\.1)(?::\d+)?$/i;
 
@@ -70,11 +70,11 @@ async function serve(
   response: ServerResponse,
 ): Promise<void> {
   const { method = "GET", url = "/", headers } = request;
-  const answer = async () => {
+  const handle = async () => {
     check(request);
     return api({ method, url: new URL(`http://registry${url}`), headers, body: request });
   };
-  const { status, headers: fields, body } = await answer().catch((error: unknown) => failure(error, request));
+  const { status, headers: fields, body } = await handle().catch((error: unknown) => failure(error, request));
   log.info("Handled request", { method, path: url, status }, 3);
   const length = typeof body === "function" || status === 204 ? {} : { "content-length": body?.length ?? 0 };
   response.writeHead(status, { ...commonHeaders, ...length, ...fields });
@@ -116,7 +116,7 @@ export class Registry implements Component {
       // node:https does not give the client's certificate on Bun. With HTTP/1.1, the requests of node:http2 are those of node:http.
       const remote = createSecureServer({ ...pem, allowHTTP1: true, requestCert: true, rejectUnauthorized: true });
       remote.on("request", (request: IncomingMessage, response: ServerResponse) => {
-        void serve(api, (asked) => checkNode(asked, group), request, response);
+        void serve(api, (incoming) => checkNode(incoming, group), request, response);
       });
       await this.#listen(remote, host, port);
       this.#remote = remote;

@@ -27,7 +27,7 @@ const namesIn = (dir: string): string[] => (existsSync(dir) ? readdirSync(dir).s
 
 export class Storage {
   readonly uploadsDir: string;
-  /** Where a file that is named by the hex of its SHA-256 digest is a blob. */
+  /** The directory of SHA-256 blobs, each named by its hex digest. */
   readonly sha256Dir: string;
   readonly #root: string;
 
@@ -77,7 +77,7 @@ export class Storage {
     return found && { path, size: found.size };
   }
 
-  /** Moves a file that is on the disk already. */
+  /** Moves an already synced file into the blob store. */
   addBlobFile(repository: string, digest: string, file: string): void {
     renameSync(file, this.#blobPath(digest));
     syncDirectory(dirname(this.#blobPath(digest)));
@@ -112,7 +112,7 @@ export class Storage {
     this.#write(repository, kind, digest, mediaType);
   }
 
-  /** With the tags that point to it. */
+  /** Also removes the tags that point to the manifest. */
   removeManifest(repository: string, digest: string): boolean {
     for (const tag of this.tags(repository)) if (this.tagged(repository, tag) === digest) this.untag(repository, tag);
     return this.#remove(repository, "_manifests", digest);

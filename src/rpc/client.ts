@@ -8,13 +8,13 @@ import { Channel, type ChannelOptions } from "./transport/channel.ts";
 
 export type { Channel, ChannelOptions } from "./transport/channel.ts";
 
-/** A channel to a server. Connects with the first call, and again whenever the connection was lost. */
+/** Creates a channel to a server. It connects on the first call, and reconnects when the connection is lost. */
 export function connect(address: Address, options: ChannelOptions = {}): Channel {
   return new Channel(address, options);
 }
 
 /**
- * A client with one function a method.
+ * Creates a client with one function per method.
  *
  * ```ts
  * using channel = connect({ unix: "/run/containerd/containerd.sock" });
@@ -40,17 +40,16 @@ const calls = {
     stream(channel, method, options, (call) => sendAll(call, requests), decoderOf(method)),
 };
 
-/** Where the requests of a call go that are encoded already. */
+/** The sending side of a call, for requests that are already encoded. */
 export interface RequestStream {
-  /** The promise, if there is one, resolves when there is room for the next. */
+  /** Returns a promise under backpressure. Await it before sending more. */
   send(request: Uint8Array): Promise<void> | undefined;
 }
 
 /**
- * Calls a method that takes a stream and gives one answer, without an iterator
- * between: each request goes into the connection's output as it is given.
+ * Starts a client-streaming call without an iterator: each request goes straight to the connection's output buffer.
  *
- * @param ended called once, with the answer or what the call failed with
+ * @param ended called once, with the error if the call failed
  */
 export function openRequests(
   channel: Channel,
@@ -83,7 +82,7 @@ function sendAll<T>(call: GrpcClientCall<T>, requests: Requests): void {
   run().catch((error) => call.cancel(new RpcError(Code.Canceled, `the requests failed: ${error}`, { cause: error })));
 }
 
-/** Makes an answer of bytes that are its own. */
+/** Decodes a response. It may retain the bytes. */
 type Decode<T> = (bytes: Uint8Array) => T;
 
 const decoderOf =
@@ -91,10 +90,7 @@ const decoderOf =
   (bytes) =>
     fromBinary(output, bytes);
 
-/**
- * Calls a method of one request and one answer, for hot paths that write and read
- * their messages themselves.
- */
+/** Makes a unary call, for hot paths that encode and decode their own messages. */
 export const callWith = <T extends object>(
   channel: Channel,
   method: DescMethod & { methodKind: "unary" },
@@ -113,7 +109,7 @@ export const callWith = <T extends object>(
     decode,
   );
 
-/** The same for a method with streams in both directions. */
+/** Like `callWith`, for a bidirectional streaming method. */
 export const streamWith = <T extends object>(
   channel: Channel,
   method: DescMethod & { methodKind: "bidi_streaming" },
@@ -122,7 +118,7 @@ export const streamWith = <T extends object>(
   decode: Decode<T>,
 ): AsyncIterable<T> => stream(channel, method, options, (call) => sendAll(call, requests as Requests), decode);
 
-/** A call with one answer. */
+/** Makes a call that has one response. */
 function single<T extends object>(
   channel: Channel,
   method: DescMethod,
@@ -131,7 +127,7 @@ function single<T extends object>(
   decode: Decode<T>,
 ): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>();
-  let answer: T | undefined;
+  let response: T | undefined;
   const call: GrpcClientCall<T> = new GrpcClientCall<T>(
     channel,
     method,
@@ -139,18 +135,18 @@ function single<T extends object>(
     {
       message(message, cost) {
         call.consume(cost);
-        if (answer) call.cancel(new RpcError(Code.Internal, "more than one response to a unary call"));
-        answer = message;
+        if (response) call.cancel(new RpcError(Code.Internal, "more than one response to a unary call"));
+        response = message;
       },
       end(error) {
         if (error) reject(error);
-        else if (answer) resolve(answer);
+        else if (response) resolve(response);
         else reject(new RpcError(Code.Internal, "no response to a unary call"));
       },
     },
     decode,
   );
-  // Requests first: with its stream, a call of one request goes out as one write.
+  // Queue the request first, so that it goes out in the same write as the headers.
   try {
     send(call);
   } catch (error) {
@@ -160,7 +156,7 @@ function single<T extends object>(
   return promise;
 }
 
-/** A call with a stream of answers, started at once. Leaving the loop over it ends the call. */
+/** Starts a call that has a stream of responses. Breaking out of the iteration cancels the call. */
 function stream<T extends object>(
   channel: Channel,
   method: DescMethod,

@@ -7,14 +7,14 @@ import { fieldOf } from "./web/base.ts";
 
 const log = logger("rpc");
 
-/** Answers requests that are no calls; their bodies are not read. */
+/** Handles requests that are not RPCs. Request bodies are not read. */
 export type Fetch = (request: Request) => Response | Promise<Response>;
 
 export function serveFetch(exchange: Exchange, fields: readonly string[], fetch: Fetch): StreamListener {
-  let gone = false;
+  let aborted = false;
   let sentHead = false;
   let drained: (() => void) | undefined;
-  const answer = async () => {
+  const respond = async () => {
     const url = `${fieldOf(fields, ":scheme")}://${fieldOf(fields, ":authority") || "localhost"}${fieldOf(fields, ":path")}`;
     const response = await fetch(new Request(url, { method: fieldOf(fields, ":method"), headers: toHeaders(fields) }));
     const head = [":status", String(response.status)];
@@ -22,7 +22,7 @@ export function serveFetch(exchange: Exchange, fields: readonly string[], fetch:
     sentHead = true;
     exchange.sendHeaders(head, response.body === null);
     for await (const chunk of response.body ?? []) {
-      if (gone) return;
+      if (aborted) return;
       if (!exchange.sendData(chunk)) await new Promise<void>((resolve) => (drained = resolve));
     }
     if (response.body) exchange.end();
@@ -32,13 +32,13 @@ export function serveFetch(exchange: Exchange, fields: readonly string[], fetch:
     if (sentHead) exchange.reset(ErrorCode.INTERNAL_ERROR);
     else exchange.sendHeaders([":status", "500"], true);
   };
-  answer().catch(failed);
+  respond().catch(failed);
   return {
     headers() {},
     data() {},
     drain: () => drained?.(),
     failed() {
-      gone = true;
+      aborted = true;
       drained?.();
     },
   };

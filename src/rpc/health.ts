@@ -3,12 +3,12 @@ import { Health, HealthCheckResponse_ServingStatus as Serving } from "./gen/grpc
 import { type Service, service } from "./model/service.ts";
 import { Code, RpcError } from "./model/types.ts";
 
-/** Says of the services of a server whether they serve. */
+/** The serving status of a server's services. */
 export class HealthStatus {
   readonly #statuses = new Map<string, Serving>([["", Serving.SERVING]]);
   readonly #listeners = new Set<() => void>();
 
-  /** @param name of the service with its package; "" stands for the whole server */
+  /** @param name the service's full name, or "" for the whole server */
   set(name: string, serving: boolean): void {
     this.#statuses.set(name, serving ? Serving.SERVING : Serving.NOT_SERVING);
     for (const listener of [...this.#listeners]) listener();

@@ -12,9 +12,9 @@ import { fromBinary, toBinary } from "./model/protobuf.ts";
 import { type Service, service } from "./model/service.ts";
 import { Code, type HandlerContext } from "./model/types.ts";
 
-type Answer = MessageInitShape<typeof ServerReflectionResponseSchema>["messageResponse"];
+type MessageResponse = MessageInitShape<typeof ServerReflectionResponseSchema>["messageResponse"];
 
-/** The same service under the name that older tools know: its messages differ in their package alone. */
+/** Derives the v1alpha service, which differs from v1 only in its package name. */
 function alpha(): DescService {
   const rename = (name: string) => name.replace(/\bgrpc\.reflection\.v1\b/, "grpc.reflection.v1alpha");
   const proto = fromBinary(FileDescriptorProtoSchema, toBinary(FileDescriptorProtoSchema, file.proto));
@@ -31,22 +31,22 @@ function alpha(): DescService {
 }
 
 /**
- * The services that answer questions about `services`: the protocol's v1, and v1alpha for older tools.
+ * Returns the reflection services for `services`: v1, and v1alpha for older tools.
  *
- * @param admit rejects for a caller who may not ask
+ * @param admit rejects if the caller is not authorized
  */
 export function reflection(services: readonly DescService[], admit?: (call: HandlerContext) => Promise<unknown>): Service[] {
-  const older = alpha();
-  const index = new Index([...services, ServerReflection, older]);
-  async function* answer(requests: AsyncIterable<ServerReflectionRequest>, call: HandlerContext) {
+  const v1alpha = alpha();
+  const index = new Index([...services, ServerReflection, v1alpha]);
+  async function* handle(requests: AsyncIterable<ServerReflectionRequest>, call: HandlerContext) {
     await admit?.(call);
     for await (const request of requests) {
       const { host, messageRequest } = request;
-      yield { validHost: host, originalRequest: { host, messageRequest }, messageResponse: index.answer(messageRequest) };
+      yield { validHost: host, originalRequest: { host, messageRequest }, messageResponse: index.lookUp(messageRequest) };
     }
   }
-  const impl = { serverReflectionInfo: answer };
-  return [service(ServerReflection, impl), { desc: older, impl }];
+  const impl = { serverReflectionInfo: handle };
+  return [service(ServerReflection, impl), { desc: v1alpha, impl }];
 }
 
 class Index {
@@ -77,8 +77,8 @@ class Index {
     for (const dependency of file.dependencies) this.#add(dependency);
   }
 
-  answer({ case: what, value }: ServerReflectionRequest["messageRequest"]): Answer {
-    switch (what) {
+  lookUp({ case: kind, value }: ServerReflectionRequest["messageRequest"]): MessageResponse {
+    switch (kind) {
       case "listServices":
         return { case: "listServicesResponse", value: { service: this.#services.map(({ typeName: name }) => ({ name })) } };
       case "fileByFilename":
@@ -104,8 +104,8 @@ class Index {
     return [...this.#files.values()].flatMap((file) => file.extensions.filter(({ extendee }) => extendee.typeName === type));
   }
 
-  /** A file and all that it imports, so that one question is enough. */
-  #file(file: DescFile | undefined, name: string): Answer {
+  /** Returns a file with its transitive imports, which saves the client round trips. */
+  #file(file: DescFile | undefined, name: string): MessageResponse {
     if (!file) return notFound(name);
     const all = new Set([file]);
     for (const each of all) for (const dependency of each.dependencies) all.add(dependency);
@@ -114,7 +114,7 @@ class Index {
   }
 }
 
-const notFound = (name: string): Answer => ({
+const notFound = (name: string): MessageResponse => ({
   case: "errorResponse",
   value: { errorCode: Code.NotFound, errorMessage: `not found: ${name}` },
 });

@@ -1,5 +1,5 @@
-// A server for the services of proto/, on one port: native gRPC over HTTP/2,
-// gRPC-Web, Connect and the JSON of a gateway over HTTP/2 and HTTP/1.1.
+// A server for the services in proto/. One port serves gRPC over HTTP/2, and gRPC-Web, Connect and grpc-gateway's JSON
+// over HTTP/2 and HTTP/1.1.
 
 import { createRequire } from "node:module";
 import { lacksRequire } from "../platform/program.ts";
@@ -9,7 +9,7 @@ import { serveGrpc } from "./grpc/server-call.ts";
 import type { ConnectionOptions } from "./http2/options.ts";
 import type { PingPolicy } from "./http2/pings.ts";
 import type { Exchange } from "./model/exchange.ts";
-import { remembering } from "./model/metadata.ts";
+import { memoizeByFields } from "./model/metadata.ts";
 import type { Peer } from "./model/peer.ts";
 import { type BoundMethod, bindMethods, type Service } from "./model/service.ts";
 import type { Stream, StreamListener } from "./model/stream.ts";
@@ -23,21 +23,21 @@ import type { Gateway } from "./web/gateway/routes.ts";
 import { isWeb, serveWeb } from "./web/serve.ts";
 
 export { PreparedMessage, raw, rawUnary, service } from "./model/service.ts";
-export { writeOut } from "./transport/turn.ts";
+export { writeOut } from "./transport/flush.ts";
 
 export interface RpcOptions {
   services: readonly Service[];
-  /** Most bytes of a request. Default 4 MiB. */
+  /** The maximum size of a request. Default 4 MiB. */
   maxReceiveSize?: number;
-  /** Compress answers of at least this many bytes with gzip, where the client takes it. Default: never. */
+  /** Compress responses of at least this many bytes, if the client accepts gzip. Default: never. */
   compressFrom?: number;
   /** Origins whose pages may call over gRPC-Web and Connect, "*" for all. Default: none. */
   cors?: readonly string[];
   /** Serves reflection to the callers for whom this resolves. Default: no reflection. */
   reflection?(call: HandlerContext): Promise<unknown>;
-  /** JSON at paths of its own, as grpc-gateway has it. Default: none. */
+  /** JSON routes in the style of grpc-gateway. Default: none. */
   gateway?: Gateway;
-  /** Answers requests beside the services, such as of /health and /metrics. */
+  /** Handles requests that are not RPCs, such as /health and /metrics. */
   fetch?: Fetch;
   /** Measure how long calls take (MethodStats.times). Default false. */
   timed?: boolean;
@@ -45,40 +45,40 @@ export interface RpcOptions {
 
 export interface RpcServerOptions extends RpcOptions {
   tls?: TlsServerOptions;
-  /** Ask silent clients whether they are there. Default: never. */
+  /** Ping idle clients. Default: never. */
   keepalive?: Keepalive;
-  /** Idle, old and stalled connections. */
+  /** Timeouts for idle, old and stalled connections. */
   limits?: ConnectionLimits;
-  /** How often clients may ping; by default as grpc-go has it, once in five minutes. */
+  /** How often clients may ping. Default: once in five minutes, as in grpc-go. */
   pings?: PingPolicy;
   http2?: ConnectionOptions;
-  /** Told of handshakes that failed: bad TLS, or a certificate that is not admitted. `address` is HOST:PORT. */
+  /** Called when a TLS handshake fails or a client certificate is rejected. `address` is HOST:PORT. */
   handshakeFailed?(error: Error | undefined, address: string): void;
 }
 
 export interface RpcListener {
-  /** With the port that was picked, where 0 was asked for. */
+  /** The bound address, with the actual port if 0 was requested. */
   readonly address: Address;
   /** Presents another certificate to new connections. PEM texts. */
   useCertificate(pair: { cert: string; key: string }): Promise<void>;
-  /** Takes no more calls; those that run may end within `grace` milliseconds (default 0). */
+  /** Stops accepting calls, and gives running ones `grace` milliseconds to finish (default 0). */
   close(grace?: number): Promise<void>;
 }
 
 export interface RpcServer {
-  /** Its methods and what was counted of them, by "/package.Service/Method". */
+  /** The methods and their counters, by "/package.Service/Method". */
   readonly methods: ReadonlyMap<string, BoundMethod>;
-  /** Throws what the system says of the address, such as EADDRINUSE. */
+  /** Rejects with the system's error, such as EADDRINUSE. */
   listen(address: Address): Promise<RpcListener>;
 }
 
-/** Requests that are answered by services, on a port of theirs or one that they share. */
+/** Dispatches HTTP requests to services. */
 export interface RpcHandler {
-  /** Its methods and what was counted of them, by "/package.Service/Method". */
+  /** The methods and their counters, by "/package.Service/Method". */
   readonly methods: ReadonlyMap<string, BoundMethod>;
-  /** Answers a request of HTTP/2. */
+  /** Handles an HTTP/2 request. */
   request(stream: Stream, fields: readonly string[], end: boolean, peer: Peer): StreamListener;
-  /** Answers one of HTTP/1.1, over which gRPC itself does not go. */
+  /** Handles an HTTP/1.1 request, which can use any protocol but native gRPC. */
   request1(exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener;
 }
 
@@ -108,7 +108,7 @@ export function createRpcServer(options: RpcServerOptions): RpcServer {
   };
 }
 
-/** The same without a port. */
+/** Like createRpcServer, for a caller that has its own listener. */
 export function createRpcHandler(options: RpcOptions): RpcHandler {
   const methods = bindMethods(options.services, options.timed);
   const grpc = {
@@ -131,7 +131,7 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
     const exchange = cors?.wrap(plain, fields) ?? plain;
     if (head.method === "OPTIONS" && cors) {
       const preflight = cors.preflight(fields);
-      if (preflight) return ends(plain, preflight);
+      if (preflight) return respondEmpty(plain, preflight);
     }
     if (options.gateway?.owns(head.path)) {
       return loadGateway().serveGateway(exchange, fields, end, head, options.gateway, methods, peer, grpc);
@@ -149,7 +149,7 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
       return connectGet(exchange, fields, new URLSearchParams(head.path.slice(query)), bound, peer, grpc) ?? refuse(exchange, "415");
     }
     if (head.method === "POST" && methods.has(head.path)) return refuse(exchange, "415");
-    return options.fetch && fetched.has(head.method) ? serveFetch(exchange, fields, options.fetch) : refuse(exchange, "404");
+    return options.fetch && fetchMethods.has(head.method) ? serveFetch(exchange, fields, options.fetch) : refuse(exchange, "404");
   };
   return {
     methods,
@@ -172,14 +172,14 @@ const loadGateway = () =>
     ? createRequire(import.meta.url)("./web/gateway/call.ts")
     : require("./web/gateway/call.ts")) as typeof import("./web/gateway/call.ts");
 
-/** Also loaded late: it needs all of protobuf-es, which would add 20 ms to a start. */
+/** Loaded lazily: it needs all of protobuf-es, which would add 20 ms to startup. */
 const loadReflection = () =>
   (lacksRequire ? createRequire(import.meta.url)("./reflection.ts") : require("./reflection.ts")) as typeof import("./reflection.ts");
 
 /** google.protobuf.MethodOptions.IdempotencyLevel. */
 const NO_SIDE_EFFECTS = 1;
-/** Methods of HTTP that what is no service answers, if with a refusal. */
-const fetched = new Set(["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"]);
+/** The HTTP methods that are passed to `fetch`. */
+const fetchMethods = new Set(["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"]);
 const GRPC = /^application\/grpc($|[+;])/;
 
 interface RequestHead {
@@ -188,7 +188,7 @@ interface RequestHead {
   contentType: string;
 }
 
-const requestHead = remembering((fields): RequestHead => {
+const requestHead = memoizeByFields((fields): RequestHead => {
   const head: RequestHead = { method: "", path: "", contentType: "" };
   for (let i = 0; i < fields.length; i += 2) {
     const name = fields[i];
@@ -199,10 +199,9 @@ const requestHead = remembering((fields): RequestHead => {
   return head;
 });
 
-const refuse = (exchange: Exchange, status: string, more: readonly string[] = []) => ends(exchange, [":status", status, ...more]);
+const refuse = (exchange: Exchange, status: string, more: readonly string[] = []) => respondEmpty(exchange, [":status", status, ...more]);
 
-/** An answer without a body. */
-function ends(exchange: Exchange, fields: readonly string[]): StreamListener {
+function respondEmpty(exchange: Exchange, fields: readonly string[]): StreamListener {
   exchange.sendHeaders(fields, true);
   return { headers() {}, data() {}, failed() {} };
 }

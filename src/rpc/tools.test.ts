@@ -1,4 +1,4 @@
-// Health and reflection, and what tools make of them: buf curl knows the services by reflection alone.
+// Tests health and reflection, also with buf curl, which discovers the services by reflection.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { fromBinary } from "@bufbuild/protobuf";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
@@ -36,25 +36,25 @@ test("health is checked and watched", async () => {
   expect(seen).toEqual([Serving.SERVICE_UNKNOWN, Serving.SERVING, Serving.NOT_SERVING]);
 });
 
-test("reflection lists services and answers what it does not know", async () => {
+test("reflection lists services, and returns an error for unknown symbols", async () => {
   using channel = connect(listener.address);
   async function* requests() {
     yield { messageRequest: { case: "listServices" as const, value: "" } };
     yield { messageRequest: { case: "fileContainingSymbol" as const, value: "no.Such" } };
     yield { messageRequest: { case: "fileContainingSymbol" as const, value: "etcdserverpb.KV.Put" } };
   }
-  const answers = [];
+  const responses = [];
   for await (const { messageResponse } of createClient(ServerReflection, channel).serverReflectionInfo(requests()))
-    answers.push(messageResponse);
-  expect(answers[0]).toMatchObject({
+    responses.push(messageResponse);
+  expect(responses[0]).toMatchObject({
     case: "listServicesResponse",
     value: { service: [{ name: "etcdserverpb.KV" }, { name: "grpc.health.v1.Health" }, {}, {}] },
   });
-  expect(answers[1]).toMatchObject({ case: "errorResponse", value: { errorCode: Code.NotFound } });
-  expect(answers[2]).toMatchObject({ case: "fileDescriptorResponse" });
+  expect(responses[1]).toMatchObject({ case: "errorResponse", value: { errorCode: Code.NotFound } });
+  expect(responses[2]).toMatchObject({ case: "fileDescriptorResponse" });
 });
 
-test("reflection answers under its older name too, which is in its own list", async () => {
+test("reflection is also served and listed as v1alpha", async () => {
   using channel = connect(listener.address);
   const older = reflection([])[1]!.desc;
   expect(older.typeName).toBe("grpc.reflection.v1alpha.ServerReflection");
@@ -65,16 +65,16 @@ test("reflection answers under its older name too, which is in its own list", as
   const client = createClient(older, channel) as unknown as {
     serverReflectionInfo(requests: AsyncIterable<object>): AsyncIterable<object>;
   };
-  const answers = [];
-  for await (const answer of client.serverReflectionInfo(requests())) answers.push(answer);
-  expect(answers[0]).toMatchObject({
+  const responses = [];
+  for await (const response of client.serverReflectionInfo(requests())) responses.push(response);
+  expect(responses[0]).toMatchObject({
     $typeName: "grpc.reflection.v1alpha.ServerReflectionResponse",
     messageResponse: {
       case: "listServicesResponse",
       value: { service: [{}, {}, { name: ServerReflection.typeName }, { name: older.typeName }] },
     },
   });
-  const { fileDescriptorProto } = (answers[1] as { messageResponse: { value: { fileDescriptorProto: Uint8Array[] } } }).messageResponse
+  const { fileDescriptorProto } = (responses[1] as { messageResponse: { value: { fileDescriptorProto: Uint8Array[] } } }).messageResponse
     .value;
   const proto = fromBinary(FileDescriptorProtoSchema, fileDescriptorProto[0]!);
   expect([proto.name, proto.package]).toEqual(["grpc/reflection/v1alpha/reflection.proto", "grpc.reflection.v1alpha"]);

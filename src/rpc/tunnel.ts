@@ -10,7 +10,7 @@ export const TUNNEL_PATH = "/kubun/v1/tunnel";
 export const TUNNEL_PROTOCOL = "kubun-tunnel";
 export const CONNECTED = "OK";
 
-/** Milliseconds between heartbeats, which keep a NAT's mapping alive, and of silence that ends an idle connection. */
+/** Milliseconds between heartbeats, which keep a NAT mapping alive. */
 const HEARTBEAT = 15_000;
 const MAX_SILENCE = 3 * HEARTBEAT;
 const MAX_LINE = 1024;
@@ -18,7 +18,7 @@ const NEWLINE = 10;
 
 export interface TunnelEvents {
   line(text: string): void;
-  /** Called once, unless it was spliced before. */
+  /** Called once, unless the tunnel has been spliced. */
   closed(): void;
 }
 
@@ -26,14 +26,14 @@ export class TunnelEnd {
   events: TunnelEvents;
   readonly #channel: ByteChannel;
   readonly #heartbeat: ReturnType<typeof setInterval>;
-  #lastHeard = performance.now();
+  #lastReceivedAt = performance.now();
   #buffered: Buffer = Buffer.alloc(0);
   #spliced: ByteChannel | undefined;
 
   constructor(channel: ByteChannel, events: TunnelEvents) {
     this.#channel = channel;
     this.events = events;
-    this.#heartbeat = setInterval(() => (performance.now() - this.#lastHeard > MAX_SILENCE ? this.close() : this.send("")), HEARTBEAT);
+    this.#heartbeat = setInterval(() => (performance.now() - this.#lastReceivedAt > MAX_SILENCE ? this.close() : this.send("")), HEARTBEAT);
   }
 
   start(): void {
@@ -76,7 +76,7 @@ export class TunnelEnd {
 
   #receive(chunk: Uint8Array): void {
     if (this.#spliced) return void (this.#spliced.write(chunk) || this.#channel.pause());
-    this.#lastHeard = performance.now();
+    this.#lastReceivedAt = performance.now();
     this.#buffered = Buffer.concat([this.#buffered, chunk]);
     for (let end = this.#buffered.indexOf(NEWLINE); end >= 0 && !this.#spliced; end = this.#buffered.indexOf(NEWLINE)) {
       const line = this.#buffered.toString("utf8", 0, Math.min(end, MAX_LINE));

@@ -5,7 +5,7 @@ import type { KubeObject } from "../../api/object.ts";
 const KNOWN_CONTROLLER =
   /(^|\.)(ingress\.[^/]+|nginx\.(org|com)|haproxy[^/]+|konghq\.com|projectcontour\.io|k8s\.apisix\.apache\.org|networking\.gke\.io|higress\.io|ngrok\.com|traefik\.io|zalando\.org|getambassador\.io)\//;
 
-/** Matches whole words in a text of `wordsOf`. */
+/** Matches whole words in the output of `wordsOf`. */
 const anyOf = (...phrases: string[]): RegExp => new RegExp(`\\b(${phrases.join("|")})\\b`);
 
 /** "example com ip allow list" for "example.com/ip_allowList". */
@@ -28,13 +28,13 @@ const denyList = anyOf("(ip)?(black|block) ?list(ed|s)?|deny(list)?|denied|block
 const clientCertificate = anyOf("m ?tls|mutual tls|client (ca|certs?|certificates?)|verify client|tls options|ssl profile");
 const restrictions: readonly RegExp[] = [authentication, allowList, denyList, clientCertificate];
 
-/** These have the same words, but turn no client away. */
+/** Keys that contain the same words but reject no client. */
 const harmless = anyOf("^checksum|^gethomepage|cors|limit (white|allow) ?list|no auth");
-/** These name other objects, which may be restrictions. */
+/** Keys that refer to other objects, which may restrict access. */
 const REFERENCE = /[/.](middlewares?|plugins|plugin-config-name|(access|security|traffic)-polic(y|ies))$/;
-/** The same, in words that other tools than controllers also use. */
+/** Like REFERENCE, but so generic that they count only under a known controller's prefix. */
 const CONTROLLER_REFERENCE = /\/(policy|policies|modules)$/;
-/** These have a controller's own configuration as their value. */
+/** Keys whose value is raw controller configuration. */
 const snippet = anyOf("snippets?|config (backend|frontend)|skipper (filter|predicate|routes)|io conditions");
 const restrictingDirective = anyOf("(return|exit|status) 4(01|03|04|44)|reject|access by lua|secure link|ssl client verify|webhook");
 const RESTRICTING_SYNTAX = /(^|[\s{;])internal\s*;|\b(ClientIP|Source(FromLast)?)\(/;
@@ -47,10 +47,10 @@ function restricts(key: string, value: string): boolean {
   const words = wordsOf(key);
   if (OFF.test(value.trim()) || harmless.test(words)) return false;
   if (REFERENCE.test(key) || (CONTROLLER_REFERENCE.test(key) && KNOWN_CONTROLLER.test(key))) return true;
-  const asked = restrictions.filter((restriction) => restriction.test(words));
+  const matched = restrictions.filter((restriction) => restriction.test(words));
   // cert-manager puts an allow list of everyone on the Ingresses of its challenges.
-  if (asked.length === 1 && asked[0] === allowList) return value.includes("!") || !value.split(/[\s,]+/).includes("0.0.0.0/0");
-  if (asked.length > 0 || !snippet.test(words)) return asked.length > 0;
+  if (matched.length === 1 && matched[0] === allowList) return value.includes("!") || !value.split(/[\s,]+/).includes("0.0.0.0/0");
+  if (matched.length > 0 || !snippet.test(words)) return matched.length > 0;
   const directives = wordsOf(value.replace(HEADER_DIRECTIVE, ""));
   return RESTRICTING_SYNTAX.test(value) || [...restrictions, restrictingDirective].some((pattern) => pattern.test(directives));
 }
@@ -60,10 +60,10 @@ const keysOf = ({ metadata: { annotations = {} } }: KubeObject, selects: (key: s
     .filter((key) => selects(key, annotations[key]!))
     .sort();
 
-/** Those that ask for authentication, a list of clients or a client certificate, or may do so. */
+/** The annotations that may require authentication, an allowed source address or a client certificate. */
 export const restrictingAnnotations = (object: KubeObject): string[] => keysOf(object, restricts);
 
-/** All that are meant for another controller. */
+/** The annotations that are meant for another controller. */
 export const foreignAnnotations = (object: KubeObject): string[] =>
   keysOf(object, (key, value) => KNOWN_CONTROLLER.test(key) || restricts(key, value));
 

@@ -34,7 +34,7 @@ export function gatewayExposure({ metadata, spec }: Gateway, ports: readonly num
   };
 }
 
-/** Where clients reach an exposure, or why they cannot yet. The cluster IP serves until there is a load balancer. */
+/** Returns the addresses of an exposure, or the reason why it has none yet. Without a load balancer, that is the cluster IP. */
 export function addressesOf(snapshot: Snapshot, exposure: Exposure): core.LoadBalancerIngress[] | string {
   const key = keyOf(exposure);
   const failure = snapshot.failures.get(key);

@@ -38,7 +38,7 @@ function rejection({ spec }: Gateway, gatewayClass: GatewayClass, listeners: rea
   return undefined;
 }
 
-/** Attaches a route to the listeners that `ref` selects; returns why there are none. */
+/** Attaches a route to the listeners that `ref` selects. Returns the problem if it attaches to none. */
 function attach(route: CompiledRoute, ref: ParentRef, { listeners }: Parent): Problem | undefined {
   const selected = listeners.filter(({ spec }) => (ref.sectionName ?? spec.name) === spec.name && (ref.port ?? spec.port) === spec.port);
   if (selected.length === 0) return { reason: "NoMatchingParent", message: "No listener has this sectionName and port" };
@@ -75,7 +75,7 @@ function planRoute<M extends object>(
     ours.set(key, { parentRef, controllerName: CONTROLLER, conditions: withVerdicts(old?.conditions, verdicts, route, snapshot.now) });
   }
   if (ours.size === 0 && !before.some(({ controllerName }) => controllerName === CONTROLLER)) return;
-  // Entries keep their places, or two controllers would reorder them in turn forever.
+  // Preserve the order of the entries, or two controllers would keep reordering them.
   const kept = before.flatMap((entry) => (entry.controllerName === CONTROLLER ? (ours.get(refKey(entry.parentRef)) ?? []) : entry));
   plan.statuses.push({ of, object: route, status: { parents: [...new Set([...kept, ...ours.values()])] } });
 }

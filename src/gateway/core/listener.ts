@@ -20,10 +20,10 @@ export class GatewayListener {
   /** The oldest first. */
   readonly routes = new Set<CompiledRoute>();
   readonly conflict: Problem | undefined;
-  /** Why it is not accepted. */
+  /** Why the listener is not accepted. */
   readonly rejected: Problem | undefined;
   readonly unresolved: Problem | undefined;
-  /** Why it cannot be served. */
+  /** Why the listener cannot be served. */
   readonly invalid: Problem | undefined;
   readonly #snapshot: Snapshot;
   readonly #namespace: string;
@@ -32,8 +32,8 @@ export class GatewayListener {
     this.spec = spec;
     this.#snapshot = snapshot;
     this.#namespace = gateway.metadata.namespace!;
-    const asked = spec.allowedRoutes?.kinds?.length ? spec.allowedRoutes.kinds : routeKinds;
-    this.kinds = isHttp(spec) ? asked.filter(isSupported) : [];
+    const requested = spec.allowedRoutes?.kinds?.length ? spec.allowedRoutes.kinds : routeKinds;
+    this.kinds = isHttp(spec) ? requested.filter(isSupported) : [];
     if (
       isHttp(spec) &&
       gateway.spec.listeners.some((other) => isHttp(other) && other.port === spec.port && other.protocol !== spec.protocol)
@@ -41,7 +41,7 @@ export class GatewayListener {
       this.conflict = { reason: "ProtocolConflict", message: `Port ${spec.port} is used for both HTTP and HTTPS` };
     this.rejected = this.conflict ?? rejection(gateway, spec);
     const badCertificate = spec.protocol === "HTTPS" ? this.#loadCertificates(gateway.metadata.name!) : undefined;
-    const badKind = asked.find((kind) => !isSupported(kind));
+    const badKind = requested.find((kind) => !isSupported(kind));
     this.unresolved =
       badCertificate ?? (badKind && { reason: "InvalidRouteKinds", message: `Routes of kind ${badKind.kind} are not supported` });
     const cause = this.rejected ?? badCertificate ?? (this.kinds.length === 0 ? this.unresolved : undefined);
@@ -94,7 +94,7 @@ export class GatewayListener {
 
 function rejection(gateway: Gateway, spec: ListenerSpec): Problem | undefined {
   if (!isHttp(spec)) return { reason: "UnsupportedProtocol", message: `Protocol ${spec.protocol} is not supported: use HTTP or HTTPS` };
-  // Serving it anyway would admit the clients that were to be turned away.
+  // Serving the listener anyway would admit clients that the user meant to reject.
   if (spec.protocol === "HTTPS" && gateway.spec.tls?.frontend)
     return { reason: "UnsupportedValue", message: "Client certificate validation (spec.tls.frontend) is not supported" };
   return undefined;

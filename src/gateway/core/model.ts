@@ -1,4 +1,4 @@
-// What the core is given, and what it returns.
+// The input and output of the planner.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
@@ -32,7 +32,7 @@ export interface Snapshot {
   readonly ignoreRestrictions?: boolean;
 }
 
-/** A Service without a selector that leads to the controller, and so gives frontends an address. */
+/** A selectorless Service whose endpoint is the controller. It gives frontends an address. */
 export interface Exposure {
   readonly metadata: KubeObject["metadata"];
   readonly ports: readonly number[];
@@ -48,9 +48,9 @@ export interface Warning {
 export interface Plan {
   readonly frontends: Frontend[];
   readonly exposures: Exposure[];
-  /** The status that each object should have, whether it has it already or not. */
+  /** The desired status of each object, including unchanged ones. */
   readonly statuses: { readonly of: Collection; readonly object: KubeObject & { status?: object }; readonly status: object }[];
-  /** About Ingresses, which have no conditions, and about annotations. */
+  /** Warning events, for Ingresses (which have no conditions) and for annotations. */
   readonly warnings: Warning[];
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type * as networking from "../../api/gen/networking/v1.ts";
-import { subjectOf } from "../data/request.ts";
+import { attributesOf } from "../data/request.ts";
 import { Router } from "../data/router.ts";
 import { type Condition, type Gateway, GROUP, type HttpMatch, type ParentStatus, type Route } from "../model/api.ts";
 import { CONTROLLER, FIELD_MANAGER, ingressFilter } from "../model/ownership.ts";
@@ -29,7 +29,7 @@ function routerOf(objects: Objects): (request: string, ...headers: string[]) => 
   const router = new Router(planOf(objects).frontends.filter(({ port }) => port === 80));
   return (request, ...headers) => {
     const [, method = "GET", authority, path] = /^(?:(\w+) )?([^/]*)(.*)$/.exec(request)!;
-    const rule = router.match(subjectOf({ method, authority: authority!, path: path!, headers })!);
+    const rule = router.match(attributesOf({ method, authority: authority!, path: path!, headers })!);
     if (typeof rule !== "object") return 404;
     const found = rule.action.targets[0]!.backend;
     return typeof found === "number" ? found : found.service.replace("default/", "");
@@ -45,18 +45,18 @@ const managedFields = (subresource?: string) => [{ manager: FIELD_MANAGER, ...(s
 
 describe("Ingress", () => {
   test("an exact path wins, then the longest prefix of whole segments", () => {
-    const ask = routerOf({
+    const lookUp = routerOf({
       ingresses: [ingress("i", ["x Prefix / a", "x Prefix /foo/ b", "x Exact /foo c", "x ImplementationSpecific /foo/bar d"])],
     });
-    const answers = ["x/", "x/foo", "x/foo/", "x/foobar", "x/foo/bar/baz", "x/foo/barn", "X.:8080/foo?q", "y/"].map((request) =>
-      ask(request),
+    const results = ["x/", "x/foo", "x/foo/", "x/foobar", "x/foo/bar/baz", "x/foo/barn", "X.:8080/foo?q", "y/"].map((request) =>
+      lookUp(request),
     );
-    expect(answers).toEqual(["a", "c", "b", "a", "d", "b", "c", 404]);
+    expect(results).toEqual(["a", "c", "b", "a", "d", "b", "c", 404]);
   });
 
   test("a wildcard stands for one label, and loses to an exact host", () => {
-    const ask = routerOf({ ingresses: [ingress("i", ["*.x.org Prefix / a", "www.x.org Prefix / b", "- Prefix /any c"])] });
-    expect(["m.x.org/", "www.x.org/", "a.b.x.org/", "x.org/", "x.org/any"].map((request) => ask(request))).toEqual([
+    const lookUp = routerOf({ ingresses: [ingress("i", ["*.x.org Prefix / a", "www.x.org Prefix / b", "- Prefix /any c"])] });
+    expect(["m.x.org/", "www.x.org/", "a.b.x.org/", "x.org/", "x.org/any"].map((request) => lookUp(request))).toEqual([
       "a",
       "b",
       404,
@@ -67,8 +67,8 @@ describe("Ingress", () => {
 
   test("a default backend serves its own hosts first, and one without rules all others", () => {
     const withRules = ingress("i", ["x Prefix /api a"], { defaultBackend: backend("b") });
-    const ask = routerOf({ ingresses: [withRules, ingress("j", [], { defaultBackend: backend("c") })] });
-    expect([ask("x/api"), ask("x/"), ask("y/"), routerOf({ ingresses: [withRules] })("y/")]).toEqual(["a", "b", "c", "b"]);
+    const lookUp = routerOf({ ingresses: [withRules, ingress("j", [], { defaultBackend: backend("c") })] });
+    expect([lookUp("x/api"), lookUp("x/"), lookUp("y/"), routerOf({ ingresses: [withRules] })("y/")]).toEqual(["a", "b", "c", "b"]);
   });
 
   test("what cannot be served gets a warning", () => {
@@ -153,27 +153,27 @@ describe("Gateway API", () => {
       { matches: [{ ...prefix("/"), headers: exact("X-Env", "beta") }], backendRefs: [to("c")] },
       { matches: [{ ...prefix("/"), method: "PUT" }, prefix("/long")], backendRefs: [to("d")] },
     ]);
-    const ask = routerOf({ gateways: [gateway("gw")], httpRoutes: [route("newer", [{ backendRefs: [to("d")] }]), older] });
+    const lookUp = routerOf({ gateways: [gateway("gw")], httpRoutes: [route("newer", [{ backendRefs: [to("d")] }]), older] });
     const beta = ["x-env", "beta"];
     expect([
-      ask("x/"),
-      ask("x/?q=%C3%A9"),
-      ask("x/?q=%C3%A9", ...beta),
-      ask("PUT x/", ...beta),
-      ask("x/long", ...beta),
-      ask("x/v12"),
-      ask("x/v12/"),
+      lookUp("x/"),
+      lookUp("x/?q=%C3%A9"),
+      lookUp("x/?q=%C3%A9", ...beta),
+      lookUp("PUT x/", ...beta),
+      lookUp("x/long", ...beta),
+      lookUp("x/v12"),
+      lookUp("x/v12/"),
     ]).toEqual([..."abcddba"]);
   });
 
   test("a request goes only to the routes of the most specific listener", () => {
     const on = (sectionName: string, name: string, path: string) =>
       route(name, [{ matches: [prefix(path)], backendRefs: [to(name)] }], { parentRefs: [parent("gw", { sectionName })] });
-    const ask = routerOf({
+    const lookUp = routerOf({
       gateways: [gateway("gw", [{}, { hostname: "*.x.org" }])],
       httpRoutes: [on("l0", "a", "/"), on("l1", "b", "/b")],
     });
-    expect([ask("y/"), ask("a.b.x.org/b"), ask("a.x.org/")]).toEqual(["a", "b", 404]);
+    expect([lookUp("y/"), lookUp("a.b.x.org/b"), lookUp("a.x.org/")]).toEqual(["a", "b", 404]);
   });
 
   test("a GRPCRoute takes only gRPC requests", () => {
@@ -181,15 +181,15 @@ describe("Gateway API", () => {
       { matches: [{ method: { type: "Exact", method: "Get" } }], backendRefs: [to("b")] },
       { matches: [{ method: { type: "Exact", service: "p.S" } }], backendRefs: [to("c")] },
     ]);
-    const ask = routerOf({ gateways: [gateway("gw")], httpRoutes: [route("h", [{ backendRefs: [to("a")] }])], grpcRoutes: [calls] });
+    const lookUp = routerOf({ gateways: [gateway("gw")], httpRoutes: [route("h", [{ backendRefs: [to("a")] }])], grpcRoutes: [calls] });
     const grpc = ["content-type", "application/grpc+proto"];
-    expect([ask("POST x/p.S/Get"), ask("POST x/p.T/Get", ...grpc), ask("POST x/p.S/Get", ...grpc)]).toEqual(["a", "b", "c"]);
+    expect([lookUp("POST x/p.S/Get"), lookUp("POST x/p.T/Get", ...grpc), lookUp("POST x/p.S/Get", ...grpc)]).toEqual(["a", "b", "c"]);
   });
 
   test("on the machine's port, the object that names the host most specifically wins", () => {
     const named = route("r", [{ backendRefs: [to("b")] }], { hostnames: ["b.localhost"] });
-    const ask = routerOf({ ingresses: [ingress("i", ["- Prefix / a"])], gateways: [gateway("gw")], httpRoutes: [named] });
-    expect([ask("a.localhost/"), ask("b.localhost/")]).toEqual(["a", "b"]);
+    const lookUp = routerOf({ ingresses: [ingress("i", ["- Prefix / a"])], gateways: [gateway("gw")], httpRoutes: [named] });
+    expect([lookUp("a.localhost/"), lookUp("b.localhost/")]).toEqual(["a", "b"]);
   });
 
   const modifier = (name: string, value: string) => ({
@@ -226,9 +226,9 @@ describe("Gateway API", () => {
       spec: { from: [{ group: GROUP, kind, namespace: "default" }], to: [{ group: "", kind: "Service", name }] },
     });
     const httpRoutes = [route("r", [{ backendRefs: [to("a", { namespace: "other" })] }])];
-    const ask = (kind: string, name: string) =>
+    const lookUp = (kind: string, name: string) =>
       routerOf({ gateways: [gateway("gw")], httpRoutes, referenceGrants: [grant(kind, name)] })("x/");
-    expect([ask("HTTPRoute", "a"), ask("HTTPRoute", "b"), ask("GRPCRoute", "a")]).toEqual(["other/a", 500, 500]);
+    expect([lookUp("HTTPRoute", "a"), lookUp("HTTPRoute", "b"), lookUp("GRPCRoute", "a")]).toEqual(["other/a", 500, 500]);
   });
 
   test("entries of other controllers stay, and a second plan changes nothing", () => {

@@ -20,7 +20,7 @@ const protocols: ReadonlyMap<string, Backend["protocol"]> = new Map([
 export function resolveService(snapshot: Snapshot, key: string, port: number | string | undefined): Backend | Problem {
   const spec = snapshot.services.get(key)?.spec;
   if (!spec) return { reason: "BackendNotFound", message: `Service ${key} not found` };
-  // Whoever may create a Service could otherwise reach anything that this process can (CVE-2021-25740).
+  // Otherwise anyone who can create a Service could reach everything that this process can (CVE-2021-25740).
   if (spec.type === "ExternalName")
     return { reason: "InvalidKind", message: `Service ${key} is of type ExternalName, which is not supported` };
   const found = spec.ports?.find((p) => (p.port === port || p.name === port) && (p.protocol ?? "TCP") === "TCP");
@@ -34,7 +34,7 @@ export function resolveService(snapshot: Snapshot, key: string, port: number | s
   };
 }
 
-/** Parsing takes long, and the data path keeps a TLS context for as long as it is given the same object. */
+/** Cached because parsing is slow, and because the data path caches TLS contexts by object identity. */
 const parsed = new WeakMap<core.Secret, Certificate | string>();
 
 function parseCertificate({ data }: core.Secret): Certificate | string {

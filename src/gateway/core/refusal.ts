@@ -1,4 +1,4 @@
-// Closes an Ingress or a route whose access restrictions would otherwise be dropped.
+// Fails closed on an Ingress or route whose access restrictions kubun cannot enforce.
 import type { KubeObject } from "../../api/object.ts";
 import type { Collection } from "../../client/resources.ts";
 import { foreignAnnotations, restrictingAnnotations } from "./annotations.ts";

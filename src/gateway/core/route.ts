@@ -1,5 +1,5 @@
 // Compiles the rules of an HTTPRoute or GRPCRoute.
-import { NO_VALUE } from "../../rpc/http1/syntax.ts";
+import { INVALID_VALUE } from "../../rpc/http1/syntax.ts";
 import type { ForwardPolicy } from "../../rpc/proxy/forward.ts";
 import type { Filter, HeaderModifier, PathModifier, Route, RouteRule, ServiceRef } from "../model/api.ts";
 import type { Problem } from "../model/conditions.ts";
@@ -16,13 +16,13 @@ export interface CompiledRoute {
   readonly route: Route;
   readonly source: Source;
   readonly rules: readonly CompiledRule[];
-  /** Why it is not accepted. */
+  /** Why the route is not accepted. */
   readonly unsupported: Problem | undefined;
-  /** The first of its references that is invalid. */
+  /** The first invalid reference. */
   readonly unresolved: Problem | undefined;
 }
 
-/** They frame the message, so changing them would let a route smuggle requests. */
+/** These headers frame the message, so changing them would let a route smuggle requests. */
 const fixedHeaders = new Set(["connection", "content-length", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"]);
 const PATH = /^(\/[\x21\x22\x24-\x3e\x40-\x7e]*)?$/;
 const units: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
@@ -53,7 +53,7 @@ function headerName(given: string): string {
 
 function headerChange({ set = [], add = [], remove = [] }: HeaderModifier): HeaderChange {
   const field = ({ name, value }: { name: string; value: string }) => {
-    if (NO_VALUE.test(asBytes(value))) throw new UnsupportedValue(`The value for the header ${name} has a control character`);
+    if (INVALID_VALUE.test(asBytes(value))) throw new UnsupportedValue(`The value for the header ${name} has a control character`);
     return [headerName(name), asBytes(value.trim())];
   };
   return { set: set.flatMap(field), add: add.flatMap(field), remove: remove.map(headerName) };
@@ -87,7 +87,7 @@ class RuleCompiler {
     const steps = filters.flatMap((filter) => this.#step(filter) ?? []);
     const extension = filters.find(({ type }) => type === "ExtensionRef")?.extensionRef;
     if (!extension) return { weight, filters: steps, backend: backend ?? 500 };
-    // It may be what authenticates requests, so it must not be skipped.
+    // The extension may authenticate requests, so it must not be skipped.
     this.unresolved ??= { reason: "InvalidKind", message: `Filters of kind ${extension.kind} are not supported` };
     return { weight, filters: [], backend: 500 };
   }

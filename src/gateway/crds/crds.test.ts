@@ -50,17 +50,17 @@ test.each([
 });
 
 test("the class is accepted before anything runs, and the first Gateway of it is noticed", async () => {
-  let isAsked = false;
-  const classes = new ClassController(transport, () => (isAsked = true));
+  let isDemanded = false;
+  const classes = new ClassController(transport, () => (isDemanded = true));
   try {
     await classes.start();
     await until(
       "the GatewayClass is accepted",
       async () => (await resource(transport, gatewayClasses).list()).items[0]?.status?.conditions?.[0]?.status === "True",
     );
-    expect(isAsked).toBe(false);
+    expect(isDemanded).toBe(false);
     await create("Gateway", { gatewayClassName: "kubun", listeners: [listener] }, "");
-    await untilTrue(() => isAsked);
+    await untilTrue(() => isDemanded);
   } finally {
     await classes.stop();
   }

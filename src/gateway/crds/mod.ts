@@ -12,7 +12,7 @@ import { anyString, object } from "./schema.ts";
 
 const log = logger("gateway");
 
-/** The release of Gateway API whose schemas these are. */
+/** The Gateway API release that these schemas match. */
 const VERSION = "v1.7.1";
 /** The review that approved the API; a group below k8s.io needs this annotation. */
 const APPROVAL = "https://github.com/kubernetes-sigs/gateway-api/pull/5371";
@@ -115,7 +115,7 @@ function definition({ of, description, fields, columns, shortName, versions = ["
 
 export const gatewayApiCrds = (): (KubeObject & { spec: object })[] => rows.map(definition);
 
-/** Nobody else has written to it. A user who applies the official CRDs over these takes them over. */
+/** Whether kubun is the CRD's only field manager. A user who applies the official CRDs takes them over. */
 const isOnlyOurs = (crd: KubeObject): boolean =>
   manages(crd) && crd.metadata.managedFields!.every(({ manager, subresource }) => manager === FIELD_MANAGER || subresource === "status");
 

@@ -6,9 +6,9 @@ import type { Backend } from "../model/table.ts";
 
 const CONNECT_TIMEOUT = 5000;
 const MAX_IDLE = 1024;
-/** Milliseconds for which an endpoint that refused a connection is passed over. */
-const EJECTION = 1000;
-/** A table of another size moves every client, so all but the largest Services use this one. */
+/** Milliseconds for which an endpoint is skipped after it refused a connection. */
+const EJECTION_TIME = 1000;
+/** Resizing the Maglev table remaps every client, so all but the largest Services use this size. */
 const AFFINITY_SLOTS = 4093;
 
 /** FNV-1a. */
@@ -46,7 +46,7 @@ export class Pool {
     this.#backend = backend;
   }
 
-  /** Requests in flight to an endpoint that is gone run to their end. */
+  /** In-flight requests to a removed endpoint are allowed to finish. */
   update(slices: readonly discovery.EndpointSlice[]): void {
     const before = new Map(this.#origins.map((origin) => [origin.address, origin]));
     const after = new Map<string, Origin>();
@@ -62,24 +62,24 @@ export class Pool {
   }
 
   /**
-   * In turn, or by the client's IP with session affinity.
-   * @param failed is avoided, unless it is the only one
+   * Picks round-robin, or by the client's IP with session affinity.
+   * @param failed an endpoint to avoid, unless it is the only one
    */
   pick(ip: string, failed: Origin | undefined): Origin | undefined {
     const origins = this.#origins;
     if (origins.length <= 1) return origins[0];
-    const first = this.#backend.affinity ? this.#home(ip) : this.#next++;
+    const first = this.#backend.affinity ? this.#affinityIndex(ip) : this.#next++;
     let fallback: Origin | undefined;
     for (let i = 0; i < origins.length; i++) {
       const origin = origins[(first + i) % origins.length]!;
       if (origin === failed) continue;
-      if (origin.failedAt === undefined || performance.now() - origin.failedAt > EJECTION) return origin;
+      if (origin.failedAt === undefined || performance.now() - origin.failedAt > EJECTION_TIME) return origin;
       fallback ??= origin;
     }
     return fallback;
   }
 
-  #home(ip: string): number {
+  #affinityIndex(ip: string): number {
     maglev ??= new Maglev();
     this.#slots ??= maglev.table(
       this.#origins.map(({ address }) => address),

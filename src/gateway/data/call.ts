@@ -1,5 +1,5 @@
 // One request on its way through the gateway: routed, filtered, and forwarded or answered here.
-import { reasons } from "../../rpc/http1/turn.ts";
+import { reasons } from "../../rpc/http1/exchange.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
@@ -10,27 +10,27 @@ import type { Backend, HeaderChange, Rule, Source, Target } from "../model/table
 import type { Balancer, Pool } from "./balancer.ts";
 import { changeHeaders, changePath, corsChange, isPreflight, locationOf } from "./filters.ts";
 import { Mirror, mirrored } from "./mirror.ts";
-import { type Arrival, subjectOf, withForwarded } from "./request.ts";
-import type { Router, Subject } from "./router.ts";
+import { type Arrival, attributesOf, withForwarded } from "./request.ts";
+import type { RequestAttributes, Router } from "./router.ts";
 import type { Outcome, Telemetry } from "./telemetry.ts";
 
 /** What the requests on one port share. */
-export interface Entrance {
+export interface PortContext {
   readonly router: Router;
   readonly balancer: Balancer;
   readonly telemetry: Telemetry;
   /** Milliseconds that a client may pause in a request's body. */
   readonly bodyTimeout: number;
-  /** Where clients reach ports 80 and 443, if that is elsewhere. */
+  /** Maps 80 and 443 to the fallback ports that are used in their place. */
   readonly ports?: ReadonlyMap<number, number> | undefined;
 }
 
 export interface Client extends Arrival {
-  /** Of the TLS handshake, in lower case. */
+  /** The SNI name, in lower case. */
   readonly serverName: string | undefined;
 }
 
-/** The status codes of gRPC for those of HTTP; all others are UNAVAILABLE. */
+/** Maps HTTP statuses to gRPC codes. All others are UNAVAILABLE. */
 const grpcCodes: Readonly<Record<number, string>> = { 400: "13", 404: "12", 504: "4" };
 const invalidRequest: ProxyRequest = { method: "", path: "", authority: "", headers: [] };
 const noPolicy: ForwardPolicy = {};
@@ -53,29 +53,29 @@ export class Call implements Destination, Outcome {
   bodyTimeout = 0;
   source: Source | undefined;
   status = 499;
-  readonly #entrance: Entrance;
+  readonly #port: PortContext;
   readonly #exchange: Exchange;
   readonly #client: Client;
-  #subject: Subject | undefined;
+  #subject: RequestAttributes | undefined;
   #pool: Pool | undefined;
   #origin: Origin | undefined;
   #responseChanges: HeaderChange[] | undefined;
 
-  constructor(entrance: Entrance, exchange: Exchange, client: Client) {
-    this.#entrance = entrance;
+  constructor(port: PortContext, exchange: Exchange, client: Client) {
+    this.#port = port;
     this.#exchange = exchange;
     this.#client = client;
-    entrance.telemetry.active++;
+    port.telemetry.active++;
   }
 
   /** Returns the listener for the rest of the request, or nothing if it has been answered. */
   start(fields: readonly string[], end: boolean): StreamListener | undefined {
     const request = readRequest(fields);
-    const subject = request && subjectOf(request);
+    const subject = request && attributesOf(request);
     if (!request || !subject) return this.#refuse(400);
     this.request = request;
     this.#subject = subject;
-    const rule = this.#entrance.router.match(subject, this.#client.serverName);
+    const rule = this.#port.router.match(subject, this.#client.serverName);
     if (rule === undefined) return this.#refuse(404, "no Ingress or route matches this host and path");
     if (rule === "misdirected") return this.#refuse(421);
     if (rule === "too long") return this.#refuse(400, "the path, a header or a parameter is too long for a route's regular expression");
@@ -86,13 +86,13 @@ export class Call implements Destination, Outcome {
     return listener;
   }
 
-  #serve({ action, match }: Rule, subject: Subject, end: boolean): StreamListener | undefined {
+  #serve({ action, match }: Rule, subject: RequestAttributes, end: boolean): StreamListener | undefined {
     const { request } = this;
     const { filters, backend } = chooseTarget(action.targets);
     const isUpgrade = !end && fieldValue(request.headers, "upgrade") !== undefined;
     this.source = action.source;
     if (action.refusal) return this.#refuse(503, action.refusal);
-    let answer: string[] | undefined;
+    let directResponse: string[] | undefined;
     let copies: [Backend, ProxyRequest][] | undefined;
     for (const step of filters) {
       switch (step.type) {
@@ -107,28 +107,28 @@ export class Call implements Destination, Outcome {
           if (step.path) request.path = changePath(subject.path, match.path, step.path) + subject.query;
           break;
         case "redirect":
-          answer ??= [
+          directResponse ??= [
             ":status",
             String(step.redirect.statusCode),
             "location",
-            locationOf(step.redirect, subject, match.path, this.#client, this.#entrance.ports),
+            locationOf(step.redirect, subject, match.path, this.#client, this.#port.ports),
           ];
           break;
         case "cors":
           this.#changeResponse(corsChange(step.cors, subject));
-          if (isPreflight(subject)) answer = [":status", "204"];
+          if (isPreflight(subject)) directResponse = [":status", "204"];
           break;
         case "mirror":
           if (!isUpgrade && Math.random() < step.share) copies = [...(copies ?? []), [step.backend, { ...request }]];
       }
     }
-    if (answer) return this.#answer(answer);
+    if (directResponse) return this.#respondDirectly(directResponse);
     if (typeof backend === "number") return this.#refuse(backend, "the backend reference is missing or invalid");
-    this.#pool = this.#entrance.balancer.pool(backend);
+    this.#pool = this.#port.balancer.pool(backend);
     this.http2 = !isUpgrade && (subject.grpc || backend.protocol === "h2c");
     this.policy = action.policy;
-    // Streams may be silent for as long as they like.
-    this.bodyTimeout = isUpgrade || subject.grpc ? 0 : this.#entrance.bodyTimeout;
+    // Upgraded connections and gRPC streams may be idle indefinitely.
+    this.bodyTimeout = isUpgrade || subject.grpc ? 0 : this.#port.bodyTimeout;
     const listener = forward(this.#exchange, end, this);
     if (!copies) return listener;
     const mirrors = copies.map(([to, copy]) => this.#mirror(to, copy, end));
@@ -136,7 +136,7 @@ export class Call implements Destination, Outcome {
   }
 
   #mirror(backend: Backend, request: ProxyRequest, end: boolean): Mirror {
-    const pool = this.#entrance.balancer.pool(backend);
+    const pool = this.#port.balancer.pool(backend);
     return new Mirror(end, {
       request,
       http2: this.#subject!.grpc || backend.protocol === "h2c",
@@ -149,7 +149,7 @@ export class Call implements Destination, Outcome {
   }
 
   #sendContinue(fields: readonly string[]): void {
-    // HTTP/1.1's own layer knows whether the client waits for it.
+    // The HTTP/1.1 layer knows whether the client waits for 100 (Continue).
     if (this.#exchange.proceed) this.#exchange.proceed();
     else if (fieldValue(fields, "expect") === "100-continue") this.#exchange.sendHeaders([":status", "100"]);
   }
@@ -157,7 +157,7 @@ export class Call implements Destination, Outcome {
   // Destination
 
   pick(failed: Origin | undefined): Origin | undefined {
-    if (failed) this.#entrance.telemetry.retried(this.source);
+    if (failed) this.#port.telemetry.retried(this.source);
     this.#origin = this.#pool!.pick(this.#client.ip, failed);
     return this.#origin;
   }
@@ -173,7 +173,7 @@ export class Call implements Destination, Outcome {
   }
 
   done(bytes: number, error?: Error): void {
-    const { telemetry } = this.#entrance;
+    const { telemetry } = this.#port;
     telemetry.active--;
     telemetry.record(this, bytes, error);
   }
@@ -184,7 +184,7 @@ export class Call implements Destination, Outcome {
     return { client: this.#client.ip, method, host, path, ...(this.#origin && { endpoint: this.#origin.address }) };
   }
 
-  #answer(fields: readonly string[]): undefined {
+  #respondDirectly(fields: readonly string[]): undefined {
     this.#exchange.sendHeaders(this.respond(fields), true);
     this.done(0);
   }

@@ -4,7 +4,7 @@ import type { Cors, PathModifier, Redirect } from "../model/api.ts";
 import { afterPrefix } from "../model/paths.ts";
 import type { HeaderChange, PathMatch } from "../model/table.ts";
 import type { Arrival } from "./request.ts";
-import type { Subject } from "./router.ts";
+import type { RequestAttributes } from "./router.ts";
 
 const wellKnownPorts: Readonly<Record<string, number>> = { http: 80, https: 443 };
 const ORIGIN = /^(https?):\/\/([^/:]+)(?::(\d+))?$/;
@@ -13,7 +13,7 @@ export function changeHeaders(fields: readonly string[], { set, add, remove }: H
   return [...withoutFields(fields, (name) => remove.includes(name) || fieldValue(set, name) !== undefined), ...set, ...add];
 }
 
-/** @param match by which the path was routed */
+/** @param match the match that routed the path */
 export function changePath(path: string, match: PathMatch, modifier: PathModifier | undefined): string {
   if (modifier?.replaceFullPath !== undefined) return modifier.replaceFullPath || "/";
   if (modifier?.replacePrefixMatch === undefined || match.type !== "prefix") return path;
@@ -21,18 +21,18 @@ export function changePath(path: string, match: PathMatch, modifier: PathModifie
   return (rest ? modifier.replacePrefixMatch.replace(/\/$/, "") + rest : modifier.replacePrefixMatch) || "/";
 }
 
-/** @param ports where clients reach ports 80 and 443, if that is elsewhere */
+/** @param ports maps 80 and 443 to the fallback ports that are used in their place */
 export function locationOf(
   redirect: Redirect,
-  subject: Subject,
+  subject: RequestAttributes,
   match: PathMatch,
   arrival: Arrival,
   ports?: ReadonlyMap<number, number>,
 ): string {
   const scheme = redirect.scheme ?? arrival.scheme;
-  const asked = redirect.port ?? (redirect.scheme ? wellKnownPorts[scheme] : undefined);
+  const requested = redirect.port ?? (redirect.scheme ? wellKnownPorts[scheme] : undefined);
   const host = redirect.hostname ?? subject.host;
-  const port = asked === undefined ? arrival.port : (host === subject.host && ports?.get(asked)) || asked;
+  const port = requested === undefined ? arrival.port : (host === subject.host && ports?.get(requested)) || requested;
   return `${scheme}://${host}${port === wellKnownPorts[scheme] ? "" : `:${port}`}${changePath(subject.path, match, redirect.path)}${subject.query}`;
 }
 
@@ -49,13 +49,13 @@ function allowsOrigin(pattern: string, origin: string): boolean {
   );
 }
 
-export const isPreflight = ({ method, headers }: Subject): boolean =>
+export const isPreflight = ({ method, headers }: RequestAttributes): boolean =>
   method === "OPTIONS" && fieldValue(headers, "origin") !== undefined && fieldValue(headers, "access-control-request-method") !== undefined;
 
 /** The CORS headers of the response. Wildcards echo the request, which browsers accept with credentials too. */
-export function corsChange(cors: Cors, subject: Subject): HeaderChange {
-  const asked = (name: string) => fieldValue(subject.headers, name);
-  const origin = asked("origin");
+export function corsChange(cors: Cors, subject: RequestAttributes): HeaderChange {
+  const header = (name: string) => fieldValue(subject.headers, name);
+  const origin = header("origin");
   const set: string[] = [];
   const put = (name: string, value: string | undefined) => value && set.push(`access-control-${name}`, value);
   const listed = (items: readonly string[] = [], wildcard?: string) => (items[0] === "*" ? wildcard : items.join(", "));
@@ -64,8 +64,8 @@ export function corsChange(cors: Cors, subject: Subject): HeaderChange {
     put("allow-credentials", cors.allowCredentials ? "true" : undefined);
     put("expose-headers", listed(cors.exposeHeaders, cors.allowCredentials ? undefined : "*"));
     if (isPreflight(subject)) {
-      put("allow-methods", listed(cors.allowMethods, asked("access-control-request-method")));
-      put("allow-headers", listed(cors.allowHeaders, asked("access-control-request-headers")));
+      put("allow-methods", listed(cors.allowMethods, header("access-control-request-method")));
+      put("allow-headers", listed(cors.allowHeaders, header("access-control-request-headers")));
       put("max-age", String(cors.maxAge));
     }
   }

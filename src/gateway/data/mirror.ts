@@ -1,10 +1,10 @@
-// Copies of requests, whose responses nobody waits for.
+// The RequestMirror filter: sends copies of requests and discards the responses.
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode, Http2Error } from "../../rpc/model/http2-errors.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
 import { type Destination, forward } from "../../rpc/proxy/forward.ts";
 
-/** A mirror never slows the client down: one that lags by more bytes is given up. */
+/** A mirror must not slow the client down, so it is aborted once it lags by this many bytes. */
 const MAX_LAG = 1024 * 1024;
 const TIMEOUT = 30_000;
 const ignore = () => {};

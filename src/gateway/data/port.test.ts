@@ -1,4 +1,4 @@
-// The data path between real clients and servers, with tables that the core makes.
+// Tests the data path between real clients and servers, with routing tables from the planner.
 import { afterEach, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import http from "node:http";
@@ -43,7 +43,7 @@ interface Echo {
 const echo = () =>
   serve(async (request) => Response.json({ url: request.url, headers: request.headers.toJSON(), body: await request.text() }));
 
-/** A server that is given each chunk that it reads. */
+/** A TCP server that calls `respond` for each chunk. */
 const rawServer = (respond: (text: string, socket: net.Socket) => unknown) =>
   portOf(net.createServer((socket) => socket.on("error", () => {}).on("data", (chunk) => respond(chunk.toString("latin1"), socket))));
 
@@ -59,7 +59,7 @@ const frontendsOf = (objects: Objects) => plan(snapshot({ services: [service("a"
 const everything = { ingresses: [ingress("i", ["- Prefix / a"])] };
 const routed = (...rules: RouteRule<HttpMatch>[]) => ({ gateways: [gateway("gw")], httpRoutes: [route("r", rules)] });
 
-/** @param endpoints those of Service a */
+/** @param endpoints the ports of Service a's endpoints */
 async function open(
   endpoints: number[],
   objects: Objects = everything,
@@ -87,7 +87,7 @@ async function open(
     number: port.number,
     update: (given: Objects) => port.update(routerOf(given)),
     echoed: async (target?: string, init?: RequestInit) => (await (await get(target, init)).json()) as Echo,
-    /** All that comes until the gateway closes the connection. */
+    /** Sends the text and reads until the gateway closes the connection. */
     async raw(text: string): Promise<string> {
       const socket = connect();
       let received = "";
@@ -137,14 +137,14 @@ describe("forwarding", () => {
     });
   });
 
-  test("headers that Connection names stop here, but never the gateway's own", async () => {
+  test("hop-by-hop headers named in Connection are removed, but never those that the gateway adds", async () => {
     const { raw } = await open([echo()]);
-    const answer = await raw(
+    const response = await raw(
       "POST / HTTP/1.1\r\nhost: x\r\nconnection: close, x-hop, x-real-ip, content-length\r\nx-hop: 1\r\ncontent-length: 2\r\n\r\nhi",
     );
-    expect(answer).toContain('"x-real-ip":"127.0.0.1"');
-    expect(answer).toContain('"body":"hi"');
-    expect(answer).not.toContain("x-hop");
+    expect(response).toContain('"x-real-ip":"127.0.0.1"');
+    expect(response).toContain('"body":"hi"');
+    expect(response).not.toContain("x-hop");
   });
 
   test("requests share one connection to the backend, and are counted", async () => {
@@ -199,7 +199,7 @@ describe("forwarding", () => {
     await untilTrue(() => telemetry.active === 0);
   });
 
-  test("a client that does not read holds the backend back, and then gets everything", async () => {
+  test("a client that does not read applies backpressure to the backend, and loses nothing", async () => {
     const [chunk, total] = [Buffer.alloc(1 << 20), 96];
     let written = 0;
     let stalls = 0;
@@ -241,7 +241,7 @@ describe("forwarding", () => {
     expect([response.headers.get("x-a"), await response.text()]).toEqual(["1", "body\r\n\r\n"]);
   });
 
-  test("a client that leaves ends the backend's request", async () => {
+  test("a client's disconnect cancels the backend request", async () => {
     let closed = false;
     const { connect } = await open([
       await rawServer((_, socket) =>
@@ -303,7 +303,7 @@ describe("failures", () => {
     expect([await (await get()).text(), await (await get()).text()]).toEqual(["ok", "ok"]);
   });
 
-  test("no second request gets past the routes", async () => {
+  test("no request can be smuggled past the routes", async () => {
     let seen = "";
     const backend = await rawServer((text, socket) => {
       seen += text;

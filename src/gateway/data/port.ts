@@ -8,7 +8,7 @@ import { ipOf, type Peer } from "../../rpc/model/peer.ts";
 import { UpgradeExchange } from "../../rpc/proxy/upgrade.ts";
 import { type Http2Listener, type ListenOptions, listen } from "../../rpc/transport/server.ts";
 import type { Balancer } from "./balancer.ts";
-import { Call, type Client, type Entrance } from "./call.ts";
+import { Call, type Client, type PortContext } from "./call.ts";
 import type { Router } from "./router.ts";
 import type { Telemetry } from "./telemetry.ts";
 
@@ -28,11 +28,11 @@ export interface PortOptions {
   readonly tls: boolean;
   /** The port that clients connect to, where a Service translates it. */
   readonly publicPort?: number;
-  readonly ports?: Entrance["ports"];
+  readonly ports?: PortContext["ports"];
 }
 
 const DAY = 86_400_000;
-/** Not h2c, which would carry further requests past the routes. */
+/** h2c is excluded, because requests on the upgraded connection would bypass the routes. */
 const upgrades = new Set(["websocket", "spdy/3.1"]);
 const contexts = new WeakMap<KeyPair, SecureContext | undefined>();
 let selfSigned: KeyPair | undefined;
@@ -60,13 +60,13 @@ function contextOf(pair: KeyPair): SecureContext | undefined {
   return contexts.get(pair);
 }
 
-export class Port implements Entrance {
+export class Port implements PortContext {
   router: Router;
   readonly tls: boolean;
   readonly balancer: Balancer;
   readonly telemetry: Telemetry;
   readonly bodyTimeout: number;
-  readonly ports: Entrance["ports"];
+  readonly ports: PortContext["ports"];
   /** Set by `listen`. */
   number = 0;
   readonly #path: DataPath;
@@ -170,5 +170,5 @@ export class Port implements Entrance {
   }
 }
 
-/** Keeps a stream of HTTP/2 open while the gateway's own response waits for flow control. */
+/** Keeps an HTTP/2 stream open while the gateway's own response waits for flow control. */
 const discard = { headers() {}, data() {}, failed() {} };

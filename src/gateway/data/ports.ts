@@ -13,7 +13,7 @@ const DRAIN = 30_000;
 
 const keyOf = (service: string, port: number) => `${service}:${port}`;
 
-/** Each has a port that the system picks, which its Service leads to. */
+/** Listens on an ephemeral port for each frontend. The frontend's Service targets that port. */
 export class ServicePorts {
   readonly #path: DataPath;
   readonly #host: string;
@@ -28,7 +28,7 @@ export class ServicePorts {
     return this.#ports.get(keyOf(service, port))?.number;
   }
 
-  /** @param published the port that a frontend's Service leads to now; after a restart it is used again */
+  /** @param published returns the port that a frontend's Service currently targets, so that it is reused after a restart */
   async update(frontends: readonly Frontend[], published: (frontend: Frontend) => number | undefined): Promise<void> {
     const wanted = new Map(frontends.map((frontend) => [keyOf(frontend.service, frontend.port), frontend]));
     for (const [key, port] of this.#ports) {
@@ -56,13 +56,13 @@ export class ServicePorts {
 
 const standard: Readonly<Record<Scheme, number>> = { http: 80, https: 443 };
 
-/** One port of the machine for all frontends of port 80, and one for those of 443. Each is open only while it has any. */
+/** One host port for all frontends on port 80, and one for those on 443. Each is open only while it has frontends. */
 export class HostPorts {
   readonly #path: DataPath;
   readonly #addresses: readonly string[];
   readonly #preferred: Readonly<Record<Scheme, number>>;
   readonly #ports = new Map<Scheme, Port>();
-  /** What has become of 80 and 443. */
+  /** Maps 80 and 443 to the ports that were bound for them. */
   readonly #numbers = new Map<number, number>();
 
   constructor(path: DataPath, addresses: readonly string[], preferred: Readonly<Record<Scheme, number>>) {
@@ -78,7 +78,7 @@ export class HostPorts {
     });
   }
 
-  /** @param pods those of this node, whose host ports are left to them */
+  /** @param pods this node's pods, whose host ports are avoided */
   async update(frontends: readonly Frontend[], pods: readonly core.Pod[]): Promise<void> {
     if (this.#addresses.length === 0) return;
     for (const scheme of ["http", "https"] as const) {

@@ -1,8 +1,8 @@
-// What is done to every request before it is routed. Pure.
+// Normalizes a request before it is routed. Pure.
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { ProxyRequest } from "../../rpc/proxy/request.ts";
 import { canonicalPath } from "../model/paths.ts";
-import type { Subject } from "./router.ts";
+import type { RequestAttributes } from "./router.ts";
 
 /** RFC 1035, section 2.3.4. Each label costs a lookup of wildcard hosts. */
 const MAX_HOST_LENGTH = 253;
@@ -11,7 +11,7 @@ const MAYBE_DOTS = /\.\.|\/\.|%2e/i;
 const AMBIGUOUS_DOTS = /(?:\/|\\|%2f|%5c)\.\.(?:\\|%2f|%5c|;)|(?:\\|%2f|%5c)\.\.(?:\/|$)/i;
 const GRPC = /^application\/grpc(?:$|[+;])/;
 /** Some servers read an underscore as a dash, and CGI takes Proxy for HTTP_PROXY. */
-const CLAIM = /^(?:x[-_]forwarded[-_]|x[-_]real[-_]ip$|forwarded$|proxy$)/;
+const SPOOFABLE_HEADER = /^(?:x[-_]forwarded[-_]|x[-_]real[-_]ip$|forwarded$|proxy$)/;
 
 /** Removes dot segments (RFC 3986, section 5.2.4), so that the path that is routed is the one that is served. */
 export function normalizePath(path: string): string | undefined {
@@ -29,7 +29,7 @@ export function normalizePath(path: string): string | undefined {
   return `/${kept.join("/")}`;
 }
 
-/** "example.com" of "Example.com.:8080". */
+/** Returns "example.com" for "Example.com.:8080". */
 export function hostOf(authority: string): string {
   const colon = authority.lastIndexOf(":");
   const host = (colon > authority.lastIndexOf("]") ? authority.slice(0, colon) : authority).toLowerCase();
@@ -37,7 +37,7 @@ export function hostOf(authority: string): string {
 }
 
 /** Returns undefined if the host or the path is not acceptable. */
-export function subjectOf({ method, path: target, authority, headers }: ProxyRequest): Subject | undefined {
+export function attributesOf({ method, path: target, authority, headers }: ProxyRequest): RequestAttributes | undefined {
   const mark = target.indexOf("?");
   const given = mark < 0 ? target : target.slice(0, mark);
   const path = given.includes("#") ? undefined : normalizePath(given);
@@ -57,14 +57,14 @@ export interface Arrival {
   readonly port: number;
 }
 
-/** The headers with what the gateway saw of the client, and without what an untrusted client claims about itself. */
+/** Adds X-Forwarded-* headers, and removes those that an untrusted client sent. */
 export function withForwarded({ headers, authority }: ProxyRequest, { ip, trusted, scheme, port }: Arrival): string[] {
   const kept: string[] = [];
   let chain = "";
   for (let i = 0; i < headers.length; i += 2) {
     const name = headers[i]!;
     if (trusted && name === "x-forwarded-for") chain += `${headers[i + 1]}, `;
-    else if (trusted || !CLAIM.test(name)) kept.push(name, headers[i + 1]!);
+    else if (trusted || !SPOOFABLE_HEADER.test(name)) kept.push(name, headers[i + 1]!);
   }
   kept.push("x-forwarded-for", chain + ip);
   const seen = ["x-forwarded-proto", scheme, "x-forwarded-host", authority, "x-forwarded-port", String(port), "x-real-ip", ip];

@@ -2,8 +2,8 @@
 import { HostMap, specificity } from "../model/hostnames.ts";
 import { type Certificate, type Frontend, type Listener, type PathMatch, type Rule, TextTooLong, type ValueMatch } from "../model/table.ts";
 
-/** What rules look at. */
-export interface Subject {
+/** The parts of a request that rules match on. */
+export interface RequestAttributes {
   readonly method: string;
   /** In lower case, without a port. */
   readonly host: string;
@@ -16,7 +16,7 @@ export interface Subject {
   readonly grpc: boolean;
 }
 
-function matchesPath(match: PathMatch, { path: given, canonicalPath: path }: Subject): boolean {
+function matchesPath(match: PathMatch, { path: given, canonicalPath: path }: RequestAttributes): boolean {
   if (match.type === "exact") return path === match.value;
   // An expression may be written for either form.
   if (match.type === "regex") return match.value.testExact(given) || (path !== given && match.value.testExact(path));
@@ -28,14 +28,14 @@ const matchesValue = ({ value }: ValueMatch, found: string | null): boolean =>
   found !== null && (typeof value === "string" ? found === value : value.testExact(found));
 
 /** A repeated header counts as one with commas between its values (RFC 9110, section 5.3). */
-function headerOf({ headers, host }: Subject, name: string): string | null {
+function headerOf({ headers, host }: RequestAttributes, name: string): string | null {
   let found = name === "host" ? host : null;
   for (let i = 0; i < headers.length; i += 2)
     if (headers[i] === name) found = found === null ? headers[i + 1]! : `${found},${headers[i + 1]}`;
   return found;
 }
 
-function matches({ hostname, match }: Rule, subject: Subject): boolean {
+function matches({ hostname, match }: Rule, subject: RequestAttributes): boolean {
   const { host } = subject;
   if (match.oneLabel && hostname[0] === "*" && host.indexOf(".") !== host.length - hostname.length + 1) return false;
   if ((match.grpc && !subject.grpc) || (match.method && match.method !== subject.method)) return false;
@@ -59,7 +59,7 @@ class VirtualHost {
     this.#defaults = byHostname(defaults);
   }
 
-  match(subject: Subject): Found | undefined {
+  match(subject: RequestAttributes): RankedRule | undefined {
     const first = (rules: readonly Rule[]) => rules.find((rule) => matches(rule, subject));
     const rule = this.#rules.find(subject.host, first);
     if (rule) return { rule, rank: Math.max(specificity(rule.hostname), specificity(this.#hostname)) };
@@ -68,13 +68,13 @@ class VirtualHost {
   }
 }
 
-interface Found {
+interface RankedRule {
   readonly rule: Rule;
-  /** How specifically it names the host. */
+  /** The specificity of the matching hostname. */
   readonly rank: number;
 }
 
-/** Serves one frontend, or several on a port of the machine, where the one that names the host most specifically wins. */
+/** Routes for one frontend, or for several that share a host port. The most specific hostname wins. */
 export class Router {
   readonly #frontends: readonly HostMap<VirtualHost>[];
   readonly #certificates: HostMap<readonly Certificate[]>;
@@ -87,11 +87,8 @@ export class Router {
     this.#certificates = new HostMap(certificates);
   }
 
-  /**
-   * @param serverName of the TLS handshake. If it selected another listener than the request's host
-   *   does, the client reused a connection that it should not have, and the request is misdirected.
-   */
-  match(subject: Subject, serverName?: string): Rule | "misdirected" | "too long" | undefined {
+  /** @param serverName the SNI name. If it selects a different listener than the request's host, the request is misdirected. */
+  match(subject: RequestAttributes, serverName?: string): Rule | "misdirected" | "too long" | undefined {
     try {
       return this.#match(subject, serverName);
     } catch (error) {
@@ -100,8 +97,8 @@ export class Router {
     }
   }
 
-  #match(subject: Subject, serverName: string | undefined): Rule | "misdirected" | undefined {
-    let best: Found | undefined;
+  #match(subject: RequestAttributes, serverName: string | undefined): Rule | "misdirected" | undefined {
+    let best: RankedRule | undefined;
     let misdirected = false;
     for (const listeners of this.#frontends) {
       const listener = listeners.get(subject.host);

@@ -137,7 +137,7 @@ export interface RouteRule<Match> {
   backendRefs?: (ServiceRef & { weight: number; filters?: Filter[] })[];
   timeouts?: { request?: string; backendRequest?: string };
   retry?: { codes?: number[]; attempts?: number; backoff?: string };
-  /** Of the experimental channel. */
+  /** Only in the experimental channel. */
   sessionPersistence?: object;
 }
 

@@ -1,7 +1,7 @@
 import type { KubeObject } from "../../api/object.ts";
 import type { Condition } from "./api.ts";
 
-/** Why something is not as asked for. */
+/** The reason and message of a false condition. */
 export interface Problem {
   readonly reason: string;
   readonly message: string;
@@ -16,7 +16,7 @@ export const verdict = (type: string, problem?: Problem): Verdict =>
     : { type, status: "True", reason: type, message: "" };
 
 /**
- * The conditions of `object` after these verdicts. Those of other types belong to other controllers, and stay.
+ * Merges the verdicts into the conditions. Conditions of other types belong to other controllers, and are kept.
  * @param now RFC 3339, for the conditions whose status changes
  */
 export function withVerdicts(

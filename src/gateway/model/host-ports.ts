@@ -7,7 +7,7 @@ export type Scheme = "http" | "https";
 const firstFallback: Readonly<Record<Scheme, number>> = { http: 8880, https: 8843 };
 const FALLBACKS = 32;
 
-/** A hostPort is a NAT rule and no socket, so binding it would succeed and disturb the pod's clients. */
+/** A hostPort is a NAT rule, not a socket, so binding the port would succeed and disturb the pod's clients. */
 export function hostPortsOf({ spec, status }: core.Pod): number[] {
   if (status?.phase === "Succeeded" || status?.phase === "Failed") return [];
   const ports = [...spec.containers, ...(spec.initContainers ?? [])].flatMap((container) => container.ports ?? []);
@@ -22,7 +22,7 @@ export function candidatePorts(scheme: Scheme, preferred: number, pods: readonly
   return [...new Set([preferred, ...fallbacks])].filter((port) => !reserved.has(port));
 }
 
-/** Another port may do. */
+/** Whether a bind error means that another port is worth trying. */
 export const isTaken = (error: unknown): boolean => ["EADDRINUSE", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "");
 
 /** Binds and releases a port; returns the system's error, if any. */
@@ -35,7 +35,7 @@ export async function probe(hostname: string, port: number): Promise<unknown> {
   }
 }
 
-/** Without ::1 on a machine that has no IPv6. */
+/** Drops ::1 on a machine without IPv6. */
 export async function usableAddresses(addresses: readonly string[]): Promise<readonly string[]> {
   return addresses.includes("::1") && (await probe("::1", 0)) ? addresses.filter((address) => address !== "::1") : addresses;
 }

@@ -4,7 +4,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { builtin } from "../../client/resources.ts";
 
 export const CONTROLLER = "kubun.dev/gateway";
-/** Of the IngressClass and of the GatewayClass. */
+/** The name of both the IngressClass and the GatewayClass. */
 export const CLASS_NAME = "kubun";
 export const FIELD_MANAGER = "kubun-gateway";
 const DEFAULT_CLASS = "ingressclass.kubernetes.io/is-default-class";
@@ -18,9 +18,9 @@ export const manages = ({ metadata }: KubeObject, subresource = ""): boolean =>
   metadata.managedFields?.some((entry) => entry.manager === FIELD_MANAGER && (entry.subresource ?? "") === subresource) === true;
 
 /**
- * Returns a test for the Ingresses to serve. kubun never marks its class as the default, because
- * that would write the class into new Ingresses for good. Instead it serves those without a class
- * while no other controller is in sight: none has an IngressClass, or has published an address.
+ * Returns a predicate for the Ingresses to serve. kubun never marks its class as the default, because that would write
+ * the class into new Ingresses permanently. Instead it serves Ingresses without a class as long as no other controller
+ * has an IngressClass or has published an address.
  */
 export function ingressFilter(classes: readonly networking.IngressClass[]): (ingress: networking.Ingress) => boolean {
   const own = classes.filter(({ spec }) => spec?.controller === CONTROLLER);
@@ -34,5 +34,5 @@ export function ingressFilter(classes: readonly networking.IngressClass[]): (ing
   };
 }
 
-/** On the Services that lead to the controller, and on their EndpointSlices. */
+/** Labels the controller's own Services and their EndpointSlices. */
 export const SERVICE_LABEL = "kubun.dev/gateway-service";

@@ -1,12 +1,12 @@
 // The form in which paths are compared. Many backends decode a path and merge its slashes, so rules do too, as in nginx:
 // otherwise "/%61dmin" and "//admin" would pass by the rule for "/admin". Backends still get the client's spelling.
 
-/** Not those of control characters, at which "." in an expression would stop. */
+/** Excludes escaped control characters, which "." in a regular expression may not match. */
 const ESCAPE = /%[2-9a-f][\da-f]/gi;
-/** One segment, with all that decodes to the slash before it. */
+/** One path segment, including everything that decodes to its leading slash. */
 const SEGMENT = /^(?:\/|%2f)(?:\.?(?:\/|%2f))*(?:(?!%2f)[^/])*/i;
 
-/** @param path one character for each byte, as in the result */
+/** @param path Latin-1, like the result */
 export function canonicalPath(path: string): string {
   if (!path.includes("%") && !path.includes("//")) return path;
   return path.replace(ESCAPE, (hex) => String.fromCharCode(Number.parseInt(hex.slice(1), 16))).replace(/\/(?:\.?\/)+/g, "/");

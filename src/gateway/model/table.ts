@@ -1,4 +1,4 @@
-// The routing table: what the core makes of Ingresses and Gateways alike, and the data path serves.
+// The routing table. The planner builds it from Ingresses and Gateways, and the data path serves it.
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import type { ForwardPolicy } from "../../rpc/proxy/forward.ts";
 import type { Cors, PathModifier, Redirect } from "./api.ts";
@@ -9,7 +9,7 @@ export interface Frontend {
   readonly service: string;
   readonly port: number;
   readonly tls: boolean;
-  /** A request goes to the one with the most specific hostname, and to no other. */
+  /** A request goes only to the listener with the most specific hostname. */
   readonly listeners: readonly Listener[];
   /** By hostname pattern. */
   readonly certificates: ReadonlyMap<string, readonly Certificate[]>;
@@ -24,7 +24,7 @@ export interface Listener {
   readonly hostname: string;
   /** The first match among those with the most specific hostname wins. */
   readonly rules: readonly Rule[];
-  /** The same for requests that no rule matches: the default backends of Ingresses. */
+  /** Fallbacks for requests that no rule matches: the default backends of Ingresses. */
   readonly defaults: readonly Rule[];
 }
 
@@ -83,7 +83,7 @@ export interface Action {
 
 export interface Target {
   readonly weight: number;
-  /** The rule's, then those of its backend reference. */
+  /** The rule's filters, followed by the backend reference's. */
   readonly filters: readonly Step[];
   /** A number is the status to respond with, because the reference is invalid. */
   readonly backend: Backend | 500 | 503;
@@ -101,7 +101,7 @@ export interface Backend {
   readonly affinity: boolean;
 }
 
-/** Lower-case names; `set` and `add` have names and values in turn. */
+/** Names are lower-case. `set` and `add` alternate names and values. */
 export interface HeaderChange {
   readonly set: readonly string[];
   readonly add: readonly string[];

@@ -1,4 +1,4 @@
-// Native gRPC on one stream of HTTP/2: the client's side.
+// The client side of a gRPC call on an HTTP/2 stream.
 import type { DescMethod, Message } from "@bufbuild/protobuf";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { appendHeaders, toHeaders } from "../model/metadata.ts";
@@ -11,10 +11,9 @@ import { compress, decompress, ENCODINGS } from "./compression.ts";
 import { Deframer, type FrameListener, tooLargeToSend } from "./framing.ts";
 import { codeOfHttpStatus, DEFAULT_MAX_MESSAGE, errorOfFailure, errorOfTrailers, formatTimeout } from "./protocol.ts";
 
-/** What comes back. */
-export interface AnswerListener<T = Message> {
+export interface ResponseListener<T = Message> {
   message(message: T, cost: number): void;
-  /** The last call, unless it failed. */
+  /** Called once, last. `error` is undefined for status OK. */
   end(error: RpcError | undefined): void;
 }
 
@@ -23,7 +22,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
   readonly #channel: Channel;
   readonly #method: DescMethod;
   readonly #options: CallOptions;
-  readonly #listener: AnswerListener<T>;
+  readonly #listener: ResponseListener<T>;
   readonly #decode: (bytes: Uint8Array) => T;
   readonly #deframer: Deframer;
   readonly #maxSize: number;
@@ -35,13 +34,13 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
   #encoding: string | undefined;
   #done = false;
   #retried = false;
-  /** Requests given before there is a stream; the one of a method that takes one is kept for a second try. */
+  /** Requests queued before the stream opened. If there are no more to come, they are kept for a transparent retry. */
   #requests: Uint8Array[] = [];
   #requestsEnded = false;
   #drained: (() => void) | undefined;
 
-  /** @param decode what makes an answer of its bytes, which it may keep */
-  constructor(channel: Channel, method: DescMethod, options: CallOptions, listener: AnswerListener<T>, decode: (bytes: Uint8Array) => T) {
+  /** @param decode decodes a response, and may retain the bytes */
+  constructor(channel: Channel, method: DescMethod, options: CallOptions, listener: ResponseListener<T>, decode: (bytes: Uint8Array) => T) {
     this.#channel = channel;
     this.#method = method;
     this.#options = options;
@@ -68,7 +67,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     this.#channel.start(this);
   }
 
-  /** Ends the call here and at the server. */
+  /** Fails the call locally and resets its stream. */
   cancel(error: RpcError): void {
     if (this.#done) return;
     this.#channel.withdraw(this);
@@ -76,7 +75,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     this.#end(error);
   }
 
-  /** Sends a request, which may be encoded already; the promise, if any, resolves when there is room for the next. */
+  /** Sends a request, which may be encoded already. Returns a promise under backpressure. */
   send(request: Message | Uint8Array): Promise<void> | undefined {
     if (this.#done) return undefined;
     const bytes = request instanceof Uint8Array ? request : toBinary(this.#method.input, create(this.#method.input, request));
@@ -95,7 +94,6 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     });
   }
 
-  /** No more requests. */
   endRequests(): void {
     this.#requestsEnded = true;
     this.#stream?.end();
@@ -105,15 +103,15 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     return this.#done;
   }
 
-  /** So many bytes of answers have been used. */
+  /** Returns flow control credit for responses that the caller has read. */
   consume(bytes: number): void {
     this.#stream?.consume(bytes);
   }
 
   #write(stream: Stream, message: Uint8Array, end: boolean): boolean {
     if (message.length >= (this.#channel.options.compressFrom ?? Number.POSITIVE_INFINITY)) {
-      const packed = compress(message);
-      return stream.sendMessage(packed, 1, end);
+      const compressed = compress(message);
+      return stream.sendMessage(compressed, 1, end);
     }
     return stream.sendMessage(message, 0, end);
   }
@@ -164,7 +162,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     this.#finish(error ?? errorOfTrailers(fields, this.#status, () => toHeaders(fields)));
   }
 
-  /** Returns true when the head is no answer of gRPC and the call has ended with it. */
+  /** Returns true if the headers are not a gRPC response, in which case the call has failed. */
   #readHead(fields: readonly string[], end: boolean): boolean {
     let contentType = "";
     for (let i = 0; i < fields.length; i += 2) {
@@ -180,8 +178,8 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
 
   data(chunk: Uint8Array, end: boolean): void {
     try {
-      const loose = this.#deframer.push(chunk);
-      if (loose > 0) this.#stream?.consume(loose);
+      const buffered = this.#deframer.push(chunk);
+      if (buffered > 0) this.#stream?.consume(buffered);
     } catch (error) {
       const failure =
         error instanceof RpcError ? error : new RpcError(Code.Internal, `grpc: error unmarshalling: ${error}`, { cause: error });
@@ -206,13 +204,13 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
 
   failed(failure: StreamFailure): void {
     this.#stream = undefined;
-    const again = failure.unprocessed && !this.#retried && this.#requestsEnded && !this.#done;
-    if (!again) return this.#end(errorOfFailure(failure));
+    const retry = failure.unprocessed && !this.#retried && this.#requestsEnded && !this.#done;
+    if (!retry) return this.#end(errorOfFailure(failure));
     this.#retried = true;
     this.#channel.start(this);
   }
 
-  /** The answer is complete: what of the request is still to be sent, is not. */
+  /** The response is complete, so any unsent requests are dropped. */
   #finish(error: RpcError | undefined): void {
     this.#stream?.reset(ErrorCode.NO_ERROR);
     this.#end(error);

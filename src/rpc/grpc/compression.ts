@@ -1,11 +1,11 @@
 import { Code, RpcError } from "../model/types.ts";
 
-// Few calls are compressed: zlib is loaded with the first.
+// Loaded lazily, because few calls are compressed.
 const zlib = () => process.getBuiltinModule("node:zlib");
 
 export const ENCODINGS = "identity,gzip";
 
-/** Whether a list of encodings, as clients send it, has gzip. */
+/** Whether an accept-encoding value includes gzip. */
 export const listsGzip = (value: string | undefined): boolean =>
   value?.split(",").some((name) => name.trim().split(";")[0] === "gzip") ?? false;
 
@@ -22,10 +22,10 @@ export function decompress(data: Uint8Array, encoding: string | undefined, max: 
   try {
     return zlib().gunzipSync(data, { maxOutputLength: max });
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE") throw tooLargeUnpacked(max);
+    if ((error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE") throw tooLargeDecompressed(max);
     throw new RpcError(Code.Internal, "grpc: failed to decompress the received message", { cause: error });
   }
 }
 
-const tooLargeUnpacked = (max: number) =>
+const tooLargeDecompressed = (max: number) =>
   new RpcError(Code.ResourceExhausted, `grpc: received message after decompression larger than max (${max + 1} vs. ${max})`);

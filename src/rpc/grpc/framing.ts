@@ -1,46 +1,44 @@
-// Length-prefixed messages (grpc/grpc, doc/PROTOCOL-HTTP2.md): a byte that says
-// whether the message is compressed, four of its length, the message.
+// Length-prefixed messages (grpc/grpc, doc/PROTOCOL-HTTP2.md): a compression flag byte, a four-byte length, and the message.
 import { Code, RpcError } from "../model/types.ts";
 
 export const PREFIX_SIZE = 5;
 
-/** What goes before a message of `length` bytes. */
 export function prefix(length: number, flags = 0): Uint8Array {
   return Uint8Array.of(flags, length >>> 24, length >>> 16, length >>> 8, length);
 }
 
 export interface FrameListener {
   /**
-   * @param flags 1: compressed. gRPC-Web and Connect give other bits a meaning.
-   * @param cost bytes of the last chunk that belong to it: to be given back to the peer when it is used
+   * @param flags bit 0 means compressed. gRPC-Web and Connect define further bits
+   * @param cost the flow control credit to return once the message is consumed
    */
   frame(flags: number, data: Uint8Array, cost: number): void;
 }
 
-/** Cuts the data of a stream, however it comes in pieces, into messages. */
+/** Splits a stream's data into messages, regardless of chunk boundaries. */
 export class Deframer {
   readonly #maxSize: number;
   readonly #listener: FrameListener;
-  /** The prefix of a message that has not come whole. */
+  /** The prefix of an incomplete message. */
   #head: Uint8Array | undefined;
   #headLength = 0;
   #body: Uint8Array | undefined;
   #bodyLength = 0;
 
-  /** @param maxSize most bytes of a message as it is sent */
+  /** @param maxSize the maximum size of a message on the wire, in bytes */
   constructor(maxSize: number, listener: FrameListener) {
     this.#maxSize = maxSize;
     this.#listener = listener;
   }
 
-  /** In the middle of a message. */
+  /** Whether a message is incomplete. */
   get partial(): boolean {
     return this.#headLength > 0;
   }
 
   /**
-   * Takes a chunk and returns how many of its bytes belong to no whole message yet.
-   * Throws RpcError with ResourceExhausted for a message that is too large.
+   * Parses a chunk, and returns how many of its bytes were buffered for an incomplete message. Throws RpcError with
+   * ResourceExhausted if a message is too large.
    */
   push(chunk: Uint8Array): number {
     let at = 0;
@@ -51,11 +49,11 @@ export class Deframer {
       at = from + length;
       this.#listener.frame(chunk[from - PREFIX_SIZE]!, part(chunk, from, at), PREFIX_SIZE + length);
     }
-    return at < chunk.length ? this.#pieces(chunk, at) : 0;
+    return at < chunk.length ? this.#reassemble(chunk, at) : 0;
   }
 
-  /** Messages of which not all, or not the beginning, is in the chunk. */
-  #pieces(chunk: Uint8Array, at: number): number {
+  /** The slow path, for messages that span chunks. */
+  #reassemble(chunk: Uint8Array, at: number): number {
     this.#head ??= new Uint8Array(PREFIX_SIZE);
     const head = this.#head;
     while (at < chunk.length) {
@@ -96,12 +94,11 @@ export class Deframer {
   }
 }
 
-/** A view would hold the whole chunk as long as the message lives. */
+/** Copies small messages, because a view would keep the whole chunk alive. */
 function part(chunk: Uint8Array, from: number, to: number): Uint8Array {
   return (to - from) * 2 < chunk.buffer.byteLength ? chunk.slice(from, to) : chunk.subarray(from, to);
 }
 
-/** What a call ends with that is to send such a message. */
 export const tooLargeToSend = (size: number, max: number) =>
   new RpcError(Code.ResourceExhausted, `trying to send message larger than max (${size} vs. ${max})`);
 

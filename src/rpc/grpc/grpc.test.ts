@@ -14,21 +14,21 @@ import { ErrorCode, FrameType, RawPeer } from "../testing/raw-http2.ts";
 const bytes = (text: string) => new TextEncoder().encode(text);
 const text = (data: Uint8Array) => new TextDecoder().decode(data);
 
-/** What the handlers saw, by the key of the request. */
+/** The handlers' contexts, by request key. */
 const seen = new Map<string, HandlerContext>();
 const held = new Map<string, () => void>();
 
-/** Behaves as its key says. */
+/** The request's key selects the behavior. */
 const kv = service(KV, {
   put: ({ key, value }) => ({ prevKv: { key, value } }),
   async range({ key, limit }, context) {
-    const what = text(key);
-    seen.set(what, context);
-    if (what === "error") throw new RpcError(Code.NotFound, "no ümlaut % here\n", { metadata: new Headers({ "x-why": "gone" }) });
-    if (what === "bug") throw new TypeError("not meant for anybody");
-    if (what === "big") return { kvs: [{ value: new Uint8Array(Number(limit)).fill(7) }] };
-    if (what === "hold") await new Promise<void>((resolve) => held.set("hold", resolve));
-    if (what === "meta") {
+    const behavior = text(key);
+    seen.set(behavior, context);
+    if (behavior === "error") throw new RpcError(Code.NotFound, "no ümlaut % here\n", { metadata: new Headers({ "x-why": "gone" }) });
+    if (behavior === "bug") throw new TypeError("not meant for anybody");
+    if (behavior === "big") return { kvs: [{ value: new Uint8Array(Number(limit)).fill(7) }] };
+    if (behavior === "hold") await new Promise<void>((resolve) => held.set("hold", resolve));
+    if (behavior === "meta") {
       context.responseHeaders.set("x-head", context.requestHeaders.get("x-ask") ?? "");
       context.responseTrailers.set("x-tail-bin", encodeBinary(decodeBinary(context.requestHeaders.get("x-ask-bin")!).reverse()));
     }
@@ -65,7 +65,7 @@ async function failure(call: Promise<unknown>): Promise<RpcError> {
 const dir = mkdtempSync(join(tmpdir(), "rpc-"));
 afterAll(() => rmSync(dir, { recursive: true }));
 
-const carriers: { name: string; start: () => Promise<{ listener: RpcListener; channel: Channel }> }[] = [
+const transports: { name: string; start: () => Promise<{ listener: RpcListener; channel: Channel }> }[] = [
   { name: "TCP", start: () => start({ host: "127.0.0.1", port: 0 }) },
   { name: "a unix socket", start: () => start({ unix: join(dir, "s") }) },
   { name: "gzip both ways", start: () => start({ host: "127.0.0.1", port: 0 }, { compressFrom: 0 }) },
@@ -87,7 +87,7 @@ async function start(address: Address, options: Partial<RpcServerOptions> = {}) 
   return { listener, channel: connect(listener.address, { compressFrom: options.compressFrom }) };
 }
 
-for (const { name, start } of carriers) {
+for (const { name, start } of transports) {
   describe(`over ${name}`, () => {
     let listener: RpcListener;
     let channel: Channel;
@@ -104,18 +104,18 @@ for (const { name, start } of carriers) {
       expect(prevKv?.value).toEqual(new Uint8Array(100_000).fill(3));
     });
 
-    test("many calls at once each get their own answer", async () => {
+    test("concurrent calls each get their own response", async () => {
       const client = createClient(KV, channel);
-      const answers = await Promise.all(Array.from({ length: 500 }, (_, i) => client.put({ key: bytes(`k${i}`) })));
-      expect(answers.map(({ prevKv }) => text(prevKv!.key))).toEqual(Array.from({ length: 500 }, (_, i) => `k${i}`));
+      const responses = await Promise.all(Array.from({ length: 500 }, (_, i) => client.put({ key: bytes(`k${i}`) })));
+      expect(responses.map(({ prevKv }) => text(prevKv!.key))).toEqual(Array.from({ length: 500 }, (_, i) => `k${i}`));
     });
 
-    test("an error keeps its code, its message in any script, and its metadata", async () => {
+    test("an error keeps its code, its non-ASCII message and its metadata", async () => {
       const error = await failure(createClient(KV, channel).range({ key: bytes("error") }));
       expect([error.code, error.message, error.metadata.get("x-why")]).toEqual([Code.NotFound, "no ümlaut % here\n", "gone"]);
     });
 
-    test("metadata goes both ways, bytes too", async () => {
+    test("text and binary metadata go both ways", async () => {
       let head: Headers | undefined;
       await createClient(KV, channel).range(
         { key: bytes("meta") },
@@ -134,25 +134,25 @@ for (const { name, start } of carriers) {
           yield request;
         }
       }
-      const answers = createClient(Watch, channel).watch(requests())[Symbol.asyncIterator]();
+      const responses = createClient(Watch, channel).watch(requests())[Symbol.asyncIterator]();
       for (const id of [1n, 2n]) {
         while (next.length === 0) await Bun.sleep(1);
         next.shift()!(create(id, 1n));
-        expect((await answers.next()).value?.watchId).toBe(id);
+        expect((await responses.next()).value?.watchId).toBe(id);
       }
       while (next.length === 0) await Bun.sleep(1);
       next.shift()!(undefined);
-      expect((await answers.next()).done).toBe(true);
+      expect((await responses.next()).done).toBe(true);
     });
 
     test("ten megabytes stream through the windows of a slow reader", async () => {
       let count = 0n;
-      for await (const answer of createClient(Watch, channel).watch(
+      for await (const response of createClient(Watch, channel).watch(
         (async function* () {
           yield create(0n, 10_000n);
         })(),
       )) {
-        expect(answer.compactRevision).toBe(count++);
+        expect(response.compactRevision).toBe(count++);
         if (count % 2000n === 0n) await Bun.sleep(5);
       }
       expect(count).toBe(10_000n);
@@ -213,12 +213,12 @@ for (const { name, start } of carriers) {
       expect((await client.range({ key: bytes("big"), limit: 4_000_000n })).kvs[0]?.value.length).toBe(4_000_000);
     });
 
-    test("what is not implemented says so", async () => {
+    test("an unknown method is Unimplemented", async () => {
       expect((await failure(createClient(KV, channel).compact({}))).code).toBe(Code.Unimplemented);
       expect((await failure(createClient(Lease, channel).leaseGrant({}))).message).toBe("unknown service etcdserverpb.Lease");
     });
 
-    test("a handler sees who calls", () => {
+    test("a handler sees the peer", () => {
       const { peer, peerCertificate } = seen.get("error")!;
       expect(peer).toMatch(name === "a unix socket" ? /^@$/ : /^127\.0\.0\.1:\d+$/);
       expect(peerCertificate !== undefined).toBe(name === "TLS with client certificates");
@@ -226,8 +226,8 @@ for (const { name, start } of carriers) {
   });
 }
 
-describe("a limit of messages", () => {
-  test("holds for what a compressed one unpacks to", async () => {
+describe("the message size limit", () => {
+  test("applies to the decompressed size", async () => {
     const { listener, channel } = await start({ host: "127.0.0.1", port: 0 });
     const peer = await RawPeer.connect((listener.address as { port: number }).port);
     // 100 MB of zeros.
@@ -246,7 +246,7 @@ describe("a limit of messages", () => {
     await listener.close();
   });
 
-  test("may stand on what a client sends", async () => {
+  test("can be set for a client's requests", async () => {
     const listener = await createRpcServer({ services: [kv] }).listen({ host: "127.0.0.1", port: 0 });
     using channel = connect(listener.address, { maxSendSize: 1000 });
     const client = createClient(KV, channel);
@@ -258,7 +258,7 @@ describe("a limit of messages", () => {
 });
 
 describe("a channel", () => {
-  test("fails calls with Unavailable while the server is away, and finds it again", async () => {
+  test("fails calls with Unavailable while the server is down, and reconnects", async () => {
     const address = { unix: join(dir, "away") };
     using channel = connect(address, { backoff: { initial: 5, max: 20 } });
     const client = createClient(KV, channel);
@@ -277,7 +277,7 @@ describe("a channel", () => {
     await second.close();
   });
 
-  test("moves to a new connection when the server drains, and the calls that run end in peace", async () => {
+  test("moves to a new connection when the server drains, and lets running calls finish", async () => {
     const address = { unix: join(dir, "drain") };
     const first = await createRpcServer({ services: [kv] }).listen(address);
     using channel = connect(address);
@@ -295,17 +295,17 @@ describe("a channel", () => {
     await second.close();
   });
 
-  test("holds calls back that are over the server's limit of streams", async () => {
+  test("queues calls that exceed the server's stream limit", async () => {
     const listener = await createRpcServer({ services: [kv], http2: { maxConcurrentStreams: 2 } }).listen({ host: "127.0.0.1", port: 0 });
     using channel = connect(listener.address);
     const client = createClient(KV, channel);
-    const answers = await Promise.all(Array.from({ length: 50 }, () => client.put({ key: bytes("k") })));
-    expect(answers.length).toBe(50);
+    const responses = await Promise.all(Array.from({ length: 50 }, () => client.put({ key: bytes("k") })));
+    expect(responses.length).toBe(50);
     await listener.close();
   });
 
-  test("with keepalive leaves a server that has fallen silent", async () => {
-    // It greets with SETTINGS, and that is all.
+  test("with keepalive disconnects from an unresponsive server", async () => {
+    // This server sends its SETTINGS and nothing else.
     const silent = Bun.listen({
       hostname: "127.0.0.1",
       port: 0,
@@ -320,8 +320,8 @@ describe("a channel", () => {
     silent.stop(true);
   });
 
-  test("with keepalive asks half as often after too_many_pings", async () => {
-    // Waits of the first ping on each connection; the first connection is sent away for it.
+  test("with keepalive pings half as often after too_many_pings", async () => {
+    // The delay before the first ping on each connection. The first connection gets a GOAWAY in reply.
     const waits: number[] = [];
     const twice = Promise.withResolvers<void>();
     const server = Bun.listen<RawPeer>({
@@ -351,17 +351,17 @@ describe("a channel", () => {
       },
     });
     using channel = connect({ host: "127.0.0.1", port: server.port }, { keepalive: { interval: 200, timeout: 20_000 } });
-    // GOAWAY leaves it out, so it goes over the second connection again.
+    // The GOAWAY marks this call as unprocessed, so it is retried on the second connection.
     const call = failure(createClient(KV, channel).put({}));
     await twice.promise;
-    // An interval passes in which the greeting was heard, and one of silence: 400 ms, and twice as much then. Frames may
-    // be seen late here, so that a wait looks shorter.
+    // The first ping follows two intervals: 400 ms, or 800 ms once the interval has doubled. The bound is lower because
+    // this server may read frames late, which makes a delay look shorter.
     expect(waits[1]).toBeGreaterThan(550);
     server.stop(true);
     expect((await call).code).toBe(Code.Unavailable);
   });
 
-  test("refuses a server whose certificate it does not know, and one that is not there", async () => {
+  test("fails if the server's certificate is untrusted or nothing listens", async () => {
     const listener = await createRpcServer({ services: [kv], tls: selfSigned("server") }).listen({ host: "127.0.0.1", port: 0 });
     using untrusting = connect(listener.address, { tls: { ca: selfSigned("other").cert } });
     expect((await failure(createClient(KV, untrusting).put({}))).code).toBe(Code.Unavailable);
@@ -370,7 +370,7 @@ describe("a channel", () => {
     await listener.close();
   });
 
-  test("a server that asks for a certificate refuses one of another authority, and none where it has to be", async () => {
+  test("a server rejects a client certificate from another CA, and a missing one if it is required", async () => {
     const [server, client, other] = await Promise.all([selfSigned("server"), selfSigned("client"), selfSigned("other")]);
     for (const requireClientCert of [true, false]) {
       const tls = { ...server, clientCa: client.cert, requireClientCert };

@@ -1,4 +1,4 @@
-// Against what others wrote: @grpc/grpc-js both ways, Debian's etcd and etcdctl, containerd.
+// Interoperability with @grpc/grpc-js (as client and server), Debian's etcd and etcdctl, and containerd.
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -69,8 +69,8 @@ describe("grpc-js", () => {
         const call = client.range!(
           { key: bytes(key) },
           metadata,
-          (error: grpc.ServiceError | null, answer: { kvs: { value: Uint8Array }[] }) => {
-            result = { error, size: answer?.kvs[0]?.value.length };
+          (error: grpc.ServiceError | null, response: { kvs: { value: Uint8Array }[] }) => {
+            result = { error, size: response?.kvs[0]?.value.length };
           },
         );
         call.on("status", (status: grpc.StatusObject) =>
@@ -84,13 +84,13 @@ describe("grpc-js", () => {
     const sizes: number[] = [];
     for (let i = 0; i < 50; i++) stream.write({});
     stream.end();
-    for await (const answer of stream) sizes.push(answer.cancelReason.length);
+    for await (const response of stream) sizes.push(response.cancelReason.length);
     expect(sizes).toEqual(new Array(50).fill(10_000));
     client.close();
     await listener.close();
   });
 
-  test("as a client exchanges binary metadata, keeps to our limits, and hears too_many_pings", async () => {
+  test("as a client exchanges binary metadata, respects our limits, and receives too_many_pings", async () => {
     const listener = await createRpcServer({
       maxReceiveSize: 10_000,
       services: [
@@ -115,7 +115,7 @@ describe("grpc-js", () => {
     const [a, b] = [Buffer.from([0, 255, 1]), Buffer.from([0xfe])];
     metadata.add("x-bin-bin", a);
     metadata.add("x-bin-bin", b);
-    const ask = (key: Uint8Array, options: grpc.CallOptions = {}) =>
+    const callRange = (key: Uint8Array, options: grpc.CallOptions = {}) =>
       new Promise<unknown[]>((resolve) => {
         let head: unknown;
         const done = (error: grpc.ServiceError | null) => error && resolve([error.code, error.details]);
@@ -123,13 +123,13 @@ describe("grpc-js", () => {
         call.on("metadata", (m: grpc.Metadata) => (head = m.get("x-head-bin")[0]));
         call.on("status", ({ code, metadata: tail }: grpc.StatusObject) => code === 0 && resolve([head, tail.get("x-tail-bin")[0]]));
       });
-    expect(await ask(bytes("k"))).toEqual([a, b]);
-    expect(await ask(new Uint8Array(9_990))).toEqual([a, b]);
-    expect(await ask(new Uint8Array(10_000))).toEqual([
+    expect(await callRange(bytes("k"))).toEqual([a, b]);
+    expect(await callRange(new Uint8Array(9_990))).toEqual([a, b]);
+    expect(await callRange(new Uint8Array(10_000))).toEqual([
       grpc.status.RESOURCE_EXHAUSTED,
       "grpc: received message larger than max (10003 vs. 10000)",
     ]);
-    const [late] = await ask(bytes("hold"), { deadline: Date.now() + 100 });
+    const [late] = await callRange(bytes("hold"), { deadline: Date.now() + 100 });
     expect(late).toBe(grpc.status.DEADLINE_EXCEEDED);
     client.close();
     const pinging = new Client(`127.0.0.1:${port}`, grpc.credentials.createInsecure(), {
@@ -139,7 +139,7 @@ describe("grpc-js", () => {
     const error = await new Promise<grpc.ServiceError>((resolve) =>
       pinging.range!({ key: bytes("hold") }, metadata, (e: grpc.ServiceError) => resolve(e)),
     );
-    // What grpc-js makes of ENHANCE_YOUR_CALM; it also says that it pings half as often from now on.
+    // grpc-js maps ENHANCE_YOUR_CALM to this code, and logs that it halves its ping rate.
     expect(error.code).toBe(grpc.status.RESOURCE_EXHAUSTED);
     pinging.close();
     await listener.close();
@@ -150,9 +150,9 @@ describe("grpc-js", () => {
     server.addService(
       { range: rangeMethod, watch: watchMethod },
       {
-        range(call: grpc.ServerUnaryCall<{ key: Uint8Array }, unknown>, answer: grpc.sendUnaryData<unknown>) {
-          if (text(call.request.key) === "error") return answer({ code: grpc.status.ALREADY_EXISTS, details: "schön" });
-          answer(null, {
+        range(call: grpc.ServerUnaryCall<{ key: Uint8Array }, unknown>, response: grpc.sendUnaryData<unknown>) {
+          if (text(call.request.key) === "error") return response({ code: grpc.status.ALREADY_EXISTS, details: "schön" });
+          response(null, {
             kvs: [{ key: bytes(String(call.metadata.get("x-ask")[0])) }],
             count: BigInt(call.getDeadline() === Infinity ? 0 : 1),
           });
@@ -168,8 +168,8 @@ describe("grpc-js", () => {
     );
     using channel = connect({ host: "127.0.0.1", port }, { compressFrom: 10 });
     const client = createClient(KV, channel);
-    const answer = await client.range({ key: bytes("k".repeat(100)) }, { timeout: 20_000, headers: { "x-ask": "me" } });
-    expect([text(answer.kvs[0]!.key), answer.count]).toEqual(["me", 1n]);
+    const response = await client.range({ key: bytes("k".repeat(100)) }, { timeout: 20_000, headers: { "x-ask": "me" } });
+    expect([text(response.kvs[0]!.key), response.count]).toEqual(["me", 1n]);
     const error = await client.range({ key: bytes("error") }).catch((e) => e as RpcError);
     expect([(error as RpcError).code, (error as RpcError).message]).toEqual([Code.AlreadyExists, "schön"]);
     let count = 0;
@@ -209,10 +209,10 @@ test.skipIf(lacks("etcd"))(
         await new Promise((resolve) => stop.signal.addEventListener("abort", resolve));
       }
       let events = 0;
-      for await (const answer of createClient(Watch, channel).watch(requests())) {
-        // 2 MB of values: more than a window, and than one frame of etcd's.
-        if (answer.created) for (let i = 0; i < 1000; i++) kv.put({ key: bytes(`w${i}`), value: new Uint8Array(2000) });
-        events += answer.events.length;
+      for await (const response of createClient(Watch, channel).watch(requests())) {
+        // 2 MB of values exceed both the flow control window and etcd's frame size.
+        if (response.created) for (let i = 0; i < 1000; i++) kv.put({ key: bytes(`w${i}`), value: new Uint8Array(2000) });
+        events += response.events.length;
         if (events === 1000) break;
       }
       stop.abort();
@@ -226,7 +226,7 @@ test.skipIf(lacks("etcd"))(
 );
 
 test.skipIf(lacks("etcd"))(
-  "Debian's etcd with TLS knows our client by its certificate, keeps to its limits and ends calls with it",
+  "Debian's etcd with TLS authenticates our client, enforces its limits, and fails calls when it exits",
   async () => {
     const [server, client] = await Promise.all([selfSigned("server"), selfSigned("client")]);
     const file = async (name: string, content: string) => {
@@ -249,12 +249,12 @@ test.skipIf(lacks("etcd"))(
       await kv.put({ key: bytes("k"), value: bytes("v") });
       const large = await kv.put({ key: bytes("k"), value: new Uint8Array(3_000_000) }).catch((error) => error as RpcError);
       expect((large as RpcError).code).toBe(Code.ResourceExhausted);
-      using stranger = connect(address, { tls: { ca: server.cert } });
-      const refused = await createClient(KV, stranger)
+      using anonymous = connect(address, { tls: { ca: server.cert } });
+      const refused = await createClient(KV, anonymous)
         .range({ key: bytes("k") })
         .catch((error) => error as RpcError);
       expect((refused as RpcError).code).toBe(Code.Unavailable);
-      // A watch that waits when its server dies.
+      // This watch is idle when its server dies.
       const watch = createClient(Watch, channel).watch(
         (async function* () {
           yield { requestUnion: { case: "createRequest" as const, value: { key: bytes("k") } } };
@@ -289,7 +289,7 @@ test.skipIf(lacks("etcdctl"))(
           put({ key, value }) {
             revision++;
             store.set(text(key), value);
-            for (const tell of watchers) tell(text(key));
+            for (const notify of watchers) notify(text(key));
             return { header: header() };
           },
           range({ key }) {
@@ -324,12 +324,12 @@ test.skipIf(lacks("etcdctl"))(
       while (watchers.size === 0) await Bun.sleep(5);
       expect((await run("put", "foo", "bar")).out).toBe("OK\n");
       expect((await run("get", "foo")).out).toBe("foo\nbar\n");
-      // It may come line by line.
-      const told = "PUT\nfoo\nbar\n";
+      // The output may arrive line by line.
+      const expected = "PUT\nfoo\nbar\n";
       const reader = watch.stdout.getReader();
       let printed = "";
-      while (printed.length < told.length) printed += text((await reader.read()).value!);
-      expect(printed).toBe(told);
+      while (printed.length < expected.length) printed += text((await reader.read()).value!);
+      expect(printed).toBe(expected);
       const refused = await run("del", "foo");
       expect(refused.code).toBe(1);
       expect(refused.err).toContain("code = Unimplemented desc = method DeleteRange not implemented");

@@ -6,28 +6,28 @@ import type { StreamFailure } from "../model/stream.ts";
 import { Code, RpcError } from "../model/types.ts";
 import { decodeDetails, encodeStatus } from "./status.ts";
 
-/** Most bytes of a message that is received, unless said otherwise. */
+/** The default maximum size of a received message, in bytes. */
 export const DEFAULT_MAX_MESSAGE = 4 * 1024 * 1024;
 
 const units: Record<string, number> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 };
 
-/** Milliseconds of a grpc-timeout; undefined where it is none. */
+/** Parses a grpc-timeout into milliseconds. Returns undefined if it is malformed. */
 export function parseTimeout(value: string): number | undefined {
   const unit = units[value[value.length - 1] ?? ""];
   const digits = value.slice(0, -1);
   return unit === undefined || !/^[0-9]{1,8}$/.test(digits) ? undefined : Number(digits) * unit;
 }
 
-/** A grpc-timeout of so many milliseconds: at most eight digits and a unit. */
+/** Formats milliseconds as a grpc-timeout: at most eight digits and a unit. */
 export function formatTimeout(ms: number): string {
   const whole = Math.max(1, Math.ceil(ms));
   if (whole < 1e8) return `${whole}m`;
   return whole < 1e11 ? `${Math.ceil(whole / 1000)}S` : `${Math.min(99_999_999, Math.ceil(whole / 3_600_000))}H`;
 }
 
-/** grpc-message: UTF-8 with all but printable ASCII, and "%", percent-encoded. */
+/** Encodes a grpc-message: UTF-8, with "%" and everything outside printable ASCII percent-encoded. */
 export function encodeMessage(text: string): string {
-  // A space at either end would make a malformed field of it.
+  // A leading or trailing space would make the field malformed.
   if (/^(?! )[ -$&-~]*(?<! )$/.test(text)) return text;
   let encoded = "";
   const bytes = new TextEncoder().encode(text);
@@ -41,7 +41,7 @@ export function encodeMessage(text: string): string {
   return encoded;
 }
 
-/** The reverse; what is no valid escape stays as it is. */
+/** Decodes a grpc-message. Invalid escapes are left unchanged. */
 export function decodeMessage(text: string): string {
   if (!text.includes("%")) return text;
   const bytes: number[] = [];
@@ -67,7 +67,7 @@ const httpStatus: Record<string, Code> = {
   504: Code.Unavailable,
 };
 
-/** For an answer that has no grpc-status. */
+/** The code for a response without a grpc-status. */
 export const codeOfHttpStatus = (status: string): Code => httpStatus[status] ?? Code.Unknown;
 
 const reset: Partial<Record<ErrorCode, Code>> = {
@@ -78,20 +78,20 @@ const reset: Partial<Record<ErrorCode, Code>> = {
   [ErrorCode.INADEQUATE_SECURITY]: Code.PermissionDenied,
 };
 
-/** What a call ends with whose stream ended without a status: a connection that went may be there again soon, whatever ended it. */
+/** The error for a stream that ended without a status. A lost connection is always Unavailable, so that callers retry. */
 export function errorOfFailure({ error, unprocessed, connection }: StreamFailure): RpcError {
   const code = connection || unprocessed ? Code.Unavailable : (reset[error.code] ?? Code.Internal);
   return new RpcError(code, error.message, { cause: error });
 }
 
-/** Fields of a stream's end that carry a status. */
+/** The trailer fields that carry a status. */
 export function statusFields({ code, message, details }: Pick<RpcError, "code" | "message" | "details">): string[] {
   const fields = message ? ["grpc-status", String(code), "grpc-message", encodeMessage(message)] : ["grpc-status", String(code)];
   if (details.length > 0) fields.push("grpc-status-details-bin", encodeBinary(encodeStatus(code, message, details)));
   return fields;
 }
 
-/** The error of trailers, undefined for OK. */
+/** Reads the status from trailers. Returns undefined for OK. */
 export function errorOfTrailers(fields: readonly string[], status: string, metadata: () => Headers): RpcError | undefined {
   let code: number | undefined;
   let message = "";

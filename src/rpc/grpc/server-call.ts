@@ -1,7 +1,7 @@
-// Native gRPC on one stream of HTTP/2: the server's side.
+// The server side of a gRPC call on an HTTP/2 stream.
 import { binaryCodec, Call, type CallSink } from "../model/call.ts";
-import { keep } from "../model/kept.ts";
-import { appendHeaders, remembering } from "../model/metadata.ts";
+import { intern } from "../model/interned.ts";
+import { appendHeaders, memoizeByFields } from "../model/metadata.ts";
 import type { Peer } from "../model/peer.ts";
 import { PreparedMessage, type RawMessage } from "../model/raw.ts";
 import type { BoundMethod } from "../model/service.ts";
@@ -12,16 +12,16 @@ import { Deframer, type FrameListener } from "./framing.ts";
 import { errorOfFailure, parseTimeout, statusFields } from "./protocol.ts";
 
 export interface GrpcOptions {
-  /** Most bytes of a request. */
+  /** The maximum size of a request, in bytes. */
   maxReceiveSize: number;
-  /** Compress answers of at least this many bytes, where the client takes it. */
+  /** Compress responses of at least this many bytes, if the client accepts gzip. */
   compressFrom: number;
 }
 
-const headHeaders: readonly string[] = keep([":status", "200", "content-type", "application/grpc"]);
-const okTrailers: readonly string[] = keep(["grpc-status", "0"]);
+const responseHeaders: readonly string[] = intern([":status", "200", "content-type", "application/grpc"]);
+const okTrailers: readonly string[] = intern(["grpc-status", "0"]);
 
-/** Where `timeout` and encodings stand in the fields of a request. */
+/** The gRPC headers of a request. */
 interface RequestHead {
   timeout: number | undefined;
   badTimeout: boolean;
@@ -29,7 +29,7 @@ interface RequestHead {
   acceptsGzip: boolean;
 }
 
-const readHead = remembering((fields): RequestHead => {
+const readHead = memoizeByFields((fields): RequestHead => {
   const head: RequestHead = { timeout: undefined, badTimeout: false, encoding: undefined, acceptsGzip: false };
   for (let i = 0; i < fields.length; i += 2) {
     const value = fields[i + 1]!;
@@ -80,8 +80,8 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
   data(chunk: Uint8Array, end: boolean): void {
     if (this.#call.finished) return;
     try {
-      const loose = this.#deframer.push(chunk);
-      if (loose > 0) this.#stream.consume(loose);
+      const buffered = this.#deframer.push(chunk);
+      if (buffered > 0) this.#stream.consume(buffered);
     } catch (error) {
       return this.#call.finish(error as RpcError);
     }
@@ -118,8 +118,8 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
     this.#sentHead = true;
     const { headersSet } = this.#call;
     const gzip = this.#compresses;
-    if (!headersSet && !gzip) return this.#stream.sendHeaders(headHeaders);
-    const fields = [...headHeaders];
+    if (!headersSet && !gzip) return this.#stream.sendHeaders(responseHeaders);
+    const fields = [...responseHeaders];
     if (gzip) fields.push("grpc-encoding", "gzip", "grpc-accept-encoding", ENCODINGS);
     if (headersSet) appendHeaders(fields, headersSet);
     this.#stream.sendHeaders(fields);
@@ -134,8 +134,8 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
     const prepared = message instanceof PreparedMessage;
     const bytes = prepared ? message.bytes : message;
     if (bytes.length >= this.#options.compressFrom && this.#compresses) {
-      const packed = prepared ? message.packed(compress) : compress(bytes);
-      return this.#stream.sendMessage(packed, 1);
+      const compressed = prepared ? message.packed(compress) : compress(bytes);
+      return this.#stream.sendMessage(compressed, 1);
     }
     return prepared ? this.#stream.sendData(message.framed) : this.#stream.sendMessage(bytes, 0);
   }
@@ -143,8 +143,8 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
   finish(error: RpcError | undefined): void {
     const { trailersSet, headersSet } = this.#call;
     if (!error && this.#sentHead && !trailersSet) return this.#stream.sendHeaders(okTrailers, true);
-    // Without a message before it, the status goes in the head: "Trailers-Only".
-    const fields = this.#sentHead ? [] : [...headHeaders];
+    // If no message was sent, the status goes in the headers ("Trailers-Only").
+    const fields = this.#sentHead ? [] : [...responseHeaders];
     if (!this.#sentHead && headersSet) appendHeaders(fields, headersSet);
     fields.push(...(error ? statusFields(error) : okTrailers));
     if (error) appendHeaders(fields, error.metadata);
@@ -175,7 +175,7 @@ export function serveGrpc(
     : isService(service)
       ? `unknown method ${method} for service ${service}`
       : `unknown service ${service}`;
-  stream.sendHeaders([...headHeaders, ...statusFields({ code: Code.Unimplemented, message, details: [] })], true);
+  stream.sendHeaders([...responseHeaders, ...statusFields({ code: Code.Unimplemented, message, details: [] })], true);
   return ignore;
 }
 

@@ -15,7 +15,7 @@ export function encodeStatus(code: number, message: string, details: readonly Er
   return writer.finish();
 }
 
-/** The details of a status; none where the bytes are no status. */
+/** Returns the details of a status, or none if it is malformed. */
 export function decodeDetails(bytes: Uint8Array): ErrorDetail[] {
   try {
     return fieldsOf(bytes, 3).map((any) => {
@@ -24,7 +24,7 @@ export function decodeDetails(bytes: Uint8Array): ErrorDetail[] {
       return { type: new TextDecoder().decode(url).replace(/^.*\//, ""), value };
     });
   } catch {
-    // A proxy or an old server may send what it likes: the status itself stands in fields of its own.
+    // Malformed details are not fatal: the code and message have their own trailers.
     return [];
   }
 }

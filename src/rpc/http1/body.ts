@@ -1,14 +1,14 @@
+import { Http1Error } from "./error.ts";
 import type { Input } from "./input.ts";
-import { Refusal } from "./refusal.ts";
 
 const SIZE_LINE = /^([0-9a-fA-F]{1,12})(?:[ \t]*;[\t\x20-\x7e\x80-\xff]*)?$/;
 const MAX_LINE = 4096;
-/** Bytes around the chunks of a body beyond what a few per chunk come to; trailers too. */
+/** The limit on trailers and on chunk framing beyond each chunk's allowance, in bytes. */
 const MAX_OVERHEAD = 16 * 1024;
-/** That a chunk may have around it. */
+/** The allowance of framing bytes per chunk. */
 const FREE_OVERHEAD = 16;
 
-/** The body of a request as it comes: of known length, or in chunks (RFC 9112, sections 6 and 7). */
+/** Reads a body incrementally, by Content-Length or chunked (RFC 9112, sections 6 and 7). */
 export class BodyReader {
   #left: number;
   #next: "size" | "data" | "end" | "trailers";
@@ -23,15 +23,15 @@ export class BodyReader {
     this.done = length === 0;
   }
 
-  /** Bytes that are to come; undefined where it does not say. */
+  /** The remaining bytes, or undefined for a chunked body. */
   get left(): number | undefined {
     return this.#chunked ? undefined : this.#left;
   }
 
   /**
-   * Takes the next part from `input`; undefined when more has to come. The
-   * part may be empty; after the last one `done` is set.
-   * @throws {Refusal}
+   * Takes the next part from `input`, or returns undefined if more bytes are needed. A part may be empty. `done` is set
+   * after the last one.
+   * @throws {Http1Error}
    */
   read(input: Input): Uint8Array | undefined {
     while (!this.done) {
@@ -47,7 +47,7 @@ export class BodyReader {
       }
       const line = input.line();
       if (line === undefined) {
-        if (input.length > MAX_LINE) throw new Refusal(400, "malformed chunk");
+        if (input.length > MAX_LINE) throw new Http1Error(400, "malformed chunk");
         return undefined;
       }
       this.#line(line);
@@ -56,22 +56,22 @@ export class BodyReader {
   }
 
   #line(line: string): void {
-    if (line.length > MAX_LINE) throw new Refusal(400, "malformed chunk");
+    if (line.length > MAX_LINE) throw new Http1Error(400, "malformed chunk");
     if (this.#next === "size") {
       const size = SIZE_LINE.exec(line)?.[1];
-      if (size === undefined) throw new Refusal(400, "malformed chunk");
+      if (size === undefined) throw new Http1Error(400, "malformed chunk");
       this.#left = Number.parseInt(size, 16);
       this.#next = this.#left > 0 ? "data" : "trailers";
       this.#overhead = Math.max(0, this.#overhead + line.length + 4 - FREE_OVERHEAD - 2 * this.#left);
     } else if (this.#next === "end") {
-      if (line !== "") throw new Refusal(400, "malformed chunk");
+      if (line !== "") throw new Http1Error(400, "malformed chunk");
       this.#next = "size";
     } else if (line === "") this.done = true;
     else {
-      if (!TRAILER.test(line)) throw new Refusal(400, "malformed trailer");
+      if (!TRAILER.test(line)) throw new Http1Error(400, "malformed trailer");
       this.#overhead += line.length + 2;
     }
-    if (this.#overhead > MAX_OVERHEAD) throw new Refusal(400, "more around the chunks than in them");
+    if (this.#overhead > MAX_OVERHEAD) throw new Http1Error(400, "more around the chunks than in them");
   }
 }
 

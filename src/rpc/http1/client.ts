@@ -1,6 +1,5 @@
-// One client connection of HTTP/1.1 (RFC 9112), free of I/O. It looks like a client
-// connection of HTTP/2 that has one stream at a time, and an upgrade is a stream
-// whose bodies are the bytes of the other protocol.
+// An HTTP/1.1 client connection (RFC 9112), free of I/O. It looks like an HTTP/2 connection with one stream at a time.
+// After an upgrade, that stream's bodies carry the new protocol.
 import type { Exchange } from "../model/exchange.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
@@ -8,16 +7,16 @@ import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
 import { Input } from "./input.ts";
 import { readResponseHead } from "./response-head.ts";
-import { NAME, NO_VALUE, TARGET } from "./syntax.ts";
+import { INVALID_VALUE, NAME, TARGET } from "./syntax.ts";
 
 export interface Http1ClientEvents {
   /** `output` has something to send. */
   wake(): void;
   /** A response is complete, and the connection can take another request. */
   idle(): void;
-  /** The connection is of no more use: close the socket at once. Called once. */
+  /** The connection is unusable: close the socket immediately. Called once. */
   closed(): void;
-  /** Stop reading from the socket, or go on. */
+  /** Pause or resume reading from the socket. */
   pause(paused: boolean): void;
 }
 
@@ -69,9 +68,9 @@ class Call implements Exchange {
 
 export class Http1Client {
   readonly output = new Output();
-  /** Close the socket behind what is in `output`. */
+  /** Close the socket after flushing `output`. */
   ended = false;
-  readonly greeted = true;
+  readonly established = true;
   latest = 0;
   progress = 0;
   readonly #events: Http1ClientEvents;
@@ -105,7 +104,7 @@ export class Http1Client {
     for (let i = 8; i < fields.length; i += 2) {
       const name = fields[i]!;
       const value = fields[i + 1]!;
-      if (NO_VALUE.test(value)) throw new Error(`invalid header ${name}`);
+      if (INVALID_VALUE.test(value)) throw new Error(`invalid header ${name}`);
       if (name === "upgrade") {
         call.framing = "upgrade";
         text += "connection: Upgrade\r\n";
@@ -221,7 +220,7 @@ export class Http1Client {
     const text = this.#input.responseHead();
     if ((text ?? this.#input).length > MAX_HEAD) throw new Error("the response's header is too large");
     if (text === undefined) return false;
-    const { fields, status, keep, length } = readResponseHead(text);
+    const { fields, status, keepAlive: keep, length } = readResponseHead(text);
     if (status === 101) {
       if (call.framing !== "upgrade") throw new Error("the server switched protocols unasked");
       call.framing = "tunnel";

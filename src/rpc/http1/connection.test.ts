@@ -5,7 +5,7 @@ import { ErrorCode } from "../model/http2-errors.ts";
 import { cut } from "../testing/cut.ts";
 import { Http1Connection } from "./connection.ts";
 
-interface Asked {
+interface RecordedRequest {
   exchange: Exchange;
   fields: string[];
   body: string;
@@ -14,15 +14,15 @@ interface Asked {
   drains: number;
 }
 
-/** What comes behind an answer is looked at in a later microtask. */
+/** Pipelined input is processed in a later microtask. */
 async function settled() {
   await Promise.resolve();
   await Promise.resolve();
 }
 
-/** A connection whose requests are written down; what is sent gathers in `sent`. */
-function open(options: { upgrades?: boolean; answer?: (asked: Asked) => void; maxHead?: number } = {}) {
-  const requests: Asked[] = [];
+/** Creates a connection that records its requests, and collects its output in `sent`. */
+function open(options: { upgrades?: boolean; respond?: (recorded: RecordedRequest) => void; maxHead?: number } = {}) {
+  const requests: RecordedRequest[] = [];
   const pauses: boolean[] = [];
   const upgraded: { fields: string[]; rest: string; unsent: string }[] = [];
   let sent = "";
@@ -30,18 +30,18 @@ function open(options: { upgrades?: boolean; answer?: (asked: Asked) => void; ma
     {
       wake() {},
       request(exchange, fields, end) {
-        const asked: Asked = { exchange, fields, body: "", whole: end, failure: undefined, drains: 0 };
-        requests.push(asked);
-        if (end) options.answer?.(asked);
+        const recorded: RecordedRequest = { exchange, fields, body: "", whole: end, failure: undefined, drains: 0 };
+        requests.push(recorded);
+        if (end) options.respond?.(recorded);
         return {
           headers() {},
           data(data, last) {
-            asked.body += Buffer.from(data).toString("latin1");
-            asked.whole ||= last;
-            if (last) options.answer?.(asked);
+            recorded.body += Buffer.from(data).toString("latin1");
+            recorded.whole ||= last;
+            if (last) options.respond?.(recorded);
           },
-          drain: () => void asked.drains++,
-          failed: ({ error }) => (asked.failure = error.message),
+          drain: () => void recorded.drains++,
+          failed: ({ error }) => (recorded.failure = error.message),
         };
       },
       upgrade(fields, rest, unsent) {
@@ -54,9 +54,9 @@ function open(options: { upgrades?: boolean; answer?: (asked: Asked) => void; ma
     "https",
     { maxHead: options.maxHead },
   );
-  const take = (most = Number.POSITIVE_INFINITY) => {
+  const take = (max = Number.POSITIVE_INFINITY) => {
     const { output } = connection;
-    const count = Math.min(most, output.length);
+    const count = Math.min(max, output.length);
     sent += Buffer.from(output.bytes.subarray(output.start, output.start + count)).toString("latin1");
     connection.taken(count);
     return count;
@@ -71,23 +71,23 @@ function open(options: { upgrades?: boolean; answer?: (asked: Asked) => void; ma
       while (take() > 0) {}
       return sent;
     },
-    async say(text: string) {
+    async receive(text: string) {
       connection.receive(Buffer.from(text, "latin1"));
       await settled();
     },
   };
 }
 
-const ok = ({ exchange }: Asked) => {
+const ok = ({ exchange }: RecordedRequest) => {
   exchange.sendHeaders([":status", "200", "content-length", "2"]);
   exchange.sendData(Buffer.from("ok"), true);
 };
-const path = ({ fields }: Asked) => fields[5];
+const path = ({ fields }: RecordedRequest) => fields[5];
 const OK = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
 
 test("a request has its method, target and fields, in lower case and without spaces around values", async () => {
   const c = open();
-  await c.say("PUT /a/b?c=%20 HTTP/1.1\r\nHost: h:1\r\nX-Some:\t v w \r\nContent-Length: 3\r\nTE: trailers\r\nEmpty:\r\n\r\nabc");
+  await c.receive("PUT /a/b?c=%20 HTTP/1.1\r\nHost: h:1\r\nX-Some:\t v w \r\nContent-Length: 3\r\nTE: trailers\r\nEmpty:\r\n\r\nabc");
   expect(c.requests).toMatchObject([{ body: "abc", whole: true }]);
   expect(c.requests[0]!.fields).toEqual(
     [":method", "PUT", ":scheme", "https", ":path", "/a/b?c=%20", ":authority", "h:1"].concat([
@@ -101,10 +101,10 @@ test("a request has its method, target and fields, in lower case and without spa
   );
 });
 
-test("a target may name its server, and that is the authority then", async () => {
-  const c = open({ answer: ok });
-  await c.say("GET http://one:80/x?y HTTP/1.1\r\nHost: two\r\n\r\nGET https://three HTTP/1.1\r\nhost: two\r\n\r\n");
-  await c.say("OPTIONS * HTTP/1.1\r\nhost:\r\n\r\n");
+test("an absolute-form target sets the authority", async () => {
+  const c = open({ respond: ok });
+  await c.receive("GET http://one:80/x?y HTTP/1.1\r\nHost: two\r\n\r\nGET https://three HTTP/1.1\r\nhost: two\r\n\r\n");
+  await c.receive("OPTIONS * HTTP/1.1\r\nhost:\r\n\r\n");
   expect(c.requests.map(({ fields }) => [fields[5], fields[7]])).toEqual([
     ["/x?y", "one:80"],
     ["/", "three"],
@@ -120,8 +120,8 @@ const refused: [status: number, what: string, text: string][] = [
   [505, "a version of 1.2", "GET / HTTP/1.2\r\nHost: a\r\n\r\n"],
   [400, "two spaces", "GET  / HTTP/1.1\r\nHost: a\r\n\r\n"],
   [400, "a space in the target", "GET /a b HTTP/1.1\r\nHost: a\r\n\r\n"],
-  [400, "a method that is no token", "GE(T / HTTP/1.1\r\nHost: a\r\n\r\n"],
-  [400, "a target that is no path", "GET a HTTP/1.1\r\nHost: a\r\n\r\n"],
+  [400, "a method that is not a token", "GE(T / HTTP/1.1\r\nHost: a\r\n\r\n"],
+  [400, "a target that is not a path", "GET a HTTP/1.1\r\nHost: a\r\n\r\n"],
   [400, "CONNECT", "CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n"],
   [400, "a space before the colon", `${POST}X : 1\r\n\r\n`],
   [400, "a folded line", `${POST}X: 1\r\n 2\r\n\r\n`],
@@ -145,10 +145,10 @@ const refused: [status: number, what: string, text: string][] = [
   [400, "chunks and length", `${POST}Transfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n0\r\n\r\n`],
   [400, "chunks twice", `${POST}Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`],
   [501, "an unknown coding", `${POST}Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n`],
-  [501, "chunked, nearly", `${POST}Transfer-Encoding: xchunked\r\n\r\n0\r\n\r\n`],
+  [501, "a coding that resembles chunked", `${POST}Transfer-Encoding: xchunked\r\n\r\n0\r\n\r\n`],
   [400, "chunks in HTTP/1.0", "POST / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"],
   [417, "an unknown expectation", `${POST}Expect: a-miracle\r\n\r\n`],
-  [400, "a chunk size that is none", `${POST}Transfer-Encoding: chunked\r\n\r\nx\r\n`],
+  [400, "a malformed chunk size", `${POST}Transfer-Encoding: chunked\r\n\r\nx\r\n`],
   [400, "a negative chunk size", `${POST}Transfer-Encoding: chunked\r\n\r\n-1\r\n`],
   [400, "a chunk size of 13 digits", `${POST}Transfer-Encoding: chunked\r\n\r\n1000000000000\r\n`],
   [400, "a chunk that is longer than it says", `${POST}Transfer-Encoding: chunked\r\n\r\n1\r\nab\r\n`],
@@ -156,15 +156,15 @@ const refused: [status: number, what: string, text: string][] = [
   [400, "an endless chunk extension", `${POST}Transfer-Encoding: chunked\r\n\r\n1;${"x".repeat(5000)}`],
   [400, "extensions to many small chunks", `${POST}Transfer-Encoding: chunked\r\n\r\n${`1;${"x".repeat(200)}\r\na\r\n`.repeat(200)}`],
   [400, "trailers without end", `${POST}Transfer-Encoding: chunked\r\n\r\n0\r\n${"a: b\r\n".repeat(5000)}`],
-  [400, "a trailer that is no field", `${POST}Transfer-Encoding: chunked\r\n\r\n0\r\nGET / HTTP/1.1\r\n\r\n`],
+  [400, "a malformed trailer", `${POST}Transfer-Encoding: chunked\r\n\r\n0\r\nGET / HTTP/1.1\r\n\r\n`],
   [431, "a head that is too long", `GET / HTTP/1.1\r\nHost: a\r\nX: ${"x".repeat(70_000)}`],
   [431, "too many fields", `${POST}${"a:\r\n".repeat(1001)}\r\n`],
   [400, "empty lines without end", "\r\n".repeat(50)],
 ];
-for (const [status, what, text] of refused) {
-  test(`${what}: ${status}, and the connection ends`, async () => {
-    const c = open({ answer: ok });
-    await c.say(`${text}GET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n`);
+for (const [status, title, text] of refused) {
+  test(`${title}: ${status}, and the connection ends`, async () => {
+    const c = open({ respond: ok });
+    await c.receive(`${text}GET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n`);
     expect(c.sent).toStartWith(`HTTP/1.1 ${status} `);
     expect(c.sent).toContain("\r\nconnection: close\r\n");
     expect(c.connection.ended).toBe(true);
@@ -172,62 +172,62 @@ for (const [status, what, text] of refused) {
   });
 }
 
-test("requests behind each other are answered one by one, in order", async () => {
+test("pipelined requests are answered one at a time, in order", async () => {
   const c = open();
-  await c.say("GET /1 HTTP/1.1\r\nHost: a\r\n\r\n\r\nGET /2 HTTP/1.1\r\nHost: a\r\n\r\nGET /3 HTTP/1.1\r\nHost: a\r\n\r\n");
+  await c.receive("GET /1 HTTP/1.1\r\nHost: a\r\n\r\n\r\nGET /2 HTTP/1.1\r\nHost: a\r\n\r\nGET /3 HTTP/1.1\r\nHost: a\r\n\r\n");
   for (let i = 1; i <= 3; i++) {
     expect(c.requests.map(path)).toEqual(["/1", "/2", "/3"].slice(0, i));
     ok(c.requests.at(-1)!);
-    await c.say("");
+    await c.receive("");
   }
   expect(c.sent).toBe(OK.repeat(3));
 });
 
-test("what comes too far ahead of its answer is not read until that is whole", async () => {
+test("reading pauses when too much is pipelined, until the response is complete", async () => {
   const c = open();
-  await c.say("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
-  await c.say(`POST /2 HTTP/1.1\r\nHost: a\r\nContent-Length: 300000\r\n\r\n${"x".repeat(300_000)}`);
+  await c.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  await c.receive(`POST /2 HTTP/1.1\r\nHost: a\r\nContent-Length: 300000\r\n\r\n${"x".repeat(300_000)}`);
   expect([c.pauses, c.sent]).toEqual([[true], ""]);
   ok(c.requests[0]!);
-  await c.say("");
+  await c.receive("");
   expect(c.requests[1]!.body).toHaveLength(300_000);
   ok(c.requests[1]!);
-  await c.say("");
+  await c.receive("");
   expect(c.pauses.at(-1)).toBe(false);
   expect(c.sent).toBe(OK.repeat(2));
 });
 
-test("requests are not answered while the answers before wait for the client", async () => {
+test("no request is handled while earlier responses wait for the client", async () => {
   const large = Buffer.alloc(1_000_000, "x");
   const c = open({
-    answer({ exchange }) {
+    respond({ exchange }) {
       exchange.sendHeaders([":status", "200", "content-length", String(large.length)]);
       exchange.sendData(large, true);
     },
   });
-  await c.say("GET / HTTP/1.1\r\nHost: a\r\n\r\n".repeat(100));
+  await c.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n".repeat(100));
   expect(c.requests.length).toBe(1);
   expect(c.connection.backlog).toBeLessThan(1_100_000);
   while (c.connection.backlog > 0) {
     c.take(100_000);
-    await c.say("");
+    await c.receive("");
     expect(c.connection.backlog).toBeLessThan(1_400_000);
   }
   expect(c.requests.length).toBe(100);
 });
 
-test("a head may be as long as the server wants it", async () => {
+test("the head size limit is configurable", async () => {
   for (const [maxHead, status] of [
     [undefined, 431],
     [1024 * 1024, 200],
   ] as const) {
-    const c = open({ answer: ok, maxHead });
-    await c.say(`GET /?${"x".repeat(500_000)} HTTP/1.1\r\nHost: a\r\n\r\n`);
+    const c = open({ respond: ok, maxHead });
+    await c.receive(`GET /?${"x".repeat(500_000)} HTTP/1.1\r\nHost: a\r\n\r\n`);
     expect(c.sent).toStartWith(`HTTP/1.1 ${status} `);
   }
 });
 
-test("who says close, or speaks HTTP/1.0, has one request, unless it asks to keep the connection", async () => {
+test("the connection closes after Connection: close, and after HTTP/1.0 without keep-alive", async () => {
   for (const [head, keeps] of [
     ["HTTP/1.1\r\nHost: a\r\n", true],
     ["HTTP/1.1\r\nHost: a\r\nConnection: x, Close\r\n", false],
@@ -235,21 +235,21 @@ test("who says close, or speaks HTTP/1.0, has one request, unless it asks to kee
     ["HTTP/1.0\r\n", false],
     ["HTTP/1.0\r\nConnection: Keep-Alive\r\n", true],
   ] as const) {
-    const c = open({ answer: ok });
-    await c.say(`GET / ${head}\r\nGET / ${head}\r\n`);
+    const c = open({ respond: ok });
+    await c.receive(`GET / ${head}\r\nGET / ${head}\r\n`);
     expect(c.requests.length).toBe(keeps ? 2 : 1);
     expect(c.connection.ended).toBe(!keeps);
     expect(c.sent.includes("connection: close")).toBe(!keeps);
   }
 });
 
-test("an answer of unknown length goes in chunks, to HTTP/1.0 until the connection closes", async () => {
+test("a response of unknown length is chunked, or close-delimited for HTTP/1.0", async () => {
   for (const [version, expected] of [
     ["1.1", "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n5\r\nhello\r\n3\r\na\r\n\r\n0\r\n\r\n"],
     ["1.0", "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\nhelloa\r\n"],
   ] as const) {
     const c = open();
-    await c.say(`GET / HTTP/${version}\r\nHost: a\r\n\r\n`);
+    await c.receive(`GET / HTTP/${version}\r\nHost: a\r\n\r\n`);
     const { exchange } = c.requests[0]!;
     exchange.sendHeaders([":status", "200"]);
     exchange.sendData(Buffer.from("hello"));
@@ -262,83 +262,83 @@ test("an answer of unknown length goes in chunks, to HTTP/1.0 until the connecti
 
 test("HEAD, 204 and 304 have no body", async () => {
   const c = open();
-  await c.say("HEAD / HTTP/1.1\r\nHost: a\r\n\r\n");
+  await c.receive("HEAD / HTTP/1.1\r\nHost: a\r\n\r\n");
   ok(c.requests[0]!);
   for (const status of ["204", "304"]) {
-    await c.say("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+    await c.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
     const { exchange } = c.requests.at(-1)!;
     exchange.sendHeaders([":status", status]);
     exchange.sendData(Buffer.from("no"), true);
   }
-  await c.say("");
+  await c.receive("");
   expect(c.sent.replace(/transfer-encoding: chunked\r\n/g, "")).toBe(
     "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nHTTP/1.1 204 No Content\r\n\r\nHTTP/1.1 304 Not Modified\r\n\r\n",
   );
 });
 
-test("a client that waits for 100 gets it when its body is wanted, and is sent away when it is not", async () => {
+test("a client that expects 100 gets it if its body is read, and is disconnected otherwise", async () => {
   const head = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n";
-  const wanted = open({ answer: ok });
-  await wanted.say(head);
+  const wanted = open({ respond: ok });
+  await wanted.receive(head);
   expect(wanted.sent).toBe("");
   wanted.requests[0]!.exchange.proceed?.();
   wanted.requests[0]!.exchange.proceed?.();
   expect(wanted.sent).toBe("HTTP/1.1 100 Continue\r\n\r\n");
-  await wanted.say("hi");
+  await wanted.receive("hi");
   expect(wanted.sent).toBe(`HTTP/1.1 100 Continue\r\n\r\n${OK}`);
   expect(wanted.connection.ended).toBe(false);
   const unwanted = open();
-  await unwanted.say(head);
+  await unwanted.receive(head);
   unwanted.requests[0]!.exchange.sendHeaders([":status", "401"], true);
-  // Whether these two bytes are the body, nobody can tell.
-  await unwanted.say("hiGET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n");
+  // The server cannot know whether these two bytes are the body.
+  await unwanted.receive("hiGET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n");
   expect(unwanted.sent).toBe("HTTP/1.1 401 Unauthorized\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
   expect(unwanted.requests).toHaveLength(1);
   // Without a body there is nothing to wait for.
-  const none = open({ answer: ok });
-  await none.say("GET / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\n\r\n");
+  const none = open({ respond: ok });
+  await none.receive("GET / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\n\r\n");
   expect(none.sent).toBe(OK);
 });
 
-test("what is left of a body after its answer is dropped, up to a limit", async () => {
+test("the rest of a request body is discarded after the response, up to a limit", async () => {
   const c = open();
-  await c.say(`${POST}Content-Length: 10\r\n\r\nabc`);
+  await c.receive(`${POST}Content-Length: 10\r\n\r\nabc`);
   ok(c.requests[0]!);
-  await c.say(`defghijGET /2 HTTP/1.1\r\nHost: a\r\n\r\n`);
+  await c.receive(`defghijGET /2 HTTP/1.1\r\nHost: a\r\n\r\n`);
   expect(c.requests.map(path)).toEqual(["/", "/2"]);
   const long = open();
-  await long.say(`${POST}Content-Length: 1000000\r\n\r\nabc`);
+  await long.receive(`${POST}Content-Length: 1000000\r\n\r\nabc`);
   ok(long.requests[0]!);
   expect(long.sent).toContain("connection: close");
   expect(long.connection.ended).toBe(true);
   const chunks = open();
-  await chunks.say(`${POST}Transfer-Encoding: chunked\r\n\r\n`);
+  await chunks.receive(`${POST}Transfer-Encoding: chunked\r\n\r\n`);
   ok(chunks.requests[0]!);
-  for (let i = 0; i < 5; i++) await chunks.say(`10000\r\n${"x".repeat(65_536)}\r\n`);
+  for (let i = 0; i < 5; i++) await chunks.receive(`10000\r\n${"x".repeat(65_536)}\r\n`);
   expect(chunks.connection.ended).toBe(true);
 });
 
 test("a body is read only as fast as it is used", async () => {
   const c = open();
-  await c.say(`${POST}Content-Length: 1000000\r\n\r\n`);
-  await c.say("x".repeat(200_000));
+  await c.receive(`${POST}Content-Length: 1000000\r\n\r\n`);
+  await c.receive("x".repeat(200_000));
   expect(c.pauses).toEqual([]);
-  await c.say("x".repeat(100_000));
+  await c.receive("x".repeat(100_000));
   expect(c.pauses).toEqual([true]);
   c.requests[0]!.exchange.consume(100_000);
   expect(c.pauses).toEqual([true]);
   c.requests[0]!.exchange.consume(200_000);
   expect(c.pauses).toEqual([true, false]);
-  await c.say("x".repeat(700_000));
+  await c.receive("x".repeat(700_000));
   expect(c.pauses).toEqual([true, false, true]);
   ok(c.requests[0]!);
   expect(c.pauses).toEqual([true, false, true, false]);
   expect(c.requests[0]!.body.length).toBe(1_000_000);
 });
 
-test("a large answer is not copied before the client takes it, and the writer waits", async () => {
+test("a large response is not copied until the client reads, and the writer gets backpressure", async () => {
   const c = open();
-  await c.say("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  await c.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   const { exchange } = c.requests[0]!;
   const body = Buffer.from(Array.from({ length: 3_000_000 }, (_, i) => i % 256));
   exchange.sendHeaders([":status", "200", "content-length", String(body.length + 5)]);
@@ -356,42 +356,42 @@ test("a large answer is not copied before the client takes it, and the writer wa
   expect(c.sent).toEndWith(`\r\n\r\n${body.toString("latin1")}after`);
 });
 
-test("a client that closes its half has its answer still, but none that has no end", async () => {
+test("a client that half-closes still gets its response, unless the length is unknown", async () => {
   const whole = open();
-  await whole.say("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  await whole.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   whole.connection.inputEnded();
   expect(whole.connection.ended).toBe(false);
   ok(whole.requests[0]!);
-  await whole.say("");
+  await whole.receive("");
   expect(whole.sent).toContain("\r\n\r\nok");
   expect(whole.connection.ended).toBe(true);
-  const several = open({ answer: ok });
-  await several.say("GET /1 HTTP/1.1\r\nHost: a\r\n\r\nGET /2 HTTP/1.1\r\nHost: a\r\n\r\nGET /half");
+  const several = open({ respond: ok });
+  await several.receive("GET /1 HTTP/1.1\r\nHost: a\r\n\r\nGET /2 HTTP/1.1\r\nHost: a\r\n\r\nGET /half");
   several.connection.inputEnded();
-  for (let i = 0; i < 3; i++) await several.say("");
+  for (let i = 0; i < 3; i++) await several.receive("");
   expect(several.sent).toBe(OK.repeat(2));
   expect(several.connection.ended).toBe(true);
   const watch = open();
-  await watch.say("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  await watch.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   watch.requests[0]!.exchange.sendHeaders([":status", "200"]);
   watch.connection.inputEnded();
   expect(watch.requests[0]!.failure).toBeDefined();
   const half = open();
-  await half.say(`${POST}Content-Length: 10\r\n\r\nabc`);
+  await half.receive(`${POST}Content-Length: 10\r\n\r\nabc`);
   half.connection.inputEnded();
   expect(half.requests[0]!.failure).toBeDefined();
   for (const c of [watch, half]) expect(c.connection.ended).toBe(true);
 });
 
-test("a client that closes its half behind several requests has the end when it has taken the last answer", async () => {
+test("a half-closed connection with pipelined requests ends after the last response is read", async () => {
   const body = "x".repeat(200_000);
   const c = open({
-    answer({ exchange }) {
+    respond({ exchange }) {
       exchange.sendHeaders([":status", "200", "content-length", `${body.length}`]);
       exchange.sendData(Buffer.from(body), true);
     },
   });
-  await c.say("GET / HTTP/1.1\r\nHost: a\r\n\r\n".repeat(5));
+  await c.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n".repeat(5));
   c.connection.inputEnded();
   await settled();
   expect(c.requests.length).toBeLessThan(5);
@@ -402,29 +402,29 @@ test("a client that closes its half behind several requests has the end when it 
   expect(c.connection.ended).toBe(true);
 });
 
-test("an answer that breaks off does not look whole, and nothing is mixed into it", async () => {
+test("an aborted response does not look complete, and nothing is appended to it", async () => {
   const c = open();
-  await c.say(`${POST}Transfer-Encoding: chunked\r\n\r\n`);
+  await c.receive(`${POST}Transfer-Encoding: chunked\r\n\r\n`);
   const { exchange } = c.requests[0]!;
   exchange.sendHeaders([":status", "200"]);
   exchange.sendData(Buffer.from("part"));
-  await c.say("no size\r\n");
+  await c.receive("no size\r\n");
   exchange.end();
   expect(c.sent).toBe("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n4\r\npart\r\n");
   const reset = open();
-  await reset.say("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  await reset.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   reset.requests[0]!.exchange.sendHeaders([":status", "200"]);
   reset.requests[0]!.exchange.reset(ErrorCode.INTERNAL_ERROR);
   expect(reset.sent).toEndWith("chunked\r\n\r\n");
   expect(reset.connection.ended).toBe(true);
 });
 
-test("a connection that drains ends after the request that runs", async () => {
+test("a draining connection ends after the current request", async () => {
   const idle = open();
   idle.connection.drain();
   expect(idle.connection.ended).toBe(true);
   const c = open();
-  await c.say("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  await c.receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   c.connection.drain();
   expect(c.connection.ended).toBe(false);
   ok(c.requests[0]!);
@@ -432,10 +432,12 @@ test("a connection that drains ends after the request that runs", async () => {
   expect(c.connection.ended).toBe(true);
 });
 
-test("an upgrade takes the bytes behind it, and what was not sent before it", async () => {
-  const c = open({ upgrades: true, answer: ok });
-  await c.say("GET /1 HTTP/1.1\r\nHost: a\r\n\r\n");
-  await c.say("GET /exec HTTP/1.1\r\nHost: a\r\nConnection: keep-alive, Upgrade\r\nUpgrade: WebSocket\r\nSec-WebSocket-Key: k\r\n\r\nrest");
+test("an upgrade hands over the remaining input and the unsent output", async () => {
+  const c = open({ upgrades: true, respond: ok });
+  await c.receive("GET /1 HTTP/1.1\r\nHost: a\r\n\r\n");
+  await c.receive(
+    "GET /exec HTTP/1.1\r\nHost: a\r\nConnection: keep-alive, Upgrade\r\nUpgrade: WebSocket\r\nSec-WebSocket-Key: k\r\n\r\nrest",
+  );
   expect(c.upgraded).toEqual([
     {
       fields: [":method", "GET", ":scheme", "https", ":path", "/exec", ":authority", "a", "sec-websocket-key", "k", "upgrade", "websocket"],
@@ -443,11 +445,11 @@ test("an upgrade takes the bytes behind it, and what was not sent before it", as
       unsent: OK,
     },
   ]);
-  await c.say("GET /2 HTTP/1.1\r\nHost: a\r\n\r\n");
+  await c.receive("GET /2 HTTP/1.1\r\nHost: a\r\n\r\n");
   expect(c.requests.map(path)).toEqual(["/1"]);
 });
 
-test("an upgrade that is not taken, not asked for by Connection, or has a body is a request like others", async () => {
+test("an upgrade that is declined, is not named in Connection, or has a body is an ordinary request", async () => {
   const upgrade = "Connection: upgrade\r\nUpgrade: websocket\r\n";
   for (const [head, upgrades] of [
     [`GET / HTTP/1.1\r\nHost: a\r\n${upgrade}\r\n`, false],
@@ -455,15 +457,15 @@ test("an upgrade that is not taken, not asked for by Connection, or has a body i
     [`POST / HTTP/1.1\r\nHost: a\r\n${upgrade}Content-Length: 1\r\n\r\nx`, true],
     [`GET / HTTP/1.0\r\n${upgrade}\r\n`, true],
   ] as const) {
-    const c = open({ upgrades, answer: ok });
-    await c.say(head);
+    const c = open({ upgrades, respond: ok });
+    await c.receive(head);
     expect(c.upgraded).toEqual([]);
     expect(c.requests.length).toBe(1);
     expect(c.requests[0]!.fields).not.toContain("upgrade");
   }
 });
 
-test("requests are the same wherever their bytes are cut", async () => {
+test("parsing does not depend on chunk boundaries", async () => {
   const request = fc
     .record({
       path: fc.stringMatching(/^[a-z0-9/]{0,20}$/),
@@ -480,12 +482,12 @@ test("requests are the same wherever their bytes are cut", async () => {
       return { path: `/${path}`, body: chunks.join(""), value, text };
     });
   await fc.assert(
-    fc.asyncProperty(fc.array(request, { maxLength: 6 }), fc.array(fc.nat(400), { maxLength: 30 }), async (requests, places) => {
-      const c = open({ answer: ok });
-      for (const piece of cut(new Uint8Array(Buffer.from(requests.map((r) => r.text).join(""), "latin1")), places)) {
-        await c.say(Buffer.from(piece).toString("latin1"));
+    fc.asyncProperty(fc.array(request, { maxLength: 6 }), fc.array(fc.nat(400), { maxLength: 30 }), async (requests, cutPoints) => {
+      const c = open({ respond: ok });
+      for (const piece of cut(new Uint8Array(Buffer.from(requests.map((r) => r.text).join(""), "latin1")), cutPoints)) {
+        await c.receive(Buffer.from(piece).toString("latin1"));
       }
-      for (let i = 0; i < requests.length * 2; i++) await c.say("");
+      for (let i = 0; i < requests.length * 2; i++) await c.receive("");
       expect(c.requests.map((r) => ({ path: path(r), body: r.body, value: r.fields[9] }))).toEqual(
         requests.map((r) => ({ path: r.path, body: r.body, value: r.value })),
       );

@@ -1,28 +1,26 @@
-// One server connection of HTTP/1.1 (RFC 9112), free of I/O: a request at a
-// time, read only as fast as its handler takes it; answers wait for the socket.
+// An HTTP/1.1 server connection (RFC 9112), free of I/O. It handles one request at a time, with backpressure in both directions.
 import type { Exchange } from "../model/exchange.ts";
 import { withoutFields } from "../model/fields.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
 import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
+import { Http1Error } from "./error.ts";
+import { type ExchangeOwner, Http1Exchange, reasons } from "./exchange.ts";
 import { type Head, readHead } from "./head.ts";
 import { Input } from "./input.ts";
-import { Refusal } from "./refusal.ts";
-import { reasons, Turn, type TurnOwner } from "./turn.ts";
 
 export interface Http1Events {
   /** `output` has something to send, or the connection has ended. */
   wake(): void;
-  /** A request has come; its fields begin with :method, :scheme, :path and :authority. */
+  /** A request has arrived. Its fields begin with :method, :scheme, :path and :authority. */
   request(exchange: Exchange, fields: string[], end: boolean): StreamListener | undefined;
   /**
-   * A request to speak another protocol, named by its field "upgrade". Returns
-   * whether that is to be: then nothing more goes through here. `rest` came
-   * behind the head, and `unsent` is what waits to be sent before.
+   * An upgrade request has arrived. Return true to take over the socket. `rest` is the input after the head, and
+   * `unsent` is output that must be written first.
    */
   upgrade?(fields: string[], rest: Uint8Array, unsent: Uint8Array): boolean;
-  /** Stop reading from the socket, or go on. */
+  /** Pause or resume reading from the socket. */
   pause?(paused: boolean): void;
 }
 
@@ -34,21 +32,21 @@ export interface Http1Options {
 }
 
 const MAX_EMPTY_LINES = 4;
-/** What is read ahead while the answer to a request is not whole. */
+/** The maximum bytes to read ahead while a response is incomplete. */
 const MAX_PIPELINED = 256 * 1024;
 const HIGH_WATER = 256 * 1024;
-/** Bytes of a body that its reader has not used. */
+/** The maximum bytes of a body that the handler has not consumed. */
 const MAX_UNREAD = 256 * 1024;
-/** What is left of a body that nobody wants is read up to here, so that the connection can be used again. */
+/** An unwanted body is discarded up to this size, so that the connection can be reused. */
 const MAX_DISCARD = 256 * 1024;
 const nothing = new Uint8Array(0);
 
-export class Http1Connection implements TurnOwner {
+export class Http1Connection implements ExchangeOwner {
   readonly output = new Output();
   ended = false;
-  /** Takes no further request. */
+  /** No further requests are accepted. */
   draining = false;
-  greeted = false;
+  established = false;
   progress = 0;
   latest = 0;
   readonly #events: Http1Events;
@@ -56,15 +54,15 @@ export class Http1Connection implements TurnOwner {
   readonly #maxHead: number;
   readonly #proxy: boolean;
   readonly #input = new Input();
-  #turn: Turn | undefined;
+  #exchange: Http1Exchange | undefined;
   #body: BodyReader | undefined;
-  /** Of a body without a reader, bytes that may still come. */
+  /** How many more bytes of an unwanted body may be discarded. */
   #discard = 0;
   #unread = 0;
   #paused = false;
-  /** The client sends nothing more. */
+  /** The client has half-closed the connection. */
   #inputEnded = false;
-  /** Waits for room in output; the first item starts at #queueOffset. */
+  /** Data that does not fit in `output` yet. The first item starts at #queueOffset. */
   readonly #queue: Uint8Array[] = [];
   #queueOffset = 0;
   #queued = 0;
@@ -82,36 +80,36 @@ export class Http1Connection implements TurnOwner {
     try {
       while (!this.ended && this.#step()) {}
     } catch (error) {
-      this.#refuse(error instanceof Refusal ? error : new Refusal(500, "internal error"));
+      this.#refuse(error instanceof Http1Error ? error : new Http1Error(500, "internal error"));
     }
-    if (this.#inputEnded && !this.ended && !this.#waits) this.finish();
+    if (this.#inputEnded && !this.ended && !this.#busy) this.finish();
   }
 
-  /** The client sends nothing more: what it has asked is answered still, unless an answer would have no end. */
+  /** Handles a half-close. Received requests are still answered, but a response of unknown length is aborted. */
   inputEnded(): void {
     if (this.ended) return;
     this.#inputEnded = true;
-    if (this.#turn && (this.#body || this.#turn.endless)) {
-      this.#turn.fail(new Http2Error(ErrorCode.CANCEL, "the client closed its side of the connection"));
+    if (this.#exchange && (this.#body || this.#exchange.unbounded)) {
+      this.#exchange.fail(new Http2Error(ErrorCode.CANCEL, "the client closed its side of the connection"));
       this.finish();
     } else this.receive(nothing);
   }
 
-  /** Ends after the request that runs. */
+  /** Ends the connection after the current request. */
   drain(): void {
     this.draining = true;
-    if (!this.#turn) this.finish();
+    if (!this.#exchange) this.finish();
   }
 
   close(error: Http2Error): void {
     this.ended = true;
-    this.#turn?.fail(error);
-    this.#turn = undefined;
+    this.#exchange?.fail(error);
+    this.#exchange = undefined;
     this.#queue.length = this.#queued = 0;
   }
 
   get streams(): number {
-    return this.#turn ? 1 : 0;
+    return this.#exchange ? 1 : 0;
   }
 
   get backlog(): number {
@@ -122,30 +120,30 @@ export class Http1Connection implements TurnOwner {
     this.progress += bytes;
     this.output.taken(bytes);
     this.#fill();
-    if (this.output.length === 0) this.#turn?.drained();
-    if (!this.#waits) this.#goOn();
+    if (this.output.length === 0) this.#exchange?.drained();
+    if (!this.#busy) this.#resumeLater();
   }
 
-  /** No further request is read: there is one already, or answers that the client does not take. */
-  get #waits(): boolean {
-    return this.#turn !== undefined || this.#queued > 0;
+  /** The next request must wait, because one is in progress or the client has not read earlier responses. */
+  get #busy(): boolean {
+    return this.#exchange !== undefined || this.#queued > 0;
   }
 
-  /** Looks later at what came behind the last request: more of its body, the next one, or the end. */
-  #goOn(): void {
+  /** Schedules processing of the remaining input: the rest of a body, the next request, or EOF. */
+  #resumeLater(): void {
     if (this.ended || !(this.#body || this.#inputEnded || this.#input.length > 0)) return;
     queueMicrotask(() => this.receive(nothing));
   }
 
   finish(): void {
     this.ended = true;
-    this.#turn = undefined;
-    // What still comes is read and dropped, until the peer has seen the end.
+    this.#exchange = undefined;
+    // Discard further input until the peer closes.
     this.#pause(false);
     this.#events.wake();
   }
 
-  // TurnOwner
+  // ExchangeOwner
 
   abandon(): void {
     this.#queue.length = this.#queued = this.#queueOffset = 0;
@@ -167,18 +165,18 @@ export class Http1Connection implements TurnOwner {
     return !this.draining && (this.#body?.left ?? 0) <= MAX_DISCARD;
   }
 
-  done(turn: Turn, keep: boolean): void {
-    if (this.#turn !== turn) return;
-    this.#turn = undefined;
+  done(exchange: Http1Exchange, keepAlive: boolean): void {
+    if (this.#exchange !== exchange) return;
+    this.#exchange = undefined;
     this.#unread = 0;
-    if (!keep || this.draining) return this.finish();
+    if (!keepAlive || this.draining) return this.finish();
     this.#discard = MAX_DISCARD;
     this.#pause(false);
-    this.#goOn();
+    this.#resumeLater();
   }
 
-  consumed(turn: Turn, bytes: number): void {
-    if (this.#turn !== turn) return;
+  consumed(exchange: Http1Exchange, bytes: number): void {
+    if (this.#exchange !== exchange) return;
     this.#unread -= bytes;
     if (this.#unread < MAX_UNREAD / 2) this.#pause(false);
   }
@@ -203,11 +201,11 @@ export class Http1Connection implements TurnOwner {
     }
   }
 
-  #refuse({ status, message }: Refusal): void {
-    const turn = this.#turn;
-    turn?.fail(new Http2Error(ErrorCode.PROTOCOL_ERROR, message));
-    // Within an answer that has begun, another one would be taken for its body.
-    if (!turn?.begun) {
+  #refuse({ status, message }: Http1Error): void {
+    const exchange = this.#exchange;
+    exchange?.fail(new Http2Error(ErrorCode.PROTOCOL_ERROR, message));
+    // If a response has started, the client would read an error response as part of its body.
+    if (!exchange?.headersSent) {
       const text = `${status} ${reasons[status]}: ${message}`;
       const head = `HTTP/1.1 ${status} ${reasons[status]}\r\ncontent-type: text/plain; charset=utf-8\r\ncontent-length: ${text.length}`;
       this.write(Buffer.from(`${head}\r\nconnection: close\r\n\r\n${text}`, "latin1"));
@@ -215,39 +213,38 @@ export class Http1Connection implements TurnOwner {
     this.finish();
   }
 
-  /** Returns false when more bytes are needed, or the answer to the last request. */
+  /** Returns false if it must wait for more input or for the current response. */
   #step(): boolean {
     if (this.#body) return this.#readBody(this.#body);
     const input = this.#input;
-    if (this.#waits) {
+    if (this.#busy) {
       if (input.length > MAX_PIPELINED) this.#pause(true);
       return false;
     }
     this.#pause(false);
-    if (input.skipEmptyLines() > MAX_EMPTY_LINES) throw new Refusal(400, "malformed request line");
+    if (input.skipEmptyLines() > MAX_EMPTY_LINES) throw new Http1Error(400, "malformed request line");
     const text = input.length > 0 ? input.head() : undefined;
-    if ((text ?? input).length > this.#maxHead) throw new Refusal(431, "the head is too long");
+    if ((text ?? input).length > this.#maxHead) throw new Http1Error(431, "the head is too long");
     if (text === undefined) return false;
     this.#start(readHead(text, this.#scheme));
     return true;
   }
 
   #start(head: Head): void {
-    this.greeted = true;
+    this.established = true;
     this.latest++;
     const { upgrade, length, hopByHop } = head;
     const fields = this.#proxy && hopByHop ? withoutFields(head.fields, (name) => name[0] !== ":" && hopByHop.includes(name)) : head.fields;
     if (upgrade && length === 0 && this.#upgraded([...fields, "upgrade", upgrade])) return;
     this.#body = length === 0 ? undefined : new BodyReader(length);
     this.#unread = 0;
-    const turn = new Turn(this, head);
-    this.#turn = turn;
-    turn.listener = this.#events.request(turn, fields, !this.#body);
+    const exchange = new Http1Exchange(this, head);
+    this.#exchange = exchange;
+    exchange.listener = this.#events.request(exchange, fields, !this.#body);
   }
 
   #upgraded(fields: string[]): boolean {
     const input = this.#input;
-    // Bytes behind such a request are of the other protocol, or of nothing that could be told from it.
     const unsent = Buffer.concat([this.output.bytes.subarray(this.output.start, this.output.end), ...this.#unsent()]);
     if (!this.#events.upgrade?.(fields, input.peek(), unsent)) return false;
     this.ended = true;
@@ -263,15 +260,15 @@ export class Http1Connection implements TurnOwner {
     const part = body.read(this.#input);
     if (!part) return false;
     if (body.done) this.#body = undefined;
-    const turn = this.#turn;
-    if (!turn) {
+    const exchange = this.#exchange;
+    if (!exchange) {
       this.#discard -= part.length;
       if (this.#discard < 0) this.finish();
       return true;
     }
     this.#unread += part.length;
     if (this.#unread > MAX_UNREAD) this.#pause(true);
-    turn.listener?.data(part, body.done);
+    exchange.listener?.data(part, body.done);
     return true;
   }
 }

@@ -1,5 +1,4 @@
-// What a proxy in front and this server could understand differently is how
-// requests are smuggled, so another reader of HTTP/1.1 is asked what it sees.
+// Request smuggling exploits differences between two parsers, so this compares ours with node:http.
 import { expect, test } from "bun:test";
 import { createServer } from "node:http";
 import { Duplex } from "node:stream";
@@ -8,30 +7,30 @@ import { rounds } from "../../testing/seed.ts";
 import { cut } from "../testing/cut.ts";
 import { Http1Connection } from "./connection.ts";
 
-interface Seen {
+interface ParsedRequest {
   method: string;
   target: string;
   body: string;
 }
 
-/** The requests of which this server has read all, and whether it refused what came then. */
-async function ours(bytes: Uint8Array, places: readonly number[]): Promise<{ seen: Seen[]; refused: boolean }> {
-  const seen: Seen[] = [];
+/** Returns the complete requests that our server parsed, and whether it rejected the rest. */
+async function ours(bytes: Uint8Array, cutPoints: readonly number[]): Promise<{ seen: ParsedRequest[]; refused: boolean }> {
+  const seen: ParsedRequest[] = [];
   const connection = new Http1Connection(
     {
       wake() {},
       request(exchange, fields, end) {
         let body = "";
-        const whole = () => {
+        const complete = () => {
           seen.push({ method: fields[1]!, target: fields[5]!, body });
           exchange.sendHeaders([":status", "204"], true);
         };
-        if (end) whole();
+        if (end) complete();
         return {
           headers() {},
           data(data, last) {
             body += Buffer.from(data).toString("latin1");
-            if (last) whole();
+            if (last) complete();
           },
           failed() {},
         };
@@ -39,13 +38,13 @@ async function ours(bytes: Uint8Array, places: readonly number[]): Promise<{ see
     },
     "http",
   );
-  for (const piece of cut(bytes, places)) {
+  for (const piece of cut(bytes, cutPoints)) {
     connection.receive(piece);
     for (let i = 0; i < 40; i++) await Promise.resolve();
   }
   const { output } = connection;
-  const answers = Buffer.from(output.bytes.subarray(output.start, output.end)).toString("latin1");
-  return { seen, refused: /^HTTP\/1\.1 [45]/m.test(answers) };
+  const responses = Buffer.from(output.bytes.subarray(output.start, output.end)).toString("latin1");
+  return { seen, refused: /^HTTP\/1\.1 [45]/m.test(responses) };
 }
 
 class Wire extends Duplex {
@@ -55,9 +54,9 @@ class Wire extends Duplex {
   }
 }
 
-/** The same by node:http. */
-async function theirs(bytes: Uint8Array): Promise<Seen[]> {
-  const seen: Seen[] = [];
+/** Returns the requests that node:http parsed. */
+async function theirs(bytes: Uint8Array): Promise<ParsedRequest[]> {
+  const seen: ParsedRequest[] = [];
   const server = createServer((request, response) => {
     const chunks: Uint8Array[] = [];
     request.on("data", (chunk) => chunks.push(chunk));
@@ -115,8 +114,8 @@ const request = fc.oneof(
   fc.constant("POST /a HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabc"),
   fc.constant("POST /a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"),
 );
-/** Requests with something put in, taken out or in another place. */
-const nearly = fc
+/** Valid requests with random insertions, deletions and replacements. */
+const mutated = fc
   .tuple(
     fc.array(request, { minLength: 1, maxLength: 3 }),
     fc.array(fc.tuple(fc.nat(), fc.nat(6), fc.constantFrom(...fragments)), { maxLength: 2 }),
@@ -131,13 +130,13 @@ const nearly = fc
   });
 const pieces = fc.array(fc.constantFrom(...fragments), { maxLength: 14 }).map((parts) => parts.join(""));
 
-test("whatever comes, no request is seen that node:http sees differently", async () => {
+test("no input yields a request that node:http parses differently", async () => {
   let agreed = 0;
   await fc.assert(
-    fc.asyncProperty(fc.oneof(nearly, pieces), fc.array(fc.nat(300), { maxLength: 5 }), async (text, places) => {
+    fc.asyncProperty(fc.oneof(mutated, pieces), fc.array(fc.nat(300), { maxLength: 5 }), async (text, cutPoints) => {
       const bytes = new Uint8Array(Buffer.from(text, "latin1"));
-      const [mine, other] = [(await ours(bytes, places)).seen, await theirs(bytes)];
-      // Either may refuse sooner; up to there they have to be the same.
+      const [mine, other] = [(await ours(bytes, cutPoints)).seen, await theirs(bytes)];
+      // Either parser may reject earlier. They must agree up to that point.
       const both = Math.min(mine.length, other.length);
       agreed += both;
       expect(mine.slice(0, both)).toEqual(other.slice(0, both));
@@ -147,12 +146,12 @@ test("whatever comes, no request is seen that node:http sees differently", async
   expect(agreed).toBeGreaterThan(300);
 });
 
-test("any bytes are read without an exception or an endless loop, and are the same however they are cut", async () => {
-  const text = fc.oneof(nearly, pieces, fc.string({ unit: "binary-ascii", maxLength: 300 }));
+test("arbitrary bytes cause no exception or endless loop, and chunk boundaries do not matter", async () => {
+  const text = fc.oneof(mutated, pieces, fc.string({ unit: "binary-ascii", maxLength: 300 }));
   await fc.assert(
-    fc.asyncProperty(text, fc.array(fc.nat(300), { maxLength: 40 }), async (bytes, places) => {
-      const whole = new Uint8Array(Buffer.from(bytes, "latin1"));
-      expect(await ours(whole, places)).toEqual(await ours(whole, []));
+    fc.asyncProperty(text, fc.array(fc.nat(300), { maxLength: 40 }), async (bytes, cutPoints) => {
+      const complete = new Uint8Array(Buffer.from(bytes, "latin1"));
+      expect(await ours(complete, cutPoints)).toEqual(await ours(complete, []));
     }),
     { numRuns: rounds(1500) },
   );

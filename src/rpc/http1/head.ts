@@ -1,22 +1,20 @@
-// The head of a request (RFC 9112, sections 2 to 6), from its text to what it
-// means. What two readers could understand differently is refused: that is how
-// requests are smuggled.
-import { Refusal } from "./refusal.ts";
-import { HOST, lineEnd, NAME, NO_VALUE, tokens, trimmed } from "./syntax.ts";
+// Parses the head of a request (RFC 9112, sections 2 to 6). Ambiguous requests are rejected, to prevent request smuggling.
+import { Http1Error } from "./error.ts";
+import { HOST, INVALID_VALUE, lineEnd, NAME, tokens, trimmed } from "./syntax.ts";
 
 export interface Head {
-  /** As HTTP/2 has them: :method, :scheme, :path, :authority, then names in lower case and values in turn. */
+  /** In HTTP/2 form: :method, :scheme, :path, :authority, then alternating lower-case names and values. */
   readonly fields: string[];
   readonly method: string;
-  /** 0 of HTTP/1.0, which knows no chunks. */
+  /** The minor version. HTTP/1.0 has no chunked encoding. */
   readonly minor: 0 | 1;
   /** The connection may be used again. */
-  readonly keep: boolean;
+  readonly keepAlive: boolean;
   /** Bytes of the body. */
   readonly length: number | "chunked";
   /** The client waits for 100 (Continue) before it sends the body (RFC 9110, section 10.1.1). */
-  readonly expects: boolean;
-  /** What the connection is to become, in lower case. */
+  readonly expectsContinue: boolean;
+  /** The protocol to upgrade to, in lower case. */
   readonly upgrade: string | undefined;
   /** The fields that Connection names as being for this hop only (RFC 9110, section 7.6.1). */
   readonly hopByHop: readonly string[] | undefined;
@@ -28,13 +26,13 @@ const ABSOLUTE = /^https?:\/\/([^/?#]+)(.*)$/i;
 
 /**
  * @param text Latin-1, without the empty line at its end
- * @throws {Refusal} for a head that is malformed, or can't be served
+ * @throws {Http1Error} for a head that is malformed, or can't be served
  */
 export function readHead(text: string, scheme: string): Head {
   let end = lineEnd(text, 0);
   const [, method, target, major, minorDigit] = REQUEST_LINE.exec(text.slice(0, end)) ?? [];
-  if (!method || !target) throw new Refusal(400, "malformed request line");
-  if (major !== "1" || (minorDigit !== "0" && minorDigit !== "1")) throw new Refusal(505, "unsupported protocol version");
+  if (!method || !target) throw new Http1Error(400, "malformed request line");
+  if (major !== "1" || (minorDigit !== "0" && minorDigit !== "1")) throw new Http1Error(505, "unsupported protocol version");
   const minor = minorDigit === "1" ? 1 : 0;
   const fields = [":method", method, ":scheme", scheme, ":path", "", ":authority", ""];
   let close = minor === 0;
@@ -45,16 +43,16 @@ export function readHead(text: string, scheme: string): Head {
   let host: string | undefined;
   let hopByHop: string[] | undefined;
   for (let at = end + 2, count = 0; at < text.length; at = end + 2) {
-    if (++count > MAX_FIELDS) throw new Refusal(431, "too many fields");
+    if (++count > MAX_FIELDS) throw new Http1Error(431, "too many fields");
     end = lineEnd(text, at);
     const colon = text.indexOf(":", at);
     const rawName = colon < 0 || colon > end ? "" : text.slice(at, colon);
     const value = trimmed(text, colon + 1, end);
-    if (!NAME.test(rawName) || NO_VALUE.test(value)) throw new Refusal(400, "malformed field");
+    if (!NAME.test(rawName) || INVALID_VALUE.test(value)) throw new Http1Error(400, "malformed field");
     const name = rawName.toLowerCase();
     switch (name) {
       case "host":
-        if (host !== undefined || !HOST.test(value)) throw new Refusal(400, "malformed Host field");
+        if (host !== undefined || !HOST.test(value)) throw new Http1Error(400, "malformed Host field");
         host = value;
         break;
       case "connection":
@@ -69,17 +67,17 @@ export function readHead(text: string, scheme: string): Head {
         }
         break;
       case "transfer-encoding":
-        if (chunked || minor === 0) throw new Refusal(400, "malformed transfer-encoding");
-        if (value.toLowerCase() !== "chunked") throw new Refusal(501, "unknown transfer coding");
+        if (chunked || minor === 0) throw new Http1Error(400, "malformed transfer-encoding");
+        if (value.toLowerCase() !== "chunked") throw new Http1Error(501, "unknown transfer coding");
         chunked = true;
         break;
       case "content-length":
-        if (!/^\d{1,15}$/.test(value) || length !== undefined) throw new Refusal(400, "malformed content-length");
+        if (!/^\d{1,15}$/.test(value) || length !== undefined) throw new Http1Error(400, "malformed content-length");
         length = Number(value);
         fields.push(name, value);
         break;
       case "expect":
-        if (value.toLowerCase() !== "100-continue") throw new Refusal(417, "unknown expectation");
+        if (value.toLowerCase() !== "100-continue") throw new Http1Error(417, "unknown expectation");
         expects = minor === 1;
         break;
       case "upgrade":
@@ -93,8 +91,8 @@ export function readHead(text: string, scheme: string): Head {
         fields.push(name, value);
     }
   }
-  if (chunked && length !== undefined) throw new Refusal(400, "content-length and transfer-encoding");
-  if (minor === 1 && host === undefined) throw new Refusal(400, "no Host field");
+  if (chunked && length !== undefined) throw new Http1Error(400, "content-length and transfer-encoding");
+  if (minor === 1 && host === undefined) throw new Http1Error(400, "no Host field");
   const { path, authority } = targetOf(method, target, host ?? "");
   fields[5] = path;
   fields[7] = authority;
@@ -102,9 +100,9 @@ export function readHead(text: string, scheme: string): Head {
     fields,
     method,
     minor,
-    keep: !close,
+    keepAlive: !close,
     length: chunked ? "chunked" : (length ?? 0),
-    expects: expects && (chunked || (length ?? 0) > 0),
+    expectsContinue: expects && (chunked || (length ?? 0) > 0),
     upgrade: wantsUpgrade && minor === 1 ? upgrade : undefined,
     hopByHop,
   };
@@ -114,6 +112,6 @@ export function readHead(text: string, scheme: string): Head {
 function targetOf(method: string, target: string, host: string): { path: string; authority: string } {
   if (target.charCodeAt(0) === 47 || (target === "*" && method === "OPTIONS")) return { path: target, authority: host };
   const [, authority, rest = ""] = ABSOLUTE.exec(target) ?? [];
-  if (authority === undefined || !HOST.test(authority)) throw new Refusal(400, "malformed target");
+  if (authority === undefined || !HOST.test(authority)) throw new Http1Error(400, "malformed target");
   return { path: rest.startsWith("/") ? rest : `/${rest}`, authority };
 }

@@ -1,18 +1,18 @@
-import { Refusal } from "./refusal.ts";
+import { Http1Error } from "./error.ts";
 
 const headEnd = Buffer.from("\r\n\r\n");
 const crlf = Buffer.from("\r\n");
 const BARE_LF = /[^\r]\n/;
 const nothing = Buffer.alloc(0);
 
-/** Bytes that have come and are not used yet. What was taken stays as it is. */
+/** A buffer of received, unparsed bytes. Bytes that it has handed out are never overwritten. */
 export class Input {
   #bytes: Buffer = nothing;
   #start = 0;
   #end = 0;
-  /** Made here, so that there may be room behind the end. */
+  /** Whether this class allocated #bytes, and may therefore append in place. */
   #own = false;
-  /** The end of a head stands nowhere before. */
+  /** Where the search for the end of the head resumes. */
   #searched = 0;
 
   get length(): number {
@@ -41,7 +41,7 @@ export class Input {
     this.#end += chunk.length;
   }
 
-  /** Drops empty lines (RFC 9112, section 2.2: one may stand before a request). Returns how many. */
+  /** Skips the empty lines that may precede a request (RFC 9112, section 2.2), and returns their number. */
   skipEmptyLines(): number {
     const from = this.#start;
     while (this.length >= 2 && this.#bytes[this.#start] === 13 && this.#bytes[this.#start + 1] === 10) this.#start += 2;
@@ -49,9 +49,8 @@ export class Input {
   }
 
   /**
-   * Takes a head with the empty line behind it, and returns its text without;
-   * undefined while it is not there.
-   * @throws {Refusal} for lines that end in a bare LF, which would never have one
+   * Takes a request head and returns it without the final empty line, or undefined if it is incomplete.
+   * @throws {Http1Error} if a line ends in a bare LF
    */
   head(): string | undefined {
     const from = Math.max(this.#start, this.#searched);
@@ -66,10 +65,7 @@ export class Input {
     return text;
   }
 
-  /**
-   * The same for a response, whose lines may also end in a bare LF (RFC 9112, section 2.2), as
-   * those of servers in shell scripts do. In the text, all end in CRLF.
-   */
+  /** Like `head`, for a response. Bare LFs, which servers written in shell often send, are converted to CRLF (RFC 9112, section 2.2). */
   responseHead(): string | undefined {
     const bytes = this.#bytes;
     for (let at = Math.max(this.#start, this.#searched); at < this.#end; at++) {
@@ -87,10 +83,10 @@ export class Input {
   #checkLineEnds(from: number): void {
     const bytes = this.#bytes;
     for (let at = from; at < this.#end; at++)
-      if (bytes[at] === 10 && (at === this.#start || bytes[at - 1] !== 13)) throw new Refusal(400, "a line ends in a bare LF");
+      if (bytes[at] === 10 && (at === this.#start || bytes[at - 1] !== 13)) throw new Http1Error(400, "a line ends in a bare LF");
   }
 
-  /** Takes a line and returns it without its end; undefined while it is not there. */
+  /** Takes a line and returns it without its CRLF, or undefined if it is incomplete. */
   line(): string | undefined {
     const at = this.#find(crlf, this.#start);
     if (at < 0) return undefined;
@@ -105,12 +101,12 @@ export class Input {
     return part;
   }
 
-  /** All that is there, which stays. */
+  /** Returns the buffered bytes without consuming them. */
   peek(): Uint8Array {
     return this.#bytes.subarray(this.#start, this.#end);
   }
 
-  #find(what: Buffer, from: number): number {
-    return this.#bytes.subarray(0, this.#end).indexOf(what, from);
+  #find(needle: Buffer, from: number): number {
+    return this.#bytes.subarray(0, this.#end).indexOf(needle, from);
   }
 }

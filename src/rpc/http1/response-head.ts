@@ -1,14 +1,14 @@
 // The head of a response (RFC 9112, sections 4 to 6). Ambiguous framing is an error:
 // on a pooled connection, it could hand one client the response of another.
 import { withoutFields } from "../model/fields.ts";
-import { lineEnd, NAME, NO_VALUE, tokens, trimmed } from "./syntax.ts";
+import { INVALID_VALUE, lineEnd, NAME, tokens, trimmed } from "./syntax.ts";
 
 export interface ResponseHead {
   /** :status, then the end-to-end fields. A 101 also has "upgrade". */
   readonly fields: string[];
   readonly status: number;
   /** The connection may be reused. */
-  readonly keep: boolean;
+  readonly keepAlive: boolean;
   /** Bytes of the body, if the request's method and the status allow one. "close": it ends with the connection. */
   readonly length: number | "chunked" | "close";
 }
@@ -24,8 +24,8 @@ export function readResponseHead(text: string): ResponseHead {
   if (!STATUS_LINE.test(text)) throw new Error("malformed HTTP response");
   const status = text.slice(9, 12);
   const fields = [":status", status];
-  const isOld = text[7] === "0";
-  let keep = !isOld;
+  const isHttp10 = text[7] === "0";
+  let keepAlive = !isHttp10;
   let chunked = false;
   let length: number | undefined;
   let options: string[] | undefined;
@@ -34,7 +34,7 @@ export function readResponseHead(text: string): ResponseHead {
     const colon = text.indexOf(":", at);
     const rawName = colon < 0 || colon > end ? "" : text.slice(at, colon);
     const value = trimmed(text, colon + 1, end);
-    if (!NAME.test(rawName) || NO_VALUE.test(value)) throw new Error("malformed header field in the response");
+    if (!NAME.test(rawName) || INVALID_VALUE.test(value)) throw new Error("malformed header field in the response");
     const name = rawName.toLowerCase();
     switch (name) {
       case "content-length":
@@ -43,7 +43,7 @@ export function readResponseHead(text: string): ResponseHead {
         length = Number(value);
         break;
       case "transfer-encoding":
-        if (chunked || isOld || value.toLowerCase() !== "chunked") throw new Error("unsupported Transfer-Encoding");
+        if (chunked || isHttp10 || value.toLowerCase() !== "chunked") throw new Error("unsupported Transfer-Encoding");
         chunked = true;
         break;
       case "connection":
@@ -63,11 +63,11 @@ export function readResponseHead(text: string): ResponseHead {
   }
   if (chunked && length !== undefined) throw new Error("the response has both Content-Length and Transfer-Encoding");
   const named = options;
-  if (named?.includes("close")) keep = false;
+  if (named?.includes("close")) keepAlive = false;
   return {
     fields: named ? withoutFields(fields, (name) => name !== ":status" && name !== "upgrade" && named.includes(name)) : fields,
     status: Number(status),
-    keep,
+    keepAlive,
     length: chunked ? "chunked" : (length ?? "close"),
   };
 }

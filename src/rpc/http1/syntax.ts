@@ -1,8 +1,8 @@
 // The syntax that the heads of requests and responses share (RFC 9110, section 5).
 
 export const NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
-/** Besides text, a value may hold tabs. */
-export const NO_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
+/** Matches a character that is not allowed in a field value. */
+export const INVALID_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
 export const HOST = /^[\w.~!$&'()*+,;=%:[\]-]*$/;
 export const TARGET = /^[\x21-\x7e\x80-\xff]+$/;
 
@@ -17,7 +17,7 @@ export function lineEnd(text: string, from: number): number {
   return end < 0 ? text.length : end;
 }
 
-/** Without spaces and tabs around it. */
+/** Slices the text and trims spaces and tabs. */
 export function trimmed(text: string, from: number, to: number): string {
   while (from < to && isSpace(text.charCodeAt(from))) from++;
   while (to > from && isSpace(text.charCodeAt(to - 1))) to--;

@@ -1,5 +1,4 @@
-// What a client does with what a server may and may not send, by section of
-// RFC 9113, over real sockets; and what becomes of a call of gRPC then.
+// How the client and its gRPC calls handle valid and invalid frames, by section of RFC 9113, over real sockets.
 import { describe, expect, test } from "bun:test";
 import { connect, createClient } from "../client.ts";
 import { KV } from "../gen/etcd/rpc_pb.ts";
@@ -9,13 +8,10 @@ import { ErrorCode, Flag, type Frames, FrameType, RawPeer, Setting } from "../te
 const { DATA, HEADERS, SETTINGS, RST_STREAM, PUSH_PROMISE, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION, PRIORITY } = FrameType;
 const head = [":status", "200", "content-type", "application/grpc"];
 const { END_HEADERS, END_STREAM, PADDED } = Flag;
-const answer = (f: Frames, id = 1) =>
+const respond = (f: Frames, id = 1) =>
   f.headers(id, head, END_HEADERS).frame(DATA, 0, id, [0, 0, 0, 0, 0]).headers(id, ["grpc-status", "0"]);
 
-/**
- * One unary call to a server that sends what `build` makes when it has come:
- * how it ended, and what the client said of it.
- */
+/** Makes a unary call to a server that replies with the frames from `build`. Returns the call's status and the client's error frames. */
 async function call(build: (f: Frames, peer: RawPeer) => void, options: { settings?: [number, number][]; timeout?: number } = {}) {
   const peers: RawPeer[] = [];
   const open: RawPeer["handler"]["open"] = (socket) => {
@@ -26,7 +22,7 @@ async function call(build: (f: Frames, peer: RawPeer) => void, options: { settin
     peer.send((f) => f.settings(options.settings));
     peer.onFrame = (type, flags) => {
       if (type === DATA && flags & END_STREAM && peers.length === 1) peer.send((f) => build(f, peer));
-      else if (type === DATA && flags & END_STREAM) peer.send((f) => answer(f));
+      else if (type === DATA && flags & END_STREAM) peer.send((f) => respond(f));
     };
   };
   const of = (socket: { data: unknown }) => (socket.data as RawPeer).handler;
@@ -53,20 +49,20 @@ async function call(build: (f: Frames, peer: RawPeer) => void, options: { settin
   if (!peer.closed && channel.state === "ready" && peers.length === 1) await peer.settled();
   else await peer.until(() => peer.closed, 5000).catch(() => {});
   server.stop(true);
-  const said = peer.lines.filter((line) => /^(GOAWAY|RST_STREAM)/.test(line));
-  return [result, ...said];
+  const errorFrames = peer.lines.filter((line) => /^(GOAWAY|RST_STREAM)/.test(line));
+  return [result, ...errorFrames];
 }
 
-const wrong = ["Unavailable", "GOAWAY PROTOCOL_ERROR"];
+const protocolError = ["Unavailable", "GOAWAY PROTOCOL_ERROR"];
 const size = ["Unavailable", "GOAWAY FRAME_SIZE_ERROR"];
 const stream = (code: string) => ["Internal", `RST_STREAM 1 ${code}`];
 
 const rows: [section: string, what: string, build: (f: Frames, peer: RawPeer) => void, outcome: string[]][] = [
-  ["3.4", "an answer", (f) => answer(f), ["OK"]],
-  ["4.1", "an unknown frame before the answer", (f) => answer(f.frame(0x55, 1, 1, [1])), ["OK"]],
+  ["3.4", "a response", (f) => respond(f), ["OK"]],
+  ["4.1", "an unknown frame before the response", (f) => respond(f.frame(0x55, 1, 1, [1])), ["OK"]],
   ["4.2", "a frame over the largest size", (f) => f.headers(1, head, END_HEADERS).data(1, 65_537), size],
-  ["4.3", "a header block that is no HPACK", (f) => f.frame(HEADERS, 4, 1, [0x80]), ["Unavailable", "GOAWAY COMPRESSION_ERROR"]],
-  ["4.3", "another frame within a header block", (f) => f.headers(1, head, 0).ping(1), wrong],
+  ["4.3", "a header block that is invalid HPACK", (f) => f.frame(HEADERS, 4, 1, [0x80]), ["Unavailable", "GOAWAY COMPRESSION_ERROR"]],
+  ["4.3", "another frame within a header block", (f) => f.headers(1, head, 0).ping(1), protocolError],
   [
     "4.3",
     "CONTINUATION",
@@ -80,12 +76,12 @@ const rows: [section: string, what: string, build: (f: Frames, peer: RawPeer) =>
     ["OK"],
   ],
   ["5.1", "DATA before the head", (f) => f.data(1, 5), stream("PROTOCOL_ERROR")],
-  ["5.1", "HEADERS of a stream that was never opened", (f) => f.headers(5, head), wrong],
-  ["5.1", "DATA of a stream of the server's", (f) => f.data(2, 1), wrong],
-  ["5.1", "PRIORITY is ignored", (f) => answer(f.frame(PRIORITY, 0, 1, [0, 0, 0, 0, 1])), ["OK"]],
-  ["5.1", "DATA after the end", (f) => answer(f).data(1, 1), ["OK", "GOAWAY STREAM_CLOSED"]],
-  ["5.1", "HEADERS after the end", (f) => answer(f).headers(1, head), ["OK", "GOAWAY STREAM_CLOSED"]],
-  ["5.4.2", "RST_STREAM with NO_ERROR after the answer", (f) => answer(f).words(RST_STREAM, 1, ErrorCode.NO_ERROR), ["OK"]],
+  ["5.1", "HEADERS of a stream that was never opened", (f) => f.headers(5, head), protocolError],
+  ["5.1", "DATA on a server-initiated stream", (f) => f.data(2, 1), protocolError],
+  ["5.1", "PRIORITY is ignored", (f) => respond(f.frame(PRIORITY, 0, 1, [0, 0, 0, 0, 1])), ["OK"]],
+  ["5.1", "DATA after the end", (f) => respond(f).data(1, 1), ["OK", "GOAWAY STREAM_CLOSED"]],
+  ["5.1", "HEADERS after the end", (f) => respond(f).headers(1, head), ["OK", "GOAWAY STREAM_CLOSED"]],
+  ["5.4.2", "RST_STREAM with NO_ERROR after the response", (f) => respond(f).words(RST_STREAM, 1, ErrorCode.NO_ERROR), ["OK"]],
   [
     "6.1",
     "padding",
@@ -96,14 +92,14 @@ const rows: [section: string, what: string, build: (f: Frames, peer: RawPeer) =>
   ["6.4", "RST_STREAM with CANCEL", (f) => f.words(RST_STREAM, 1, ErrorCode.CANCEL), ["Canceled"]],
   ["6.4", "RST_STREAM with ENHANCE_YOUR_CALM", (f) => f.words(RST_STREAM, 1, ErrorCode.ENHANCE_YOUR_CALM), ["ResourceExhausted"]],
   ["6.4", "RST_STREAM with INADEQUATE_SECURITY", (f) => f.words(RST_STREAM, 1, ErrorCode.INADEQUATE_SECURITY), ["PermissionDenied"]],
-  ["6.5.2", "ENABLE_PUSH of a server", (f) => f.settings([[Setting.ENABLE_PUSH, 1]]), wrong],
-  ["6.6", "PUSH_PROMISE", (f) => f.frame(PUSH_PROMISE, 4, 1, [0, 0, 0, 2]), wrong],
+  ["6.5.2", "ENABLE_PUSH of a server", (f) => f.settings([[Setting.ENABLE_PUSH, 1]]), protocolError],
+  ["6.6", "PUSH_PROMISE", (f) => f.frame(PUSH_PROMISE, 4, 1, [0, 0, 0, 2]), protocolError],
   ["6.7", "PING of 7 bytes", (f) => f.frame(PING, 0, 0, new Uint8Array(7)), size],
-  ["6.8", "GOAWAY that leaves the call out: it is made again elsewhere", (f) => f.words(GOAWAY, 0, 0, ErrorCode.NO_ERROR), ["OK"]],
-  ["6.8", "GOAWAY behind the call, and its answer", (f) => answer(f.words(GOAWAY, 0, 1, ErrorCode.NO_ERROR)), ["OK"]],
+  ["6.8", "GOAWAY that excludes the call: it is retried", (f) => f.words(GOAWAY, 0, 0, ErrorCode.NO_ERROR), ["OK"]],
+  ["6.8", "GOAWAY that includes the call, then its response", (f) => respond(f.words(GOAWAY, 0, 1, ErrorCode.NO_ERROR)), ["OK"]],
   [
     "6.8",
-    "GOAWAY behind the call, and the end",
+    "GOAWAY that includes the call, then a close",
     (f, peer) => {
       peer.write(f.words(GOAWAY, 0, 1, ErrorCode.INTERNAL_ERROR).take());
       peer.finish();
@@ -112,7 +108,7 @@ const rows: [section: string, what: string, build: (f: Frames, peer: RawPeer) =>
   ],
   ["6.9", "WINDOW_UPDATE of 0", (f) => f.words(WINDOW_UPDATE, 1, 0), stream("PROTOCOL_ERROR")],
   ["6.9.1", "a window over 2^31-1", (f) => f.words(WINDOW_UPDATE, 0, 0x7fffffff), ["Unavailable", "GOAWAY FLOW_CONTROL_ERROR"]],
-  ["8.1", "interim answers before the answer", (f) => answer(f.headers(1, [":status", "103"], END_HEADERS)), ["OK"]],
+  ["8.1", "interim responses before the response", (f) => respond(f.headers(1, [":status", "103"], END_HEADERS)), ["OK"]],
   [
     "8.1.1",
     "a body that is not as long as it says",
@@ -123,8 +119,8 @@ const rows: [section: string, what: string, build: (f: Frames, peer: RawPeer) =>
         .headers(1, ["grpc-status", "0"]),
     stream("PROTOCOL_ERROR"),
   ],
-  ["8.3.2", "an answer without :status", (f) => f.headers(1, ["content-type", "application/grpc"], END_HEADERS), stream("PROTOCOL_ERROR")],
-  ["8.3.2", "an answer with :path", (f) => f.headers(1, [...head, ":path", "/"], END_HEADERS), stream("PROTOCOL_ERROR")],
+  ["8.3.2", "a response without :status", (f) => f.headers(1, ["content-type", "application/grpc"], END_HEADERS), stream("PROTOCOL_ERROR")],
+  ["8.3.2", "a response with :path", (f) => f.headers(1, [...head, ":path", "/"], END_HEADERS), stream("PROTOCOL_ERROR")],
   ["8.6", "101", (f) => f.headers(1, [":status", "101"], END_HEADERS), stream("PROTOCOL_ERROR")],
   [
     "8.7",
@@ -132,25 +128,25 @@ const rows: [section: string, what: string, build: (f: Frames, peer: RawPeer) =>
     (f, peer) => {
       f.words(RST_STREAM, 1, ErrorCode.REFUSED_STREAM);
       peer.onFrame = (type, flags) => {
-        if (type === DATA && flags & END_STREAM) peer.send((g) => answer(g, 3));
+        if (type === DATA && flags & END_STREAM) peer.send((g) => respond(g, 3));
       };
     },
     ["OK"],
   ],
   ["gRPC", "trailers alone", (f) => f.headers(1, [...head, "grpc-status", "5"]), ["NotFound"]],
   ["gRPC", "no grpc-status", (f) => f.headers(1, head, END_HEADERS).headers(1, ["x", "1"]), ["Unknown"]],
-  ["gRPC", "a code that is none", (f) => f.headers(1, [...head, "grpc-status", "99"]), ["Unknown"]],
+  ["gRPC", "an unknown code", (f) => f.headers(1, [...head, "grpc-status", "99"]), ["Unknown"]],
   ["gRPC", "the end without trailers", (f) => f.headers(1, head, END_HEADERS).data(1, 0, true), ["Internal"]],
   ["gRPC", "503", (f) => f.headers(1, [":status", "503"]), ["Unavailable"]],
   [
     "gRPC",
-    "401 of a proxy",
+    "401 from a proxy",
     (f) => f.headers(1, [":status", "401", "content-type", "text/html"], END_HEADERS).data(1, 9, true),
     ["Unauthenticated", "RST_STREAM 1 NO_ERROR"],
   ],
   [
     "gRPC",
-    "a message that is no protobuf",
+    "a message that is invalid protobuf",
     (f) => f.headers(1, head, END_HEADERS).frame(DATA, 0, 1, [0, 0, 0, 0, 1, 0xff]).headers(1, ["grpc-status", "0"]),
     ["Internal", "RST_STREAM 1 CANCEL"],
   ],
@@ -163,18 +159,18 @@ const rows: [section: string, what: string, build: (f: Frames, peer: RawPeer) =>
 ];
 
 describe("a client", () => {
-  for (const [section, what, build, expected] of rows) {
-    test(`${section}: ${what}`, async () => {
+  for (const [section, title, build, expected] of rows) {
+    test(`${section}: ${title}`, async () => {
       expect(await call(build)).toEqual(expected);
     });
   }
 
-  test("10.5.1: does not send more header fields than the server takes", async () => {
+  test("10.5.1: respects the server's header list size limit", async () => {
     expect(await call(() => {}, { settings: [[Setting.MAX_HEADER_LIST_SIZE, 100]] })).toEqual(["Internal"]);
   });
 });
 
-describe("a call whose connection is lost is Unavailable, wherever it was", () => {
+describe("a call is Unavailable if its connection is lost at any point", () => {
   const moments: [string, (f: Frames, peer: RawPeer) => void][] = [
     ["before the head", (_, peer) => peer.finish()],
     ["after the head", (f, peer) => void peer.write(f.headers(1, head, END_HEADERS).take()).finish()],
@@ -184,8 +180,8 @@ describe("a call whose connection is lost is Unavailable, wherever it was", () =
       "before the trailers",
       (f, peer) => void peer.write(f.headers(1, head, END_HEADERS).frame(DATA, 0, 1, [0, 0, 0, 0, 0]).take()).finish(),
     ],
-    ["with a reset of TCP", (_, peer) => peer.end()],
+    ["with a TCP reset", (_, peer) => peer.end()],
     ["with garbage", (f) => void f.frame(SETTINGS, 0, 0, [1, 2, 3])],
   ];
-  for (const [what, build] of moments) test(what, async () => expect((await call(build))[0]).toBe("Unavailable"));
+  for (const [title, build] of moments) test(title, async () => expect((await call(build))[0]).toBe("Unavailable"));
 });

@@ -1,4 +1,4 @@
-// Programs that others wrote, as clients of the server: nghttp, h2load and curl.
+// Tests the server with nghttp, h2load and curl.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -59,20 +59,20 @@ async function run(...command: string[]): Promise<{ out: string; code: number }>
 }
 const grpc = ["-H", "content-type: application/grpc", "-H", "te: trailers"];
 
-describe.skipIf(lacks("nghttp", "h2load", "curl"))("from outside", () => {
-  for (const [what, url] of [
+describe.skipIf(lacks("nghttp", "h2load", "curl"))("third-party clients", () => {
+  for (const [transport, url] of [
     ["plain", () => `http://127.0.0.1:${port(plain)}`],
     ["TLS", () => `https://127.0.0.1:${port(secure)}`],
   ] as const) {
-    test(`h2load makes 20 000 calls of gRPC over ${what}, and none fails`, async () => {
+    test(`h2load makes 20,000 gRPC calls over ${transport}, and none fails`, async () => {
       puts = 0;
       const { out } = await run("h2load", "-c", "8", "-m", "32", "-n", "20000", "-d", body, ...grpc, `${url()}/etcdserverpb.KV/Put`);
       expect(out).toContain("20000 done, 20000 succeeded, 0 failed, 0 errored, 0 timeout");
       expect(puts).toBe(20_000);
     });
 
-    test(`nghttp reads an answer through small windows over ${what}, and shows the trailers`, async () => {
-      // A stream's window of 2^10, the connection's of 2^12 bytes.
+    test(`nghttp reads a response through small windows over ${transport}, and shows the trailers`, async () => {
+      // The stream window is 2^10 bytes, and the connection window 2^12.
       const large = await run("nghttp", "-w", "10", "-W", "12", `${url()}/large`);
       expect([large.out.length, large.code]).toEqual([300_000, 0]);
       const call = await run("nghttp", "-v", "-d", body, ...grpc, `${url()}/etcdserverpb.KV/Put`);
@@ -81,7 +81,7 @@ describe.skipIf(lacks("nghttp", "h2load", "curl"))("from outside", () => {
       expect(settings.out).toContain(":status: 200");
     });
 
-    test(`nghttp uploads with padding, CONTINUATION and many streams over ${what}`, async () => {
+    test(`nghttp uploads with padding, CONTINUATION and many streams over ${transport}`, async () => {
       const large = join(dir, "large");
       await Bun.write(large, new Uint8Array(3_000_000));
       const upload = await run(
@@ -101,9 +101,9 @@ describe.skipIf(lacks("nghttp", "h2load", "curl"))("from outside", () => {
       expect(upload.out.match(/:status: 415/g)?.length).toBe(5);
     });
 
-    test(`curl streams a call of gRPC over ${what}`, async () => {
+    test(`curl streams a gRPC call over ${transport}`, async () => {
       const flags = [
-        what === "TLS" ? "--http2" : "--http2-prior-knowledge",
+        transport === "TLS" ? "--http2" : "--http2-prior-knowledge",
         "-k",
         "-s",
         "-D",
@@ -119,7 +119,7 @@ describe.skipIf(lacks("nghttp", "h2load", "curl"))("from outside", () => {
     });
   }
 
-  test("the certificate of a client is there for each of its calls", async () => {
+  test("every call sees the client's certificate", async () => {
     const file = (name: string) => join(dir, name);
     const flags = [
       "--http2",

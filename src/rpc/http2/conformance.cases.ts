@@ -1,5 +1,5 @@
-// A row a case: what a client sends after its preface, and what comes back but
-// for the greeting; "closed" is the end of the connection.
+// Each row has the frames that a client sends after its preface, and the server's expected frames after its own.
+// "closed" means that the server closes the connection.
 import { Flag, type Frames, FrameType, Setting } from "../testing/raw-http2.ts";
 
 export const request = (path = "/", ...more: string[]) => [":method", "POST", ":scheme", "http", ":path", path, ":authority", "a", ...more];
@@ -26,7 +26,7 @@ const only =
   (f: Frames) =>
     void f.headers(1, fields);
 
-export type Row = [section: string, what: string, build: (f: Frames) => void, outcome: string[], settings?: [number, number][]];
+export type Row = [section: string, title: string, build: (f: Frames) => void, outcome: string[], settings?: [number, number][]];
 
 export const rows: Row[] = [
   ["3.4", "a preface and a request", (f) => f.headers(1, request()), ok],
@@ -36,15 +36,15 @@ export const rows: Row[] = [
   ["4.2", "a frame of the largest size", (f) => f.headers(1, request(), END_HEADERS).data(1, 65_536, true), ok],
   ["4.2", "a DATA frame over the largest size", (f) => f.headers(1, request(), END_HEADERS).data(1, 65_537), size],
   ["4.2", "a HEADERS frame over the largest size", (f) => f.frame(HEADERS, 5, 1, new Uint8Array(65_537)), size],
-  ["4.3", "a header block that is no HPACK", (f) => f.frame(HEADERS, 5, 1, [0x80]), goaway("COMPRESSION_ERROR")],
+  ["4.3", "a header block that is invalid HPACK", (f) => f.frame(HEADERS, 5, 1, [0x80]), goaway("COMPRESSION_ERROR")],
   ["4.3", "PRIORITY within a header block", (f) => f.headers(1, request(), END_STREAM).words(PRIORITY, 1, 0), protocol],
   ["4.3", "an unknown frame within a header block", (f) => f.headers(1, request(), END_STREAM).frame(0x42, 0, 1), protocol],
   ["4.3", "another stream's HEADERS within a header block", (f) => f.headers(1, request(), 1).headers(3, request()), protocol],
-  ["5.1", "DATA of an idle stream", (f) => f.data(1, 1), protocol],
-  ["5.1", "RST_STREAM of an idle stream", (f) => f.words(RST_STREAM, 1, 8), protocol],
-  ["5.1", "WINDOW_UPDATE of an idle stream", (f) => f.words(WINDOW_UPDATE, 1, 8), protocol],
-  ["5.1", "CONTINUATION of an idle stream", (f) => f.frame(CONTINUATION, 4, 1), protocol],
-  ["5.1", "PRIORITY of an idle stream is ignored", (f) => f.frame(PRIORITY, 0, 5, [0, 0, 0, 0, 1]).headers(1, request()), ok],
+  ["5.1", "DATA on an idle stream", (f) => f.data(1, 1), protocol],
+  ["5.1", "RST_STREAM on an idle stream", (f) => f.words(RST_STREAM, 1, 8), protocol],
+  ["5.1", "WINDOW_UPDATE on an idle stream", (f) => f.words(WINDOW_UPDATE, 1, 8), protocol],
+  ["5.1", "CONTINUATION on an idle stream", (f) => f.frame(CONTINUATION, 4, 1), protocol],
+  ["5.1", "PRIORITY on an idle stream is ignored", (f) => f.frame(PRIORITY, 0, 5, [0, 0, 0, 0, 1]).headers(1, request()), ok],
   ["5.1", "DATA on a half-closed stream", (f) => f.headers(1, request("/hold")).data(1, 1), reset("STREAM_CLOSED")],
   ["5.1", "HEADERS on a half-closed stream", (f) => f.headers(1, request("/hold")).headers(1, request()), reset("STREAM_CLOSED")],
   [
@@ -86,27 +86,22 @@ export const rows: Row[] = [
   ["5.1.1", "an even stream", (f) => f.headers(2, request()), protocol],
   ["5.1.1", "a stream below the last", (f) => f.headers(5, request("/hold")).headers(3, request()), protocol],
   ["5.1.2", "one stream more than allowed", (f) => f.times(11, (i) => f.headers(1 + 2 * i, request("/hold"))), reset("REFUSED_STREAM", 21)],
-  [
-    "5.3.2",
-    "a stream that depends on itself is as any other",
-    (f) => f.frame(HEADERS, 0x25, 1, [0, 0, 0, 1, 9, ...f.block(request())]),
-    ok,
-  ],
+  ["5.3.2", "a stream that depends on itself is accepted", (f) => f.frame(HEADERS, 0x25, 1, [0, 0, 0, 1, 9, ...f.block(request())]), ok],
   ["5.5", "an unknown setting is ignored", (f) => f.settings([[0xff, 7]]).headers(1, request()), ok],
-  ["6.1", "DATA of stream 0", (f) => f.data(0, 1), protocol],
+  ["6.1", "DATA on stream 0", (f) => f.data(0, 1), protocol],
   ["6.1", "padding in DATA", (f) => f.headers(1, request(), 4).frame(DATA, PADDED | END_STREAM, 1, [3, 65, 0, 0, 0]), ok],
   ["6.1", "padding as long as its DATA frame", (f) => f.headers(1, request(), 4).frame(DATA, PADDED, 1, [3, 0, 0]), protocol],
   ["6.1", "DATA with padding and without its length", (f) => f.headers(1, request(), 4).frame(DATA, PADDED, 1, []), size],
-  ["6.2", "HEADERS of stream 0", (f) => f.headers(0, request()), protocol],
+  ["6.2", "HEADERS on stream 0", (f) => f.headers(0, request()), protocol],
   ["6.2", "padding and priority in HEADERS", (f) => f.frame(HEADERS, 0x2d, 1, [2, 0, 0, 0, 0, 1, ...f.block(request()), 0, 0]), ok],
   ["6.2", "padding as long as its HEADERS frame", (f) => f.frame(HEADERS, 0xd, 1, [9, ...f.block([":status", "200"])]), protocol],
   ["6.2", "HEADERS too short for their priority", (f) => f.frame(HEADERS, 0x25, 1, [0, 0]), size],
-  ["6.3", "PRIORITY of stream 0", (f) => f.frame(PRIORITY, 0, 0, [0, 0, 0, 0, 1]), protocol],
+  ["6.3", "PRIORITY on stream 0", (f) => f.frame(PRIORITY, 0, 0, [0, 0, 0, 0, 1]), protocol],
   ["6.3", "PRIORITY of 4 bytes", (f) => f.frame(PRIORITY, 0, 1, [0, 0, 0, 0]), size],
-  ["6.4", "RST_STREAM of stream 0", (f) => f.words(RST_STREAM, 0, 8), protocol],
+  ["6.4", "RST_STREAM on stream 0", (f) => f.words(RST_STREAM, 0, 8), protocol],
   ["6.4", "RST_STREAM of 3 bytes", (f) => f.headers(1, request("/hold")).frame(RST_STREAM, 0, 1, [0, 0, 0]), size],
   ["6.5", "an ACK of SETTINGS with a payload", (f) => f.frame(SETTINGS, ACK, 0, [0, 0, 0, 0, 0, 0]), size],
-  ["6.5", "SETTINGS of a stream", (f) => f.frame(SETTINGS, 0, 1), protocol],
+  ["6.5", "SETTINGS on a stream", (f) => f.frame(SETTINGS, 0, 1), protocol],
   ["6.5", "SETTINGS of 5 bytes", (f) => f.frame(SETTINGS, 0, 0, [0, 0, 0, 0, 0]), size],
   ["6.5.2", "ENABLE_PUSH of 2", (f) => f.settings([[Setting.ENABLE_PUSH, 2]]), protocol],
   [
@@ -118,12 +113,12 @@ export const rows: Row[] = [
   ["6.5.2", "MAX_FRAME_SIZE of 16 383", (f) => f.settings([[Setting.MAX_FRAME_SIZE, 16_383]]), protocol],
   ["6.5.2", "MAX_FRAME_SIZE of 2^24", (f) => f.settings([[Setting.MAX_FRAME_SIZE, 1 << 24]]), protocol],
   ["6.6", "PUSH_PROMISE of a client", (f) => f.frame(PUSH_PROMISE, 4, 1, [0, 0, 0, 2]), protocol],
-  ["6.7", "PING of a stream", (f) => f.frame(PING, 0, 1, new Uint8Array(8)), protocol],
+  ["6.7", "PING on a stream", (f) => f.frame(PING, 0, 1, new Uint8Array(8)), protocol],
   ["6.7", "PING of 6 bytes", (f) => f.frame(PING, 0, 0, new Uint8Array(6)), size],
-  ["6.7", "an ACK of no PING is not answered", (f) => f.frame(PING, ACK, 0, [1, 0, 0, 0, 0, 0, 0, 1]).headers(1, request()), ok],
-  ["6.8", "GOAWAY of a stream", (f) => f.frame(GOAWAY, 0, 1, new Uint8Array(8)), protocol],
+  ["6.7", "an unsolicited PING ACK is not answered", (f) => f.frame(PING, ACK, 0, [1, 0, 0, 0, 0, 0, 0, 1]).headers(1, request()), ok],
+  ["6.8", "GOAWAY on a stream", (f) => f.frame(GOAWAY, 0, 1, new Uint8Array(8)), protocol],
   ["6.8", "GOAWAY of 4 bytes", (f) => f.frame(GOAWAY, 0, 0, new Uint8Array(4)), size],
-  ["6.8", "GOAWAY lets what runs end", (f) => f.headers(1, request("/hold"), 4).words(GOAWAY, 0, 0, 0).data(1, 1), []],
+  ["6.8", "GOAWAY lets open streams finish", (f) => f.headers(1, request("/hold"), 4).words(GOAWAY, 0, 0, 0).data(1, 1), []],
   ["6.9", "WINDOW_UPDATE of 0 for the connection", (f) => f.words(WINDOW_UPDATE, 0, 0), protocol],
   ["6.9", "WINDOW_UPDATE of 0 for a stream", (f) => f.headers(1, request("/hold")).words(WINDOW_UPDATE, 1, 0), reset("PROTOCOL_ERROR")],
   ["6.9", "WINDOW_UPDATE of 3 bytes", (f) => f.frame(WINDOW_UPDATE, 0, 0, [0, 0, 1]), size],
@@ -157,7 +152,7 @@ export const rows: Row[] = [
     ok,
   ],
   ["6.10", "CONTINUATION of another stream", (f) => f.headers(1, request(), 1).frame(CONTINUATION, 4, 3), protocol],
-  ["6.10", "CONTINUATION of stream 0", (f) => f.headers(1, request(), 1).frame(CONTINUATION, 4, 0), protocol],
+  ["6.10", "CONTINUATION on stream 0", (f) => f.headers(1, request(), 1).frame(CONTINUATION, 4, 0), protocol],
   ["6.10", "CONTINUATION after a whole block", (f) => f.headers(1, request("/hold")).frame(CONTINUATION, 4, 1), protocol],
   ["6.10", "CONTINUATION after DATA", (f) => f.headers(1, request(), 4).data(1, 1).frame(CONTINUATION, 4, 1), protocol],
   [
@@ -171,7 +166,7 @@ export const rows: Row[] = [
   ["8.1", "a pseudo-header field in trailers", (f) => f.headers(1, request(), 4).headers(1, [":method", "GET"]), reset("PROTOCOL_ERROR")],
   [
     "8.1.1",
-    "content-length and a body as long",
+    "content-length and a matching body",
     (f) =>
       f
         .headers(1, request("/", "content-length", "5"), 4)
@@ -209,10 +204,10 @@ export const rows: Row[] = [
   ["8.2.1", "a line break in a value", withField("x-a", "1\r\nx-b: 2"), reset("PROTOCOL_ERROR")],
   ["8.2.1", "a zero byte in a value", withField("x-a", "\0"), reset("PROTOCOL_ERROR")],
   ["8.2.1", "a space before a value", withField("x-a", " 1"), reset("PROTOCOL_ERROR")],
-  ["8.2.1", "a space behind a value, as clients in Go send it", withField("user-agent", "a test "), ok],
+  ["8.2.1", "a trailing space in a value, which Go clients send", withField("user-agent", "a test "), ok],
   [
     "8.2.1",
-    "a wrong field that comes again through the table",
+    "an invalid field that is repeated by index",
     (f) =>
       f
         .frame(HEADERS, 5, 1, [...f.block(request()), 0x40, 1, 0x41, 1, 0x41])
@@ -243,7 +238,7 @@ export const rows: Row[] = [
   ],
   [
     "10.5.1",
-    "more header fields than the client takes",
+    "more header fields than the client accepts",
     (f) => f.headers(1, request()),
     reset("INTERNAL_ERROR"),
     [[Setting.MAX_HEADER_LIST_SIZE, 40]],

@@ -1,5 +1,4 @@
-// What a server does with what a client may and may not send, by section of
-// RFC 9113 (and 7541), over real sockets: a row a case.
+// How the server handles valid and invalid frames, by section of RFC 9113 and RFC 7541, over real sockets.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { ErrorCode, type Frames, FrameType, RawPeer, Setting } from "../testing/raw-http2.ts";
 import { type Http2Listener, listen } from "../transport/server.ts";
@@ -10,7 +9,7 @@ const { WINDOW_UPDATE, GOAWAY } = FrameType;
 let listener: Http2Listener;
 let port: number;
 beforeAll(async () => {
-  // "/hold" waits, "/<number>" answers with so many bytes, all else at once with nothing.
+  // "/hold" never responds, "/N" responds with N bytes, and other paths get an empty response.
   listener = await listen(
     { host: "127.0.0.1", port: 0 },
     {
@@ -19,17 +18,17 @@ beforeAll(async () => {
       maxHeaderListSize: 16_384,
       request(stream, fields, end) {
         const path = fields[fields.indexOf(":path") + 1]!;
-        const answer = () => {
+        const respond = () => {
           if (path === "/hold") return;
           stream.sendHeaders([":status", "200"]);
           stream.sendData(new Uint8Array(Number(path.slice(1)) || 0), true);
         };
-        if (end) answer();
+        if (end) respond();
         return {
-          headers: (_, last) => last && answer(),
+          headers: (_, last) => last && respond(),
           data: (chunk, last) => {
             if (path !== "/full") stream.consume(chunk.length);
-            if (last) answer();
+            if (last) respond();
           },
           failed() {},
         };
@@ -40,7 +39,7 @@ beforeAll(async () => {
 });
 afterAll(() => listener.close());
 
-/** What came back but for the greeting; "closed" at the end of a connection. */
+/** Returns the server's frames after its preface, followed by "closed" if it closed the connection. */
 async function outcome(build: (frames: Frames) => void, settings: [number, number][] = []): Promise<string[]> {
   const peer = await RawPeer.connect(port);
   peer.send((frames) => frames.preface(settings)).send(build);
@@ -52,18 +51,18 @@ async function outcome(build: (frames: Frames) => void, settings: [number, numbe
 }
 
 describe("a server", () => {
-  for (const [section, what, build, expected, settings] of rows) {
-    test(`${section}: ${what}`, async () => {
+  for (const [section, title, build, expected, settings] of rows) {
+    test(`${section}: ${title}`, async () => {
       expect(await outcome(build, settings)).toEqual(expected);
     });
   }
 });
 
-const greet = async (settings: [number, number][] = []) => (await RawPeer.connect(port)).send((f) => f.preface(settings)).settled();
+const handshake = async (settings: [number, number][] = []) => (await RawPeer.connect(port)).send((f) => f.preface(settings)).settled();
 
 describe("flow control of a server", () => {
   test("6.9: data waits for the stream's window, however small", async () => {
-    const peer = await greet([[Setting.INITIAL_WINDOW_SIZE, 10]]);
+    const peer = await handshake([[Setting.INITIAL_WINDOW_SIZE, 10]]);
     await peer.send((f) => f.headers(1, request("/1000"))).settled();
     expect(peer.received.get(1)).toBe(10);
     await peer.send((f) => f.words(WINDOW_UPDATE, 1, 5)).settled();
@@ -73,8 +72,8 @@ describe("flow control of a server", () => {
     peer.end();
   });
 
-  test("6.9.2: a change of INITIAL_WINDOW_SIZE moves open streams, below zero too", async () => {
-    const peer = await greet([[Setting.INITIAL_WINDOW_SIZE, 100]]);
+  test("6.9.2: a change of INITIAL_WINDOW_SIZE adjusts the windows of open streams, even below zero", async () => {
+    const peer = await handshake([[Setting.INITIAL_WINDOW_SIZE, 100]]);
     await peer.send((f) => f.headers(1, request("/1000"))).settled();
     expect(peer.received.get(1)).toBe(100);
     await peer.send((f) => f.settings([[Setting.INITIAL_WINDOW_SIZE, 20]]).words(WINDOW_UPDATE, 1, 80)).settled();
@@ -89,7 +88,7 @@ describe("flow control of a server", () => {
   });
 
   test("6.9.1: all streams share the connection's window, and none starves", async () => {
-    const peer = await greet([[Setting.INITIAL_WINDOW_SIZE, 1_000_000]]);
+    const peer = await handshake([[Setting.INITIAL_WINDOW_SIZE, 1_000_000]]);
     await peer.send((f) => f.headers(1, request("/60000")).headers(3, request("/60000")).headers(5, request("/60000"))).settled();
     const sum = () => [...peer.received.values()].reduce((a, b) => a + b, 0);
     expect(sum()).toBe(65_535);
@@ -101,7 +100,7 @@ describe("flow control of a server", () => {
     peer.end();
   });
 
-  test("6.5.2: frames are as large as MAX_FRAME_SIZE allows, from the moment it does", async () => {
+  test("6.5.2: a new MAX_FRAME_SIZE takes effect immediately", async () => {
     const peer = new RawPeer();
     const sizes: number[] = [];
     peer.onData = (_, length) => void sizes.push(length);
@@ -115,9 +114,9 @@ describe("flow control of a server", () => {
   });
 
   test("7541 4.2: HEADER_TABLE_SIZE may change at any time, and the next block says so", async () => {
-    const peer = await greet();
-    const ask = (id: number) => peer.send((f) => f.headers(id, request())).settled();
-    await ask(1);
+    const peer = await handshake();
+    const sendRequest = (id: number) => peer.send((f) => f.headers(id, request())).settled();
+    await sendRequest(1);
     const blocks = peer.blocks.length;
     for (const [size, first] of [
       [0, 0x20],
@@ -125,7 +124,7 @@ describe("flow control of a server", () => {
       [100, 0x3f],
     ] as const) {
       await peer.send((f) => f.settings([[Setting.HEADER_TABLE_SIZE, size]])).settled();
-      await ask(1 + 2 * (peer.blocks.length - blocks + 1));
+      await sendRequest(1 + 2 * (peer.blocks.length - blocks + 1));
       expect(peer.blocks.at(-1)![0]).toBe(first);
     }
     await peer
@@ -144,12 +143,12 @@ describe("flow control of a server", () => {
   });
 
   test("6.8: GOAWAY of an idle client ends the connection", async () => {
-    const peer = await greet();
+    const peer = await handshake();
     peer.send((f) => f.words(GOAWAY, 0, 0, ErrorCode.NO_ERROR));
     await peer.until(() => peer.closed);
   });
 
-  test("3.4: anything but a preface is sent away", async () => {
+  test("3.4: a connection without the preface is closed", async () => {
     for (const text of ["PRI * HTTP/2.0\r\n\r\nSN\r\n\r\n", "GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01\x00"]) {
       const peer = await RawPeer.connect(port);
       peer.write(new TextEncoder().encode(text));

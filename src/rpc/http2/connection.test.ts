@@ -12,7 +12,7 @@ import { IDS_END } from "./streams.ts";
 
 const get = [":method", "GET", ":scheme", "http", ":path", "/", ":authority", "a"];
 
-/** Writes down what happens on a stream. */
+/** Records a stream's events. */
 class Recorder implements StreamListener {
   readonly sections: (readonly string[])[] = [];
   readonly chunks: Uint8Array[] = [];
@@ -69,8 +69,8 @@ function pair(options: { client?: ConnectionOptions; server?: ConnectionOptions 
     },
     options.server,
   );
-  /** Carries bytes to and fro, cut by the numbers, until both are quiet. */
-  const run = (places: number[] = [], limit = Number.POSITIVE_INFINITY) => {
+  /** Moves bytes in both directions, split at `cutPoints`, until neither side has output. */
+  const run = (cutPoints: number[] = [], limit = Number.POSITIVE_INFINITY) => {
     for (let moved = true; moved; ) {
       moved = false;
       for (const [from, to] of [
@@ -82,7 +82,7 @@ function pair(options: { client?: ConnectionOptions; server?: ConnectionOptions 
         moved = true;
         const bytes = from.output.bytes.slice(from.output.start, from.output.start + count);
         from.taken(count);
-        for (const piece of cut(bytes, places)) to.receive(piece);
+        for (const piece of cut(bytes, cutPoints)) to.receive(piece);
       }
     }
   };
@@ -95,7 +95,7 @@ function pair(options: { client?: ConnectionOptions; server?: ConnectionOptions 
   return { client, server, requests, run, request, onRequest: (f: typeof onRequest) => (onRequest = f) };
 }
 
-/** What a peer that is no good sends, as frames. */
+/** Builds the bytes of a misbehaving peer. */
 function raw(build: (out: Output) => void, preface = true): Uint8Array {
   const out = new Output();
   if (preface) {
@@ -106,7 +106,7 @@ function raw(build: (out: Output) => void, preface = true): Uint8Array {
   return out.bytes.slice(out.start, out.end);
 }
 
-function serverThatGets(bytes: Uint8Array, options?: ConnectionOptions) {
+function serverAfterReceiving(bytes: Uint8Array, options?: ConnectionOptions) {
   const failures: number[] = [];
   const server = new Connection(
     "server",
@@ -130,7 +130,7 @@ const headers = (out: Output, stream: number, fields: string[], flags: number, e
 };
 
 describe("a request", () => {
-  test("gets its answer, with trailers", () => {
+  test("gets its response, with trailers", () => {
     const { requests, run, request } = pair();
     const got = request([...get, "x-a", "1"]);
     run();
@@ -150,9 +150,9 @@ describe("a request", () => {
 
   test("carries any amount of data both ways through any windows, however bytes are cut", () => {
     const sizes = fc.array(fc.integer({ min: 0, max: 300_000 }), { minLength: 1, maxLength: 4 });
-    const places = fc.array(fc.nat(), { maxLength: 12 });
+    const cutPoints = fc.array(fc.nat(), { maxLength: 12 });
     fc.assert(
-      fc.property(sizes, sizes, places, fc.integer({ min: 65535, max: 400_000 }), (up, down, at, window) => {
+      fc.property(sizes, sizes, cutPoints, fc.integer({ min: 65535, max: 400_000 }), (up, down, at, window) => {
         const options = { streamWindow: window, connectionWindow: window * 2 };
         const { requests, run, request, onRequest, client, server } = pair({ client: options, server: options });
         onRequest(({ stream, got }) => {
@@ -189,7 +189,7 @@ describe("a request", () => {
     expect(requests[0]!.fields.slice(get.length)).toEqual(large);
   });
 
-  test("waits in its queue until the reader consumes, and tells when all is sent", () => {
+  test("is queued until the reader consumes, and then emits drain", () => {
     const { requests, run, request } = pair({ server: { streamWindow: 65535 } });
     const got = request(get, false);
     run();
@@ -228,7 +228,7 @@ describe("a request", () => {
 });
 
 describe("draining", () => {
-  test("lets the requests that run end, refuses new ones, and then ends both sides", () => {
+  test("lets running requests finish, refuses new ones, and then closes both sides", () => {
     const { requests, run, request, client, server } = pair();
     const got = request();
     run();
@@ -251,7 +251,7 @@ describe("draining", () => {
     expect(client.ended).toBe(true);
   });
 
-  test("a client with its last stream id opens no more, and ends with the streams that run", () => {
+  test("a client that runs out of stream IDs opens no more, and closes after its running streams", () => {
     const { requests, run, request, client, server } = pair({ client: { firstStreamId: IDS_END - 4 } });
     const calls = [request(), request()];
     expect(client.canOpen).toBe(false);
@@ -267,7 +267,7 @@ describe("draining", () => {
 
 describe("a peer that breaks the protocol", () => {
   const { PROTOCOL_ERROR, FRAME_SIZE_ERROR, FLOW_CONTROL_ERROR, COMPRESSION_ERROR, ENHANCE_YOUR_CALM } = ErrorCode;
-  const wrong: [string, ErrorCode, (out: Output) => void][] = [
+  const violations: [string, ErrorCode, (out: Output) => void][] = [
     ["DATA of an idle stream", PROTOCOL_ERROR, (out) => frame(out, FrameType.DATA, 0, 1)],
     ["HEADERS of stream 0", PROTOCOL_ERROR, (out) => headers(out, 0, get, Flag.END_HEADERS)],
     ["HEADERS of an even stream", PROTOCOL_ERROR, (out) => headers(out, 2, get, Flag.END_HEADERS)],
@@ -280,11 +280,7 @@ describe("a peer that breaks the protocol", () => {
     ["a window over 2^31-1", FLOW_CONTROL_ERROR, (out) => wordFrame(out, FrameType.WINDOW_UPDATE, 0, 0x7fffffff)],
     ["INITIAL_WINDOW_SIZE over 2^31-1", FLOW_CONTROL_ERROR, (out) => settingsFrame(out, [[Setting.INITIAL_WINDOW_SIZE, 0x80000000]])],
     ["MAX_FRAME_SIZE of 1", PROTOCOL_ERROR, (out) => settingsFrame(out, [[Setting.MAX_FRAME_SIZE, 1]])],
-    [
-      "a header block that is no HPACK",
-      COMPRESSION_ERROR,
-      (out) => frame(out, FrameType.HEADERS, Flag.END_HEADERS, 1, Uint8Array.of(0x80)),
-    ],
+    ["an invalid HPACK block", COMPRESSION_ERROR, (out) => frame(out, FrameType.HEADERS, Flag.END_HEADERS, 1, Uint8Array.of(0x80))],
     [
       "another frame within a header block",
       PROTOCOL_ERROR,
@@ -325,16 +321,16 @@ describe("a peer that breaks the protocol", () => {
   const repeat = (times: number, what: () => void) => {
     for (let i = 0; i < times; i++) what();
   };
-  for (const [what, code, build] of wrong) {
-    test(`is sent away for ${what}`, () => {
-      const { server } = serverThatGets(raw(build), { now: () => 0 });
+  for (const [what, code, build] of violations) {
+    test(`is disconnected for ${what}`, () => {
+      const { server } = serverAfterReceiving(raw(build), { now: () => 0 });
       expect(server.ended).toBe(true);
       expect(server.error?.code).toBe(code);
     });
   }
 
-  test("without the preface is sent away", () => {
-    const { server } = serverThatGets(new TextEncoder().encode("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
+  test("is disconnected if it sends no preface", () => {
+    const { server } = serverAfterReceiving(new TextEncoder().encode("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
     expect(server.error?.code).toBe(ErrorCode.PROTOCOL_ERROR);
   });
 
@@ -343,7 +339,7 @@ describe("a peer that breaks the protocol", () => {
     const reader = new FrameReader(1 << 20, (type, _, stream, b, start) => {
       if (type === FrameType.RST_STREAM) resets.push([stream, b[start + 3]!]);
     });
-    const { server } = serverThatGets(
+    const { server } = serverAfterReceiving(
       raw((out) => {
         const encoder = new HpackEncoder();
         headers(out, 1, [":method", "GET"], 4, encoder);
@@ -367,14 +363,14 @@ describe("a peer that breaks the protocol", () => {
     ]);
   });
 
-  test("that asks for answers and does not read them is sent away", () => {
+  test("is disconnected if it does not read the frames that it provokes", () => {
     const ping = raw((out) => repeat(1000, () => frame(out, FrameType.PING, 0, 0, new Uint8Array(8))), false);
-    const { server } = serverThatGets(raw(() => {}));
+    const { server } = serverAfterReceiving(raw(() => {}));
     for (let i = 0; i < 1000 && !server.ended; i++) server.receive(ping);
     expect(server.error?.code).toBe(ErrorCode.ENHANCE_YOUR_CALM);
   });
 
-  test("can send any bytes without another outcome than going on or an error of HTTP/2", () => {
+  test("causes at most an HTTP/2 error, whatever it sends", () => {
     const anyFrame = fc.tuple(
       fc.integer({ min: 0, max: 10 }),
       fc.integer({ min: 0, max: 63 }),
@@ -390,7 +386,7 @@ describe("a peer that breaks the protocol", () => {
             out.append(payload);
           }
         });
-        const { server } = serverThatGets(bytes);
+        const { server } = serverAfterReceiving(bytes);
         expect(server.error?.code).not.toBe(ErrorCode.INTERNAL_ERROR);
       }),
       { numRuns: 500 },

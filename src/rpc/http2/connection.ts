@@ -1,13 +1,11 @@
-// One HTTP/2 connection (RFC 9113), free of I/O: bytes of the peer go in by
-// receive(), calls to listeners come out, and bytes for the peer gather in
-// `output`, which the owner of the socket takes away. Frames are read by
-// FrameParser and written by Sender; here is what they mean.
+// An HTTP/2 connection (RFC 9113), free of I/O. The socket's owner passes input to receive() and writes out `output`.
+// FrameParser reads frames and Sender writes them; this file has their semantics.
 
 import { TokenBucket } from "../../platform/token-bucket.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
 import { Stream, type StreamFailure, type StreamListener, type StreamOwner } from "../model/stream.ts";
-import { isToBeTold } from "./closed.ts";
+import { needsReset } from "./closed.ts";
 import { DEFAULT_WINDOW, Flag, FrameType, frameHeader, MAX_WINDOW, wordFrame } from "./frame.ts";
 import { Goaway, keepalive, pingFrame } from "./goaway.ts";
 import { type DecodedBlock, HpackDecoder } from "./hpack/decoder.ts";
@@ -17,12 +15,12 @@ import type { ConnectionEvents, ConnectionOptions } from "./options.ts";
 import { FrameParser, type FrameTarget } from "./parser.ts";
 import { PingGuard, TooManyPings } from "./pings.ts";
 import { HIGH_WATER, Sender } from "./sender.ts";
-import { greet, OUR_FRAME_SIZE, readSettings } from "./settings.ts";
+import { OUR_FRAME_SIZE, readSettings, writePreface } from "./settings.ts";
 import { StreamTable } from "./streams.ts";
 
-/** Control frames that a peer provokes and does not read may take this much more. */
+/** The maximum bytes of control frames, beyond HIGH_WATER, to buffer for a peer that does not read. */
 const OUTPUT_LIMIT = 4 * 1024 * 1024;
-/** A window opened by less than this while data waits makes frames that are mostly header. */
+/** Window updates below this size force tiny frames ("data dribble", CVE-2019-9511). */
 const DRIBBLE = 128;
 
 export class Connection implements StreamOwner, FrameTarget {
@@ -33,8 +31,8 @@ export class Connection implements StreamOwner, FrameTarget {
   error: Http2Error | undefined;
   /** GOAWAY was sent or received: no new streams. */
   draining = false;
-  /** The peer's first SETTINGS have come. */
-  greeted = false;
+  /** The peer's first SETTINGS frame has arrived. */
+  established = false;
   peerMaxConcurrentStreams = Number.POSITIVE_INFINITY;
   #peerMaxHeaderListSize = Number.POSITIVE_INFINITY;
   readonly #events: ConnectionEvents;
@@ -45,8 +43,8 @@ export class Connection implements StreamOwner, FrameTarget {
   readonly #maxStreams: number;
   readonly #inflow: Inflow;
   readonly #now: () => number;
-  /** Cheap for the peer and dear for us: resets, and frames that carry nothing. */
-  readonly #nuisance = new TokenBucket(2000, 4000);
+  /** Rate-limits frames that are cheap to send and expensive to handle: resets, and frames without effect. */
+  readonly #floodLimiter = new TokenBucket(2000, 4000);
   readonly #pings: PingGuard | undefined;
   #peerInitialWindow = DEFAULT_WINDOW;
 
@@ -68,10 +66,10 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#now = options.now ?? Date.now;
     this.#pings = options.pings && !this.client ? new PingGuard(options.pings) : undefined;
     this.#parser = new FrameParser(this, this.client, OUR_FRAME_SIZE, maxHeaderListSize);
-    greet(this.output, this.client, { maxStreams: this.#maxStreams, streamWindow, connectionWindow, maxHeaderListSize });
+    writePreface(this.output, this.client, { maxStreams: this.#maxStreams, streamWindow, connectionWindow, maxHeaderListSize });
   }
 
-  /** What is to be sent; tell taken() how much of it was. */
+  /** The bytes to send. Call taken() with the number that were written. */
   get output(): Output {
     return this.#sender.output;
   }
@@ -97,7 +95,7 @@ export class Connection implements StreamOwner, FrameTarget {
     return !this.ended && !this.draining && this.#streams.size < this.peerMaxConcurrentStreams;
   }
 
-  /** Takes bytes from the socket. Never throws: a fault of the peer ends the connection. */
+  /** Processes bytes from the socket. Never throws: a protocol error ends the connection. */
   receive(chunk: Uint8Array): void {
     if (this.ended) return;
     try {
@@ -110,22 +108,19 @@ export class Connection implements StreamOwner, FrameTarget {
     }
   }
 
-  /**
-   * Starts a request of a client; check canOpen before. Throws Http2Error
-   * for fields of more bytes than the server takes.
-   */
+  /** Starts a request; check `canOpen` first. Throws Http2Error if the fields exceed the server's header list size. */
   request(fields: readonly string[], end: boolean, listener: StreamListener): Stream {
     if (!this.canOpen) throw new Http2Error(ErrorCode.REFUSED_STREAM, "no stream can be opened");
-    const most = this.#peerMaxHeaderListSize;
-    if (isLarger(fields, most)) {
-      throw new Http2Error(ErrorCode.INTERNAL_ERROR, `header list size to send violates the maximum size (${most} bytes) set by server`);
+    const max = this.#peerMaxHeaderListSize;
+    if (isLarger(fields, max)) {
+      throw new Http2Error(ErrorCode.INTERNAL_ERROR, `header list size to send violates the maximum size (${max} bytes) set by server`);
     }
     const stream = new Stream(this.#streams.takeId(), this, this.#peerInitialWindow, this.#inflow.streamSize);
     stream.listener = listener;
     this.#streams.add(stream);
     this.writeHeaders(stream, fields, end);
     if (!this.#streams.idsLeft) {
-      this.#lastStream();
+      this.#sendFinalGoaway();
       this.#events.goingAway?.(true, "the stream ids of the connection are used up");
     }
     return stream;
@@ -136,22 +131,22 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#sender.wake();
   }
 
-  /** Takes no new streams; ends when those that run have ended (RFC 9113, section 6.8). */
+  /** Shuts down gracefully: accepts no new streams, and ends after the open ones (RFC 9113, section 6.8). */
   drain(): void {
     if (this.ended || this.#goaway.sent) return;
-    if (this.client) return this.#lastStream();
+    if (this.client) return this.#sendFinalGoaway();
     this.#goaway.warn(ErrorCode.NO_ERROR);
     this.#sender.wake();
   }
 
-  #lastStream(): void {
+  #sendFinalGoaway(): void {
     this.#goaway.send(this.#streams.lastPeerId, ErrorCode.NO_ERROR);
     this.draining = true;
     this.#sender.wake();
     this.#endIfDrained();
   }
 
-  /** The socket has gone, or is to go without waiting for streams. */
+  /** Fails all streams, because the socket is closed or about to be. */
   close(error: Http2Error): void {
     if (!this.ended) this.#fail(error, false);
   }
@@ -190,20 +185,20 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#inflow.consumed(stream, bytes);
   }
 
-  // Ends
+  // Closing
 
   #localEnd(stream: Stream): void {
     stream.localEnded = true;
     if (stream.remoteEnded) this.#remove(stream, "ended");
-    // The answer is complete: the rest of the request is of no use (RFC 9113, section 8.1).
+    // The response is complete, so the rest of the request is not needed (RFC 9113, section 8.1).
     else if (!this.client) this.resetStream(stream, ErrorCode.NO_ERROR);
   }
 
-  #remove(stream: Stream, how: "ended" | "reset by the peer" | "reset here"): void {
+  #remove(stream: Stream, reason: "ended" | "reset by the peer" | "reset here"): void {
     if (stream.closed) return;
     stream.closed = true;
     this.#sender.forget(stream);
-    if (!this.#streams.remove(stream.id, how)) return;
+    if (!this.#streams.remove(stream.id, reason)) return;
     if (this.#streams.size === 0) this.#endIfDrained();
     this.#events.streamEnded?.(this.#streams.size);
   }
@@ -215,8 +210,9 @@ export class Connection implements StreamOwner, FrameTarget {
     }
   }
 
-  #fail(error: Http2Error, tell = true): void {
-    if (tell) this.#goaway.send(this.#streams.lastPeerId, error.code, error instanceof TooManyPings ? TooManyPings.DEBUG : error.message);
+  #fail(error: Http2Error, sendGoaway = true): void {
+    if (sendGoaway)
+      this.#goaway.send(this.#streams.lastPeerId, error.code, error instanceof TooManyPings ? TooManyPings.DEBUG : error.message);
     this.ended = true;
     this.error = error;
     const streams = this.#streams.clear();
@@ -225,24 +221,24 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#events.wake();
   }
 
-  #failStream(stream: Stream, failure: StreamFailure, how: "reset by the peer" | "reset here"): void {
+  #failStream(stream: Stream, failure: StreamFailure, reason: "reset by the peer" | "reset here"): void {
     if (stream.closed) return;
-    this.#remove(stream, how);
+    this.#remove(stream, reason);
     stream.listener?.failed(failure);
   }
 
   // FrameTarget
 
   onIgnored(): void {
-    if (!this.#nuisance.tryTake(this.#now())) throw new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "too many resets or empty frames");
+    if (!this.#floodLimiter.tryTake(this.#now())) throw new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "too many resets or empty frames");
   }
 
-  /** DATA or HEADERS of a stream that is not open: an error unless they may have been on their way when it closed. */
+  /** Handles DATA or HEADERS on a closed stream. That is an error unless the frame may have been in flight. */
   #notOpen(id: number, length: number): void {
-    const closing = this.#streams.closing(id);
-    // A client that cancels has many small frames of its server's on their way to it.
+    const reason = this.#streams.closeReason(id);
+    // Clients are exempt: after a cancellation, many small frames may legitimately be in flight.
     if (!this.client && length < DRIBBLE) this.onIgnored();
-    if (!isToBeTold(id, closing)) return;
+    if (!needsReset(id, reason)) return;
     wordFrame(this.output, FrameType.RST_STREAM, id, ErrorCode.STREAM_CLOSED);
     this.#sender.wake();
   }
@@ -272,7 +268,7 @@ export class Connection implements StreamOwner, FrameTarget {
   }
 
   onHeaders(id: number, b: Uint8Array, start: number, end: number, last: boolean): void {
-    // Decoded whatever becomes of the stream: the table is the connection's.
+    // Decode even if the stream is rejected, because the HPACK table belongs to the connection.
     const block = this.#decoder.decode(b, start, end);
     const stream = this.#streams.get(id);
     if (!stream) {
@@ -288,13 +284,13 @@ export class Connection implements StreamOwner, FrameTarget {
       return this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "malformed header section");
     }
     if (head) {
-      // 1xx: the answer itself is still to come (section 8.1).
+      // Skip an interim (1xx) response (section 8.1).
       if (fields[1]!.charCodeAt(0) === 49) {
         if (last) this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "the stream ends with an interim response");
         return this.onIgnored();
       }
       stream.gotHead = true;
-      // Answers to HEAD and 304 have a length and no body.
+      // A 304 or a response to HEAD has a length but no body.
       stream.bodyLeft = last ? -1 : length;
     }
     if (last) this.#remoteEnd(stream);
@@ -303,7 +299,7 @@ export class Connection implements StreamOwner, FrameTarget {
 
   #newRequest(id: number, block: DecodedBlock, last: boolean): void {
     this.#streams.lastPeerId = id;
-    // Not counted in the last GOAWAY: the client knows that it was not processed.
+    // The stream is beyond our GOAWAY, so the client knows that it was not processed.
     if (id > this.#goaway.last) return this.#streams.refuse(id);
     const stream = new Stream(id, this, this.#peerInitialWindow, this.#inflow.streamSize);
     stream.gotHead = true;
@@ -334,7 +330,7 @@ export class Connection implements StreamOwner, FrameTarget {
       return this.onIgnored();
     }
     if (!this.client) this.onIgnored();
-    // A server that has answered wants no more of the request (section 8.1).
+    // A server that has responded may decline the rest of the request (section 8.1).
     if (this.client && stream.remoteEnded && code === ErrorCode.NO_ERROR) return this.#remove(stream, "reset by the peer");
     const error = new Http2Error(code, "stream terminated by RST_STREAM with error code");
     this.#failStream(stream, { error, unprocessed: code === ErrorCode.REFUSED_STREAM, connection: false }, "reset by the peer");
@@ -342,8 +338,8 @@ export class Connection implements StreamOwner, FrameTarget {
 
   onSettings(b: Uint8Array, start: number, end: number): void {
     const settings = readSettings(b, start, end, this.client);
-    if (this.greeted) this.onIgnored();
-    this.greeted = true;
+    if (this.established) this.onIgnored();
+    this.established = true;
     this.peerMaxConcurrentStreams = settings.maxConcurrentStreams ?? this.peerMaxConcurrentStreams;
     this.#peerMaxHeaderListSize = settings.maxHeaderListSize ?? this.#peerMaxHeaderListSize;
     if (settings.headerTableSize !== undefined) {
@@ -354,7 +350,7 @@ export class Connection implements StreamOwner, FrameTarget {
     if (settings.initialWindowSize !== undefined) {
       const change = settings.initialWindowSize - this.#peerInitialWindow;
       this.#peerInitialWindow = settings.initialWindowSize;
-      if (change !== 0) for (const stream of this.#streams.values()) this.#sender.widen(stream, change);
+      if (change !== 0) for (const stream of this.#streams.values()) this.#sender.growStreamWindow(stream, change);
     }
     frameHeader(this.output, 0, FrameType.SETTINGS, Flag.ACK, 0);
     this.#sender.wake();
@@ -369,7 +365,7 @@ export class Connection implements StreamOwner, FrameTarget {
       this.output.append(data);
       return this.#sender.wake();
     }
-    if (this.#goaway.heard(data)) this.#lastStream();
+    if (this.#goaway.isAcknowledgedBy(data)) this.#sendFinalGoaway();
     else this.#events.pong?.();
   }
 
@@ -389,14 +385,14 @@ export class Connection implements StreamOwner, FrameTarget {
     if (id === 0) {
       if (bytes === 0) throw new Http2Error(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE of 0");
       if (bytes < DRIBBLE && this.#sender.waiting) this.onIgnored();
-      this.#sender.widenConnection(bytes);
+      this.#sender.growConnectionWindow(bytes);
     } else {
       const stream = this.#streams.get(id);
       if (!stream) return this.#streams.checkIdle(id);
       if (bytes === 0) return this.#streamError(stream, ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE of 0");
       if (stream.sendWindow + bytes > MAX_WINDOW) return this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR, "window too large");
       if (bytes < DRIBBLE && stream.queued > 0) this.onIgnored();
-      this.#sender.widen(stream, bytes);
+      this.#sender.growStreamWindow(stream, bytes);
     }
     this.#sender.pump();
   }

@@ -1,5 +1,5 @@
-// The attacks that HTTP/2 servers fell to, each against a real socket: the
-// peer is sent away or gets errors, a well-behaved one goes on, and memory stays.
+// Known HTTP/2 denial-of-service patterns, over real sockets. The abusive peer is disconnected or gets errors, other
+// peers are still served, and memory stays bounded.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect as dial } from "node:net";
 import { ErrorCode, Flag, Frames, FrameType, RawPeer, Setting } from "../testing/raw-http2.ts";
@@ -11,7 +11,7 @@ const { DATA, HEADERS, PRIORITY, RST_STREAM, WINDOW_UPDATE, CONTINUATION, PING }
 let listener: Http2Listener;
 let port: number;
 let running = 0;
-let most = 0;
+let peak = 0;
 const serve = (limits = {}, options = {}) =>
   listen(
     { host: "127.0.0.1", port: 0 },
@@ -19,7 +19,7 @@ const serve = (limits = {}, options = {}) =>
       ...options,
       limits,
       request(stream, fields, end) {
-        most = Math.max(most, ++running);
+        peak = Math.max(peak, ++running);
         const size = Number(fields[fields.indexOf(":path") + 1]!.slice(1));
         if (end && size > 0) {
           stream.sendHeaders([":status", "200"]);
@@ -40,7 +40,7 @@ afterAll(() => listener.close());
 const CALM = "GOAWAY ENHANCE_YOUR_CALM";
 const literal = (name: string, value: string, flags = 0) => [flags, name.length, ...Buffer.from(name), value.length, ...Buffer.from(value)];
 
-const ended: [cve: string, what: string, build: (f: Frames) => void, last?: string][] = [
+const floods: [cve: string, what: string, build: (f: Frames) => void, last?: string][] = [
   [
     "CVE-2023-44487",
     "rapid reset",
@@ -103,9 +103,9 @@ const ended: [cve: string, what: string, build: (f: Frames) => void, last?: stri
   ],
 ];
 
-describe("a server sends away who sends too many", () => {
-  for (const [cve, what, build, last = CALM] of ended) {
-    test(`${what}${cve && ` (${cve})`}`, async () => {
+describe("a server disconnects a peer that floods it with", () => {
+  for (const [cve, title, build, last = CALM] of floods) {
+    test(`${title}${cve && ` (${cve})`}`, async () => {
       const peer = await RawPeer.connect(port);
       peer.send((f) => f.preface()).send(build);
       await peer.until(() => peer.lines.at(-1)?.startsWith("GOAWAY") === true);
@@ -114,7 +114,7 @@ describe("a server sends away who sends too many", () => {
     });
   }
 
-  test("PINGs whose answers it does not read (CVE-2019-9512)", async () => {
+  test("PINGs whose ACKs it does not read (CVE-2019-9512)", async () => {
     const open = await serve({ lingerTimeout: 50 });
     const socket = dial({ host: "127.0.0.1", port: (open.address as { port: number }).port });
     const gone = new Promise<void>((resolve) => socket.on("close", () => resolve()).on("error", () => resolve()));
@@ -132,7 +132,7 @@ describe("a server sends away who sends too many", () => {
   });
 });
 
-test("a list of small references to a large field stays within the limit of lists (HPACK bomb)", async () => {
+test("many references to a large field are bounded by the header list size (HPACK bomb)", async () => {
   const peer = await RawPeer.connect(port);
   const before = process.memoryUsage.rss();
   peer.send((f) => {
@@ -147,14 +147,14 @@ test("a list of small references to a large field stays within the limit of list
   peer.end();
 });
 
-test("streams that are reset leave nothing behind, and never more than the limit run", async () => {
+test("reset streams leak nothing, and never exceed the concurrency limit", async () => {
   while (running > 0) await Bun.sleep(1);
-  most = 0;
+  peak = 0;
   const peer = await RawPeer.connect(port);
   peer.send((f) => f.preface().times(1500, (i) => f.headers(1 + 2 * i, request(), Flag.END_HEADERS)));
   await peer.settled();
   expect(peer.lines.filter((line) => line.endsWith("REFUSED_STREAM")).length).toBe(500);
-  expect([running, most]).toEqual([1000, 1000]);
+  expect([running, peak]).toEqual([1000, 1000]);
   peer.end();
   while (running > 0) await Bun.sleep(1);
   const other = await RawPeer.connect(port);
@@ -170,7 +170,7 @@ describe("a server with limits", () => {
     if (preface) peer.send((f) => f.preface());
     peer.send(build);
     peer.onFrame = (type, flags) => {
-      // A client that hears that it should go says so.
+      // Acknowledge the PING that follows the first GOAWAY.
       if (type === PING && !(flags & Flag.ACK)) peer.send((f) => f.frame(PING, Flag.ACK, 0, [1, 0, 0, 0, 0, 0, 0, 1]));
     };
     await peer.until(() => peer.closed);
@@ -178,22 +178,22 @@ describe("a server with limits", () => {
     return peer.lines.filter((line) => line.startsWith("GOAWAY"));
   };
 
-  test("ends a connection that never says a word", async () => {
+  test("closes a connection that sends nothing", async () => {
     expect(await end({ handshakeTimeout: 50 }, () => {}, false)).toEqual([]);
   });
 
-  test("drains one that is idle, with a warning first", async () => {
+  test("drains an idle connection gracefully", async () => {
     expect(await end({ maxIdle: 500 }, (f) => f.headers(1, request("/5")))).toEqual(["GOAWAY NO_ERROR", "GOAWAY NO_ERROR"]);
   });
 
-  test("drains an old one and cuts it off after a grace", async () => {
+  test("drains a connection at its maximum age, and closes it after the grace period", async () => {
     expect(await end({ maxAge: 500, maxAgeGrace: 1000 }, (f) => f.headers(1, request("/hold")))).toEqual([
       "GOAWAY NO_ERROR",
       "GOAWAY NO_ERROR",
     ]);
   });
 
-  test("ends one that asks for answers and opens no window (CVE-2019-9517)", async () => {
+  test("closes a connection that sends requests but never opens its window (CVE-2019-9517)", async () => {
     const limits = { stallBytes: 1_000_000, stallTimeout: 50 };
     await end(limits, (f) => f.settings([[Setting.INITIAL_WINDOW_SIZE, 0]]).times(20, (i) => f.headers(1 + 2 * i, request("/100000"))));
   });

@@ -13,22 +13,27 @@ const frame = fc.record({
 
 test("frames come out whole, wherever the bytes are cut", () => {
   fc.assert(
-    fc.property(fc.array(frame, { maxLength: 10 }), fc.array(fc.nat(), { maxLength: 30 }), fc.boolean(), (frames, places, withPreface) => {
-      const out = new Output(1);
-      if (withPreface) out.append(clientPreface);
-      for (const { type, flags, stream, payload } of frames) {
-        frameHeader(out, payload.length, type, flags, stream);
-        out.append(payload);
-      }
-      const got: typeof frames = [];
-      const reader = new FrameReader(
-        16384,
-        (type, flags, stream, b, start, end) => got.push({ type, flags, stream, payload: b.slice(start, end) }),
-        withPreface ? clientPreface : undefined,
-      );
-      for (const piece of cut(out.bytes.slice(out.start, out.end), places)) reader.push(piece);
-      expect(got).toEqual(frames);
-    }),
+    fc.property(
+      fc.array(frame, { maxLength: 10 }),
+      fc.array(fc.nat(), { maxLength: 30 }),
+      fc.boolean(),
+      (frames, cutPoints, withPreface) => {
+        const out = new Output(1);
+        if (withPreface) out.append(clientPreface);
+        for (const { type, flags, stream, payload } of frames) {
+          frameHeader(out, payload.length, type, flags, stream);
+          out.append(payload);
+        }
+        const got: typeof frames = [];
+        const reader = new FrameReader(
+          16384,
+          (type, flags, stream, b, start, end) => got.push({ type, flags, stream, payload: b.slice(start, end) }),
+          withPreface ? clientPreface : undefined,
+        );
+        for (const piece of cut(out.bytes.slice(out.start, out.end), cutPoints)) reader.push(piece);
+        expect(got).toEqual(frames);
+      },
+    ),
   );
 });
 

@@ -73,21 +73,21 @@ export function settingsFrame(out: Output, settings: readonly (readonly [id: num
   }
 }
 
-/** Takes one whole frame, whose payload is [start, end) of `bytes`; the bytes stay as they are afterwards. */
+/** Handles a complete frame, whose payload is [start, end) of `bytes`. The handler may retain the bytes. */
 export type FrameHandler = (type: number, flags: number, stream: number, bytes: Uint8Array, start: number, end: number) => void;
 
-/** Cuts a byte stream, however it comes in pieces, into frames. */
+/** Splits a byte stream into frames, regardless of chunk boundaries. */
 export class FrameReader {
   readonly #maxFrameSize: number;
   readonly #handle: FrameHandler;
   #expect: Uint8Array | undefined;
-  /** The beginning of a frame that is not whole yet. */
+  /** The start of an incomplete frame. */
   #partial: Uint8Array | undefined;
-  #have = 0;
+  #partialLength = 0;
 
   /**
-   * @param maxFrameSize most bytes of a payload, as announced in SETTINGS_MAX_FRAME_SIZE
-   * @param preface what has to come before the first frame
+   * @param maxFrameSize the maximum payload size, as announced in SETTINGS_MAX_FRAME_SIZE
+   * @param preface the bytes that must precede the first frame
    */
   constructor(maxFrameSize: number, handle: FrameHandler, preface?: Uint8Array) {
     this.#maxFrameSize = maxFrameSize;
@@ -117,7 +117,7 @@ export class FrameReader {
     const size = left >= HEADER_SIZE ? HEADER_SIZE + this.#length(chunk, at) : HEADER_SIZE;
     this.#partial = new Uint8Array(size);
     this.#partial.set(chunk.subarray(at));
-    this.#have = left;
+    this.#partialLength = left;
   }
 
   #preface(chunk: Uint8Array): number {
@@ -130,13 +130,13 @@ export class FrameReader {
     return length;
   }
 
-  /** Adds to the partial frame; returns how far the chunk is used. */
+  /** Appends to the partial frame, and returns the new offset in the chunk. */
   #fill(chunk: Uint8Array, at: number): number {
     let partial = this.#partial!;
-    const take = Math.min(partial.length - this.#have, chunk.length - at);
-    partial.set(chunk.subarray(at, at + take), this.#have);
-    this.#have += take;
-    if (this.#have < partial.length) return at + take;
+    const take = Math.min(partial.length - this.#partialLength, chunk.length - at);
+    partial.set(chunk.subarray(at, at + take), this.#partialLength);
+    this.#partialLength += take;
+    if (this.#partialLength < partial.length) return at + take;
     const size = HEADER_SIZE + this.#length(partial, 0);
     if (size > partial.length) {
       const whole = new Uint8Array(size);

@@ -1,5 +1,4 @@
-// Mutated sessions and random frames against both ends: whatever comes, there
-// are only errors of HTTP/2 and of streams, no crash, no hang, and nothing stays.
+// Sends mutated sessions and random frames to both ends. They may cause connection and stream errors, but no crash, hang or leak.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { rounds } from "../../testing/seed.ts";
@@ -16,7 +15,7 @@ import { HpackDecoder } from "./hpack/decoder.ts";
 const request = (path: string, ...more: string[]) => [":method", "POST", ":scheme", "http", ":path", path, ":authority", "a", ...more];
 const grpc = ["content-type", "application/grpc", "te", "trailers", "grpc-timeout", "1S"];
 
-/** What a client of gRPC sends in its life: unary calls, a stream, windows, pings, a cancellation, and GOAWAY. */
+/** A typical gRPC client's session: unary calls, a stream, window updates, pings, a cancellation and GOAWAY. */
 function clientSession(): Uint8Array {
   const f = new Frames().preface([[4, 1 << 20]]);
   f.words(FrameType.WINDOW_UPDATE, 0, 1 << 20);
@@ -50,7 +49,7 @@ function clientSession(): Uint8Array {
   return f.take();
 }
 
-/** The answers of a server to requests 1 to 9, which the client has made before. */
+/** A server's responses on streams 1 to 9. */
 function serverSession(): Uint8Array {
   const f = new Frames()
     .settings([[3, 100]])
@@ -68,7 +67,6 @@ function serverSession(): Uint8Array {
   return f.take();
 }
 
-/** One change of a session. */
 type Mutation = { kind: "flip" | "set" | "insert" | "remove" | "repeat" | "swap"; at: number; length: number; value: number };
 const mutation = fc.record<Mutation>({
   kind: fc.constantFrom("flip", "set", "insert", "remove", "repeat", "swap"),
@@ -80,7 +78,7 @@ const mutation = fc.record<Mutation>({
 function mutate(bytes: Uint8Array, mutations: readonly Mutation[], from: number): Uint8Array {
   let all = [...bytes];
   for (const { kind, at: where, length, value } of mutations) {
-    // The preface stays: without it there is nothing to see.
+    // Leave the preface intact, or nothing after it would be parsed.
     const at = from + (where % Math.max(1, all.length - from));
     const piece = all.slice(at, at + length);
     if (kind === "flip") all[at]! ^= 1 << (value & 7);
@@ -93,8 +91,8 @@ function mutate(bytes: Uint8Array, mutations: readonly Mutation[], from: number)
   return Uint8Array.from(all);
 }
 
-/** Whether a listener hears nothing more after its end. */
-class Watched implements StreamListener {
+/** Asserts that a stream gets no events after its end. */
+class CheckedListener implements StreamListener {
   stream: Stream | undefined;
   ended = false;
   headers(_: readonly string[], end: boolean) {
@@ -125,7 +123,7 @@ function check(connection: Connection): void {
 }
 
 const session = fc.tuple(fc.array(mutation, { minLength: 1, maxLength: 6 }), fc.array(fc.nat(), { maxLength: 6 }));
-/** Types, flags and streams that make sense more often than not. */
+/** Frames with mostly plausible types, flags and stream IDs. */
 const frames = fc.array(
   fc.tuple(
     fc.integer({ min: 0, max: 10 }),
@@ -143,7 +141,7 @@ describe("a connection", () => {
       {
         wake() {},
         request(stream, _, end) {
-          const watched = new Watched();
+          const watched = new CheckedListener();
           watched.stream = stream;
           watched.ended = end;
           if (end && stream.id % 4 === 1) {
@@ -159,26 +157,26 @@ describe("a connection", () => {
     return connection;
   };
 
-  test("of a server lives through mutated sessions of clients", () => {
+  test("of a server survives mutated client sessions", () => {
     const bytes = clientSession();
-    const run = ([mutations, places]: [Mutation[], number[]]) => {
+    const run = ([mutations, cutPoints]: [Mutation[], number[]]) => {
       const connection = server();
-      for (const piece of cut(mutate(bytes, mutations, 24), places)) connection.receive(piece);
+      for (const piece of cut(mutate(bytes, mutations, 24), cutPoints)) connection.receive(piece);
       check(connection);
     };
     fc.assert(fc.property(session, run), { numRuns: rounds(1500) });
   });
 
-  test("of a client lives through mutated sessions of servers", () => {
+  test("of a client survives mutated server sessions", () => {
     const bytes = serverSession();
-    const run = ([mutations, places]: [Mutation[], number[]]) => {
+    const run = ([mutations, cutPoints]: [Mutation[], number[]]) => {
       const connection = new Connection("client", { wake() {} });
       const watched = Array.from({ length: 5 }, () => {
-        const listener = new Watched();
+        const listener = new CheckedListener();
         listener.stream = connection.request(request("/x"), true, listener);
         return listener;
       });
-      for (const piece of cut(mutate(bytes, mutations, 0), places)) connection.receive(piece);
+      for (const piece of cut(mutate(bytes, mutations, 0), cutPoints)) connection.receive(piece);
       check(connection);
       // Each request has one outcome.
       for (const { ended, failures } of watched) expect(failures).toBe(ended ? 0 : 1);
@@ -187,11 +185,11 @@ describe("a connection", () => {
   });
 
   for (const role of ["server", "client"] as const) {
-    test(`of a ${role} lives through any frames`, () => {
+    test(`of a ${role} survives random frames`, () => {
       fc.assert(
         fc.property(frames, (list) => {
           const connection = role === "server" ? server() : new Connection("client", { wake() {} });
-          if (role === "client") for (let i = 0; i < 4; i++) connection.request(request("/x"), i > 1, new Watched());
+          if (role === "client") for (let i = 0; i < 4; i++) connection.request(request("/x"), i > 1, new CheckedListener());
           const f = role === "server" ? new Frames().preface() : new Frames().settings();
           if (role === "server") f.headers(1, request("/x"), Flag.END_HEADERS);
           for (const [type, flags, id, payload] of list) f.frame(type, flags, id, payload);
@@ -211,7 +209,7 @@ describe("a connection", () => {
           try {
             const { fields } = decoder.decode(block);
             expect(fields.length % 2).toBe(0);
-            // Kept or not, it comes out the same.
+            // A cached block must decode to the same fields.
             if (decoder.decode(block).fields === fields) expect(decoder.decode(block).fields).toEqual(fields);
           } catch (error) {
             expect((error as Http2Error).code).toBe(ErrorCode.COMPRESSION_ERROR);
@@ -224,7 +222,7 @@ describe("a connection", () => {
   });
 });
 
-describe("a server of gRPC on a socket", () => {
+describe("a gRPC server on a socket", () => {
   let listener: RpcListener;
   let port: number;
   let running = 0;
@@ -252,14 +250,14 @@ describe("a server of gRPC on a socket", () => {
   });
   afterAll(() => listener.close());
 
-  test("answers a good client after any number of bad ones, and keeps nothing of them", async () => {
+  test("serves a valid client after many invalid ones, and leaks no calls", async () => {
     const bytes = clientSession();
     using channel = connect(listener.address);
     const client = createClient(KV, channel);
-    const play = async ([mutations, places]: [Mutation[], number[]]) => {
+    const play = async ([mutations, cutPoints]: [Mutation[], number[]]) => {
       const peer = await RawPeer.connect(port);
-      for (const piece of cut(mutate(bytes, mutations, 24), places)) peer.write(piece);
-      if (places.length % 2) peer.end();
+      for (const piece of cut(mutate(bytes, mutations, 24), cutPoints)) peer.write(piece);
+      if (cutPoints.length % 2) peer.end();
       else peer.finish();
       expect((await client.range({ key: new Uint8Array(5) })).count).toBe(5n);
     };
@@ -273,17 +271,17 @@ describe("a server of gRPC on a socket", () => {
   });
 });
 
-describe("a client of gRPC on a socket", () => {
-  test("ends every call, whatever a server answers, and finds a good one again", async () => {
+describe("a gRPC client on a socket", () => {
+  test("ends every call whatever the server sends, and recovers with a valid server", async () => {
     const bytes = serverSession();
-    let answer = bytes;
+    let response = bytes;
     const server = Bun.listen<unknown>({
       hostname: "127.0.0.1",
       port: 0,
-      socket: { binaryType: "uint8array", data() {}, open: (socket) => void socket.end(answer) },
+      socket: { binaryType: "uint8array", data() {}, open: (socket) => void socket.end(response) },
     });
     const play = async ([mutations]: [Mutation[], number[]]) => {
-      answer = mutate(bytes, mutations, 0);
+      response = mutate(bytes, mutations, 0);
       using channel = connect({ host: "127.0.0.1", port: server.port }, { connectTimeout: 300 });
       const client = createClient(KV, channel);
       const calls = Array.from({ length: 4 }, () =>

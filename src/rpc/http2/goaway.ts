@@ -2,7 +2,10 @@ import type { ErrorCode } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
 import { FrameType, frameHeader, MAX_WINDOW, putUint32 } from "./frame.ts";
 
-/** The way a server leaves: a warning, a round trip in which streams may still come, and the last one named (RFC 9113, section 6.8). */
+/**
+ * Graceful shutdown (RFC 9113, section 6.8): a first GOAWAY, a round trip for streams in flight, and a final GOAWAY
+ * with the last stream ID.
+ */
 export class Goaway {
   readonly #output: Output;
   #last = MAX_WINDOW + 1;
@@ -12,7 +15,7 @@ export class Goaway {
     this.#output = output;
   }
 
-  /** Streams beyond have been told that they are not processed. */
+  /** The last stream ID that was sent in a GOAWAY. Later streams are not processed. */
   get last(): number {
     return this.#last;
   }
@@ -31,15 +34,15 @@ export class Goaway {
     this.#last = last;
   }
 
-  /** Names no last stream yet: the answer to the PING behind it says that the peer knows. */
+  /** Sends the first GOAWAY and a PING, whose ACK proves that the peer has seen the GOAWAY. */
   warn(code: ErrorCode): void {
     this.send(MAX_WINDOW, code);
     pingFrame(this.#output, drain);
     this.#warned = true;
   }
 
-  /** Whether the payload of a PING's ACK is the one of warn(). */
-  heard(data: Uint8Array): boolean {
+  /** Whether a PING ACK answers the PING that warn() sent. */
+  isAcknowledgedBy(data: Uint8Array): boolean {
     if (!this.#warned || data[0] !== drain[0]) return false;
     this.#warned = false;
     return true;

@@ -2,10 +2,10 @@ import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 
 const MAX_CONTINUATIONS = 64;
 
-/** A header block that goes on in CONTINUATION frames. */
+/** A header block that spans CONTINUATION frames. */
 export class HeaderBlock {
   readonly stream: number;
-  /** Of its HEADERS frame. */
+  /** The flags of the HEADERS frame. */
   readonly flags: number;
   readonly #maxSize: number;
   readonly #parts: Uint8Array[];
@@ -19,7 +19,7 @@ export class HeaderBlock {
     this.#size = first.length;
   }
 
-  /** Throws Http2Error where it gets larger, or comes in more parts, than any right one. */
+  /** Throws Http2Error if the block gets too large or has too many fragments. */
   add(part: Uint8Array): void {
     this.#parts.push(part);
     this.#size += part.length;

@@ -3,7 +3,10 @@ import type { Output } from "../model/output.ts";
 import type { Stream } from "../model/stream.ts";
 import { FrameType, wordFrame } from "./frame.ts";
 
-/** What the peer may send (RFC 9113, section 5.2): the connection's window is given back at once, a stream's when its reader has used it. */
+/**
+ * Inbound flow control (RFC 9113, section 5.2). The connection window is replenished on receipt, and a stream's window
+ * when its reader consumes the data.
+ */
 export class Inflow {
   readonly #output: Output;
   readonly #wake: () => void;
@@ -12,9 +15,9 @@ export class Inflow {
   #window: number;
 
   /**
-   * @param size bytes of the connection's window
-   * @param streamSize the same of each stream
-   * @param wake something was put into `output`
+   * @param size the connection window, in bytes
+   * @param streamSize each stream's window, in bytes
+   * @param wake called after a frame is added to `output`
    */
   constructor(output: Output, size: number, streamSize: number, wake: () => void) {
     this.#output = output;
@@ -23,7 +26,7 @@ export class Inflow {
     this.#wake = wake;
   }
 
-  /** Of a new stream. */
+  /** The initial window of a stream. */
   get streamSize(): number {
     return this.#streamSize;
   }
@@ -32,7 +35,7 @@ export class Inflow {
   received(length: number): void {
     this.#window -= length;
     if (this.#window < 0) throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "more data than the connection's window");
-    // Streams hold each other up by their own windows only.
+    // Do not wait for readers, so that a slow stream cannot block the others.
     if (this.#window >= this.#size / 2) return;
     wordFrame(this.#output, FrameType.WINDOW_UPDATE, 0, this.#size - this.#window);
     this.#window = this.#size;

@@ -1,9 +1,8 @@
-// What makes a header section malformed (RFC 9113, section 8.2 and 8.3), beyond
-// the characters of its names and values, which the decoder looks at.
+// Validates header sections (RFC 9113, sections 8.2 and 8.3). The HPACK decoder checks the characters of names and values.
 
-/** Instead of a length: the section is malformed. */
+/** Returned in place of a body length if the section is malformed. */
 export const MALFORMED = -2;
-/** Instead of a length: the section does not say. */
+/** Returned if the section has no content-length. */
 export const UNKNOWN_LENGTH = -1;
 
 const connectionFields = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
@@ -64,8 +63,8 @@ export function checkRequest(fields: readonly string[]): number {
   if (method === "CONNECT" ? scheme !== undefined || path !== undefined || !authority : !scheme || !path || !validPath(path, method)) {
     return MALFORMED;
   }
-  // One behind it comes from clients in Go, such as in a user-agent that ends in the name of a test. Answers
-  // are not looked at so: servers end a grpc-message in a space.
+  // Only leading whitespace is rejected, because Go clients send trailing spaces, for example in user-agent. Responses
+  // are not checked, because servers send a grpc-message that ends in a space.
   for (let at = i + 1; at < fields.length; at += 2) {
     const value = fields[at]!;
     if (value.length > 0 && isSpace(value.charCodeAt(0))) return MALFORMED;
@@ -73,7 +72,7 @@ export function checkRequest(fields: readonly string[]): number {
   return regularFields(fields, i);
 }
 
-/** The same for a response; 101 does not exist in HTTP/2 (section 8.6). */
+/** Like checkRequest, for a response. HTTP/2 has no 101 (section 8.6). */
 export function checkResponse(fields: readonly string[]): number {
   if (fields[0] !== ":status" || !/^[1-5][0-9][0-9]$/.test(fields[1]!) || fields[1] === "101") return MALFORMED;
   return regularFields(fields, 2);

@@ -1,25 +1,24 @@
-// The syntax of frames (RFC 9113, section 6): sizes, padding, which frames
-// belong to a stream and which to the connection, and header blocks made whole.
+// Checks the syntax of frames (RFC 9113, section 6): sizes, padding and stream IDs. Also reassembles header blocks.
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { clientPreface, Flag, FrameReader, FrameType, MAX_WINDOW, uint32 } from "./frame.ts";
 import { HeaderBlock } from "./headerblock.ts";
 
-/** What frames mean is for the connection. Bytes stay as they are afterwards. */
+/** Receives parsed frames, and may retain their bytes. */
 export interface FrameTarget {
   /** `length` counts for flow control: the payload with its padding. */
   onData(id: number, b: Uint8Array, start: number, end: number, last: boolean, length: number): void;
   onHeaders(id: number, b: Uint8Array, start: number, end: number, last: boolean): void;
   onReset(id: number, code: number): void;
-  /** The payload of a SETTINGS frame that is no ACK. */
+  /** Not called for an ACK. */
   onSettings(b: Uint8Array, start: number, end: number): void;
   onPing(data: Uint8Array, ack: boolean): void;
   onGoaway(last: number, code: number, debug: string): void;
   onWindowUpdate(id: number, increment: number): void;
-  /** A frame that means nothing, such as PRIORITY or one of an unknown type. */
+  /** A frame without effect, such as PRIORITY or an unknown type. */
   onIgnored(): void;
 }
 
-/** Compressed, no header list within the limit takes this much more than it. */
+/** How many bytes larger than the header list limit an encoded block may be. */
 const BLOCK_SLACK = 65536;
 
 export class FrameParser {
@@ -41,15 +40,15 @@ export class FrameParser {
     this.#reader = new FrameReader(maxFrameSize, this.#frame, client ? undefined : clientPreface);
   }
 
-  /** Throws Http2Error where the peer breaks the rules, and what the target throws. */
+  /** Throws Http2Error for a protocol violation. Errors from the target propagate. */
   push(chunk: Uint8Array): void {
     this.#reader.push(chunk);
   }
 
   readonly #frame = (type: number, flags: number, id: number, b: Uint8Array, start: number, end: number): void => {
-    if (this.#block && (type !== FrameType.CONTINUATION || id !== this.#block.stream)) throw protocol("a frame within a header block");
+    if (this.#block && (type !== FrameType.CONTINUATION || id !== this.#block.stream)) throw protocolError("a frame within a header block");
     if (!this.#gotSettings) {
-      if (type !== FrameType.SETTINGS || flags & Flag.ACK) throw protocol("the first frame is not SETTINGS");
+      if (type !== FrameType.SETTINGS || flags & Flag.ACK) throw protocolError("the first frame is not SETTINGS");
       this.#gotSettings = true;
     }
     switch (type) {
@@ -60,32 +59,32 @@ export class FrameParser {
       case FrameType.CONTINUATION:
         return this.#continuation(flags, b, start, end);
       case FrameType.PRIORITY:
-        ofStream(id, "PRIORITY");
-        size(end - start === 5, "PRIORITY");
+        requireStream(id, "PRIORITY");
+        checkSize(end - start === 5, "PRIORITY");
         return this.#target.onIgnored();
       case FrameType.RST_STREAM:
-        ofStream(id, "RST_STREAM");
-        size(end - start === 4, "RST_STREAM");
+        requireStream(id, "RST_STREAM");
+        checkSize(end - start === 4, "RST_STREAM");
         return this.#target.onReset(id, uint32(b, start));
       case FrameType.SETTINGS:
-        ofConnection(id, "SETTINGS");
-        size(flags & Flag.ACK ? start === end : (end - start) % 6 === 0, "SETTINGS");
+        requireConnection(id, "SETTINGS");
+        checkSize(flags & Flag.ACK ? start === end : (end - start) % 6 === 0, "SETTINGS");
         if (!(flags & Flag.ACK)) this.#target.onSettings(b, start, end);
         return;
       case FrameType.PUSH_PROMISE:
-        throw protocol("PUSH_PROMISE is not allowed");
+        throw protocolError("PUSH_PROMISE is not allowed");
       case FrameType.PING:
-        ofConnection(id, "PING");
-        size(end - start === 8, "PING");
+        requireConnection(id, "PING");
+        checkSize(end - start === 8, "PING");
         return this.#target.onPing(b.subarray(start, end), (flags & Flag.ACK) !== 0);
       case FrameType.GOAWAY: {
-        ofConnection(id, "GOAWAY");
-        size(end - start >= 8, "GOAWAY");
+        requireConnection(id, "GOAWAY");
+        checkSize(end - start >= 8, "GOAWAY");
         const debug = new TextDecoder().decode(b.subarray(start + 8, Math.min(end, start + 208)));
         return this.#target.onGoaway(uint32(b, start) & MAX_WINDOW, uint32(b, start + 4), debug);
       }
       case FrameType.WINDOW_UPDATE:
-        size(end - start === 4, "WINDOW_UPDATE");
+        checkSize(end - start === 4, "WINDOW_UPDATE");
         return this.#target.onWindowUpdate(id, uint32(b, start) & MAX_WINDOW);
       default:
         return this.#target.onIgnored();
@@ -93,7 +92,7 @@ export class FrameParser {
   };
 
   #data(flags: number, id: number, b: Uint8Array, start: number, end: number): void {
-    ofStream(id, "DATA");
+    requireStream(id, "DATA");
     const length = end - start;
     if (flags & Flag.PADDED) {
       end -= padding(b, start, end);
@@ -103,20 +102,20 @@ export class FrameParser {
   }
 
   #headers(flags: number, id: number, b: Uint8Array, start: number, end: number): void {
-    if (id === 0 || (!this.#client && id % 2 === 0)) throw protocol(`HEADERS of stream ${id}`);
+    if (id === 0 || (!this.#client && id % 2 === 0)) throw protocolError(`HEADERS of stream ${id}`);
     if (flags & Flag.PADDED) {
       end -= padding(b, start, end);
       start++;
     }
     if (flags & Flag.PRIORITY) start += 5;
-    size(start <= end, "HEADERS");
+    checkSize(start <= end, "HEADERS");
     if (flags & Flag.END_HEADERS) this.#target.onHeaders(id, b, start, end, (flags & Flag.END_STREAM) !== 0);
     else this.#block = new HeaderBlock(id, flags, b.slice(start, end), this.#maxBlock);
   }
 
   #continuation(flags: number, b: Uint8Array, start: number, end: number): void {
     const block = this.#block;
-    if (!block) throw protocol("CONTINUATION without a header block");
+    if (!block) throw protocolError("CONTINUATION without a header block");
     block.add(b.slice(start, end));
     if (!(flags & Flag.END_HEADERS)) return;
     this.#block = undefined;
@@ -125,23 +124,23 @@ export class FrameParser {
   }
 }
 
-/** The padding of [start, end), whose first byte says how much there is. */
+/** Reads and checks the Pad Length field at `start`. */
 function padding(b: Uint8Array, start: number, end: number): number {
-  size(end > start, "frame with padding");
-  if (b[start]! >= end - start) throw protocol("padding longer than its frame");
+  checkSize(end > start, "frame with padding");
+  if (b[start]! >= end - start) throw protocolError("padding longer than its frame");
   return b[start]!;
 }
 
-const protocol = (what: string) => new Http2Error(ErrorCode.PROTOCOL_ERROR, what);
+const protocolError = (message: string) => new Http2Error(ErrorCode.PROTOCOL_ERROR, message);
 
-function ofStream(id: number, frame: string): void {
-  if (id === 0) throw protocol(`${frame} of stream 0`);
+function requireStream(id: number, frame: string): void {
+  if (id === 0) throw protocolError(`${frame} of stream 0`);
 }
 
-function ofConnection(id: number, frame: string): void {
-  if (id !== 0) throw protocol(`${frame} of a stream`);
+function requireConnection(id: number, frame: string): void {
+  if (id !== 0) throw protocolError(`${frame} of a stream`);
 }
 
-function size(right: boolean, frame: string): void {
-  if (!right) throw new Http2Error(ErrorCode.FRAME_SIZE_ERROR, `${frame} of a wrong size`);
+function checkSize(valid: boolean, frame: string): void {
+  if (!valid) throw new Http2Error(ErrorCode.FRAME_SIZE_ERROR, `${frame} of a wrong size`);
 }

@@ -2,17 +2,17 @@ import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 
 /** How often a client may send PING (grpc/grpc, doc/keepalive.md; grpc-go's EnforcementPolicy). */
 export interface PingPolicy {
-  /** Milliseconds between two pings. Default 300 000; etcd allows one in 5 000. */
+  /** The minimum interval between pings, in milliseconds. Default 300,000; etcd uses 5,000. */
   minInterval?: number;
-  /** The same while no stream is open; otherwise one in two hours is taken. Default false. */
+  /** Also permit that rate while no stream is open, instead of one ping in two hours. Default false. */
   withoutStreams?: boolean;
 }
 
 const WITHOUT_STREAMS = 7_200_000;
-/** Pings too early that are overlooked since the last answer that was sent. */
+/** How many early pings are tolerated since the last response frame. */
 const STRIKES = 2;
 
-/** Counts the pings of a client that come too early. */
+/** Enforces a PingPolicy on one connection. */
 export class PingGuard {
   readonly #minInterval: number;
   readonly #withoutStreams: boolean;
@@ -28,8 +28,8 @@ export class PingGuard {
   /**
    * Throws Http2Error with ENHANCE_YOUR_CALM.
    * @param now milliseconds
-   * @param streams that are open
-   * @param sent frames of answers so far: who measures the round trips of what comes does no harm
+   * @param streams the number of open streams
+   * @param sent response frames so far. A ping after new frames is always allowed, as clients use it to measure bandwidth
    */
   ping(now: number, streams: number, sent: number): void {
     const last = this.#last;
@@ -45,7 +45,7 @@ export class PingGuard {
 }
 
 export class TooManyPings extends Http2Error {
-  /** What the client is told, to the letter: it asks less often then. */
+  /** The GOAWAY debug data. Clients match this exact text, and then ping less often. */
   static readonly DEBUG = "too_many_pings";
   constructor() {
     super(ErrorCode.ENHANCE_YOUR_CALM, TooManyPings.DEBUG);

@@ -1,5 +1,4 @@
-// The sending half of a connection: frames into `output`, data only as fast as
-// the peer's windows and the socket take it.
+// The sending half of a connection. It writes frames to `output`, subject to flow control and socket backpressure.
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
 import type { Stream } from "../model/stream.ts";
@@ -16,10 +15,10 @@ import {
 } from "./frame.ts";
 import { HpackEncoder } from "./hpack/encoder.ts";
 
-/** Output that waits for the socket: over this, data stays in the queues of its streams. */
+/** While `output` holds this many bytes, further data stays in the streams' queues. */
 export const HIGH_WATER = 256 * 1024;
 /** Larger frames would let one stream keep the others waiting. */
-const LARGEST_FRAME = 65536;
+const MAX_FRAME_SIZE = 65536;
 
 export class Sender {
   readonly output = new Output();
@@ -33,7 +32,7 @@ export class Sender {
   #awake = false;
   /** HEADERS and DATA frames so far. */
   frames = 0;
-  /** Bytes of DATA that have gone. */
+  /** Bytes of DATA so far. */
   sentData = 0;
 
   /**
@@ -78,7 +77,7 @@ export class Sender {
     if (end) this.#onEnd(stream);
   }
 
-  /** A header block over several frames. */
+  /** Splits a header block into HEADERS and CONTINUATION frames. */
   #continued(id: number, block: Uint8Array, flags: number): void {
     for (let from = 0; from < block.length; from += this.#frameSize) {
       const part = block.subarray(from, from + this.#frameSize);
@@ -89,9 +88,8 @@ export class Sender {
   }
 
   /**
-   * Writes data without a queue, in one frame, where windows and output have
-   * room for all of it. Returns false where they have not.
-   * @param flags of the five bytes before a message of gRPC; negative for none
+   * The fast path: writes the data as one frame, without queueing. Returns false if it does not fit the windows or `output`.
+   * @param flags the flags of a gRPC message prefix; negative for no prefix
    */
   direct(stream: Stream, data: Uint8Array, end: boolean, flags: number): boolean {
     const prefix = flags < 0 ? 0 : 5;
@@ -118,7 +116,7 @@ export class Sender {
     return true;
   }
 
-  /** Writes of a stream's queue what windows and output allow; true when nothing is left. */
+  /** Writes as much of a stream's queue as the windows and `output` allow. Returns true if the queue is empty. */
   queued(stream: Stream): boolean {
     while (stream.queued > 0) {
       if (stream.sendWindow <= 0) {
@@ -162,11 +160,11 @@ export class Sender {
     }
   }
 
-  /** Sends queued data, a frame of each stream in turn. */
+  /** Sends queued data, round-robin across streams. */
   pump(): void {
     while (this.#waiting.size > 0 && this.#window > 0 && this.output.length < HIGH_WATER) {
       const stream = this.#waiting.values().next().value!;
-      // Last in turn until the others have had theirs.
+      // Move the stream to the back of the set.
       this.#waiting.delete(stream);
       if (stream.sendWindow <= 0) continue;
       this.#data(stream);
@@ -190,24 +188,24 @@ export class Sender {
     this.#waiting.delete(stream);
   }
 
-  // What the peer says of how it wants to be sent to
+  // The peer's settings and window updates
 
   set tableSize(size: number) {
     this.#encoder.resize(size);
   }
 
   set frameSize(size: number) {
-    this.#frameSize = Math.min(size, LARGEST_FRAME);
+    this.#frameSize = Math.min(size, MAX_FRAME_SIZE);
   }
 
-  /** Throws Http2Error where the connection's window gets larger than it may. */
-  widenConnection(bytes: number): void {
+  /** Throws Http2Error if the window overflows. */
+  growConnectionWindow(bytes: number): void {
     this.#window += bytes;
     if (this.#window > MAX_WINDOW) throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "window too large");
   }
 
-  /** The same for a stream's; `bytes` may be negative. */
-  widen(stream: Stream, bytes: number): void {
+  /** Adjusts a stream's window; `bytes` may be negative. Throws Http2Error if the window overflows. */
+  growStreamWindow(stream: Stream, bytes: number): void {
     stream.sendWindow += bytes;
     if (stream.sendWindow > MAX_WINDOW) throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "window too large");
     if (stream.queued > 0 && stream.sendWindow > 0) this.#waiting.add(stream);

@@ -1,4 +1,4 @@
-// What a SETTINGS frame says (RFC 9113, section 6.5.2), and how a connection begins.
+// SETTINGS frames (RFC 9113, section 6.5.2) and the connection preface.
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
 import {
@@ -24,8 +24,8 @@ export interface OurSettings {
   maxHeaderListSize: number;
 }
 
-/** Writes what either side begins with (section 3.4), and how much it takes. */
-export function greet(
+/** Writes the connection preface (section 3.4) and the initial window update. */
+export function writePreface(
   output: Output,
   client: boolean,
   { maxStreams, streamWindow, connectionWindow, maxHeaderListSize }: OurSettings,
@@ -37,22 +37,22 @@ export function greet(
     [Setting.MAX_FRAME_SIZE, OUR_FRAME_SIZE],
     [Setting.MAX_HEADER_LIST_SIZE, maxHeaderListSize],
   ]);
-  const more = connectionWindow - DEFAULT_WINDOW;
-  if (more > 0) wordFrame(output, FrameType.WINDOW_UPDATE, 0, more);
+  const increment = connectionWindow - DEFAULT_WINDOW;
+  if (increment > 0) wordFrame(output, FrameType.WINDOW_UPDATE, 0, increment);
 }
 
-/** The values of one frame; undefined is not in it. */
+/** The values in one SETTINGS frame. */
 export interface PeerSettings {
   headerTableSize?: number;
   maxConcurrentStreams?: number;
   initialWindowSize?: number;
   maxFrameSize?: number;
   maxHeaderListSize?: number;
-  /** The smallest of several header table sizes: the encoder has to have been down there (RFC 7541, section 4.2). */
+  /** The smallest of several table sizes in the frame, which the encoder must also signal (RFC 7541, section 4.2). */
   smallestHeaderTableSize?: number;
 }
 
-/** Reads [start, end) of `b`, where a later value of a setting takes the place of an earlier one. Throws Http2Error. */
+/** Parses [start, end) of `b`. The last value of a setting wins. Throws Http2Error. */
 export function readSettings(b: Uint8Array, start: number, end: number, fromServer: boolean): PeerSettings {
   const settings: PeerSettings = {};
   for (let at = start; at < end; at += 6) {

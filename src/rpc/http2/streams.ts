@@ -1,12 +1,12 @@
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Stream } from "../model/stream.ts";
-import { ClosedStreams, type Closing } from "./closed.ts";
+import { ClosedStreams, type CloseReason } from "./closed.ts";
 import { MAX_WINDOW } from "./frame.ts";
 
-/** A client uses no ids from here on: some thousands before the last there is, whose like servers seldom meet. */
+/** A client stops a few thousand IDs short of the maximum, an edge that servers rarely exercise. */
 export const IDS_END = MAX_WINDOW - 2 * 4096;
 
-/** The streams of a connection: those that are open, which ids are used up, and how the last ones closed. */
+/** Tracks a connection's open streams, used IDs and recently closed streams. */
 export class StreamTable {
   readonly #client: boolean;
   readonly #open = new Map<number, Stream>();
@@ -28,7 +28,7 @@ export class StreamTable {
     return this.#nextId < IDS_END;
   }
 
-  /** For a stream of a client's own. */
+  /** Allocates a client stream ID. */
   takeId(): number {
     const id = this.#nextId;
     this.#nextId += 2;
@@ -43,19 +43,19 @@ export class StreamTable {
     this.#open.set(stream.id, stream);
   }
 
-  /** Returns false where it is not among them any more. */
-  remove(id: number, how: "ended" | "reset by the peer" | "reset here"): boolean {
+  /** Returns false if the stream was already removed. */
+  remove(id: number, reason: "ended" | "reset by the peer" | "reset here"): boolean {
     if (!this.#open.delete(id)) return false;
-    this.#closed.add(id, how);
+    this.#closed.add(id, reason);
     return true;
   }
 
-  /** A stream of the peer's that is not to be opened at all. */
+  /** Records a peer's stream as reset without opening it. */
   refuse(id: number): void {
     this.#closed.add(id, "reset here");
   }
 
-  /** Bytes that wait to be sent on them. */
+  /** The bytes queued on all open streams. */
   get queued(): number {
     let sum = 0;
     for (const { queued } of this.#open.values()) sum += queued;
@@ -73,14 +73,14 @@ export class StreamTable {
     return all;
   }
 
-  /** Throws Http2Error for a stream that was never there, nor passed over. */
+  /** Throws Http2Error if the stream is idle (RFC 9113, section 5.1). */
   checkIdle(id: number): void {
     const last = this.#client === (id % 2 === 1) ? this.#nextId - 2 : this.lastPeerId;
     if (id > last) throw new Http2Error(ErrorCode.PROTOCOL_ERROR, `a frame for the idle stream ${id}`);
   }
 
-  /** How a stream closed that is not open. Throws Http2Error for one that is idle. */
-  closing(id: number): Closing {
+  /** Returns how a stream was closed. Throws Http2Error if it is idle. */
+  closeReason(id: number): CloseReason {
     this.checkIdle(id);
     return this.#closed.find(id);
   }

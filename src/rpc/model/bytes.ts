@@ -1,13 +1,12 @@
-// What the streaming protocols are built on: a channel of bytes to a peer, and
-// the streams of bytes that one of them may carry.
+// The base of the streaming protocols: a byte channel to a peer, and the streams that are multiplexed over it.
 
-/** A connection as a pipe of bytes both ways: a socket, or binary messages of a WebSocket. */
+/** A bidirectional connection: a socket, or the binary messages of a WebSocket. */
 export interface ByteChannel {
   /** Begins to read. Called once. */
   start(events: ChannelEvents): void;
-  /** Returns false when more than enough is queued: wait for `drain`. */
+  /** Returns false under backpressure: wait for `drain`. */
   write(data: Uint8Array): boolean;
-  /** Ends it after all that was written. */
+  /** Closes the channel after flushing it. */
   end(): void;
   destroy(): void;
   pause(): void;
@@ -17,23 +16,23 @@ export interface ByteChannel {
 export interface ChannelEvents {
   data(chunk: Uint8Array): void;
   drain(): void;
-  /** Nothing more comes and nothing more can be sent. Called once. */
+  /** Both directions are closed. Called once. */
   closed(error: Error | undefined): void;
 }
 
-/** Bytes both ways, each of which ends by itself. */
+/** A bidirectional stream that supports half-close. */
 export interface ByteStream {
-  /** What the other side sends, until it ends its half; throws when it breaks off. */
+  /** The peer's data. It ends when the peer half-closes, and throws on a reset. */
   readonly readable: AsyncIterable<Uint8Array>;
-  /** Returns a promise where the caller should wait before it writes more. */
+  /** Returns a promise under backpressure. Await it before writing more. */
   write(data: Uint8Array): Promise<void> | undefined;
-  /** Ends this side's half. */
+  /** Half-closes the stream. */
   end(): void;
-  /** Breaks both off. */
+  /** Aborts both directions. */
   reset(): void;
 }
 
-/** Copies what `from` sends into `to`, and its end. */
+/** Copies `from` to `to`, and then ends `to`. */
 export async function copy(from: AsyncIterable<Uint8Array>, to: ByteStream): Promise<void> {
   for await (const chunk of from) {
     const wait = to.write(chunk);

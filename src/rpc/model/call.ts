@@ -1,5 +1,4 @@
-// A call on the server's side, whatever protocol carries it: messages in,
-// the handler of the method, messages out, one status at the end.
+// The protocol-independent server side of a call: decodes requests, runs the handler, and sends responses and a status.
 import type { DescMessage, Message } from "@bufbuild/protobuf";
 import { logger } from "../../platform/log.ts";
 import { toHeaders } from "./metadata.ts";
@@ -12,13 +11,12 @@ import { Code, type HandlerContext, RpcError } from "./types.ts";
 
 const log = logger("rpc");
 
-/** How messages become bytes. */
 export interface Codec {
   decode(desc: DescMessage, bytes: Uint8Array): Message;
   encode(desc: DescMessage, message: Message): Uint8Array;
-  /** Set where the bytes are protobuf's binary form. */
+  /** Whether the encoding is binary protobuf. */
   readonly binary: boolean;
-  /** What a call ends with whose request can't be decoded. */
+  /** The status code for a request that cannot be decoded. */
   readonly malformed: Code;
 }
 
@@ -29,13 +27,13 @@ export const binaryCodec: Codec = {
   malformed: Code.Internal,
 };
 
-/** Where a call's answer goes. */
+/** The protocol that sends a call's responses. */
 export interface CallSink {
-  /** Returns false when it should not be called again before drained(). A PreparedMessage comes only where the codec is binary. */
+  /** Returns false under backpressure, until drained(). Only a binary codec passes a PreparedMessage. */
   send(message: RawMessage): boolean;
-  /** The last call. */
+  /** Sends the status. Called once, last. */
   finish(error: RpcError | undefined): void;
-  /** The handler has used a message that took so many bytes of the wire. */
+  /** Returns flow control credit for a request that the handler has consumed. */
   consume(bytes: number): void;
 }
 
@@ -62,7 +60,7 @@ export class Call implements HandlerContext, RawCall {
   #output: AsyncIterator<unknown> | undefined;
   #drained: (() => void) | undefined;
   #finished = false;
-  /** Where calls are timed. */
+  /** Set only if calls are timed. */
   #startedAt = 0;
 
   constructor(bound: BoundMethod, sink: CallSink, codec: Codec, peer: Peer, fields: readonly string[]) {
@@ -73,7 +71,7 @@ export class Call implements HandlerContext, RawCall {
     this.#fields = fields;
   }
 
-  /** Starts the handler of a method that takes a stream; others start with their request. */
+  /** Starts a client-streaming handler. Other handlers start when their request has arrived. */
   start(timeout: number | undefined): void {
     const { method, handle, stats } = this.#bound;
     stats.started++;
@@ -106,7 +104,6 @@ export class Call implements HandlerContext, RawCall {
     return this.#finished;
   }
 
-  /** A request has come. */
   message(bytes: Uint8Array, cost: number): void {
     if (this.#finished) return;
     const { stats } = this.#bound;
@@ -117,7 +114,7 @@ export class Call implements HandlerContext, RawCall {
     try {
       request = this.#codec.decode(this.#bound.method.input, bytes);
     } catch (error) {
-      return this.finish(this.#unmarshalling(error));
+      return this.finish(this.#unmarshalError(error));
     }
     if (this.#queue) return this.#queue.push(request, cost);
     this.#sink.consume(cost);
@@ -134,18 +131,18 @@ export class Call implements HandlerContext, RawCall {
       try {
         request = binaryCodec.encode(input, this.#codec.decode(input, bytes));
       } catch (error) {
-        return this.finish(this.#unmarshalling(error));
+        return this.finish(this.#unmarshalError(error));
       }
     }
     this.#guarded(() => listener.message(request));
   }
 
-  #unmarshalling(error: unknown): RpcError {
+  #unmarshalError(error: unknown): RpcError {
     const message = `grpc: error unmarshalling request: ${(error as Error).message}`;
     return new RpcError(this.#codec.malformed, message, { cause: error });
   }
 
-  /** Runs a handler's code; the call ends with what it throws. */
+  /** Runs handler code, and fails the call if it throws. */
   #guarded(run: () => void | Promise<void>): void {
     try {
       const running = run();
@@ -155,7 +152,6 @@ export class Call implements HandlerContext, RawCall {
     }
   }
 
-  /** No more requests come. */
   requestsEnd(): void {
     if (this.#finished) return;
     const raw = this.#raw;
@@ -168,15 +164,15 @@ export class Call implements HandlerContext, RawCall {
     else this.finish(noRequest());
   }
 
-  /** The client wants no answer any more; with `tell` it is told why. */
-  cancel(error: RpcError, tell = false): void {
+  /** Cancels the call. With `sendStatus`, the client gets the error. */
+  cancel(error: RpcError, sendStatus = false): void {
     if (this.#finished) return;
     this.#reason = error;
-    if (tell) this.#sink.finish(error);
+    if (sendStatus) this.#sink.finish(error);
     this.#close(error);
   }
 
-  /** The sink takes messages again. */
+  /** Called when the sink's backpressure ends. */
   drained(): void {
     this.#resume();
     const raw = this.#raw;
@@ -209,11 +205,11 @@ export class Call implements HandlerContext, RawCall {
     if (raw && error) this.#guarded(() => raw.canceled?.(error));
     const output = this.#output;
     this.#output = undefined;
-    // A generator that waits inside its body ends when it comes back, not now.
-    if (error) output?.return?.().catch((cause) => log.error("RPC handler failed after its call had finished", cause, this.#where()));
+    // A generator that is awaiting something ends only at its next yield.
+    if (error) output?.return?.().catch((cause) => log.error("RPC handler failed after its call had finished", cause, this.#logFields()));
   }
 
-  #where() {
+  #logFields() {
     return { method: `${this.#bound.method.parent.typeName}/${this.#bound.method.name}`, peer: this.#peer.address };
   }
 
@@ -225,19 +221,19 @@ export class Call implements HandlerContext, RawCall {
         this.#stream(result as AsyncIterable<unknown>).catch((error) => this.#failed(error));
       } else if (result instanceof Promise) {
         result.then(
-          (answer) => this.#answer(answer),
+          (response) => this.#respond(response),
           (error) => this.#failed(error),
         );
-      } else this.#answer(result);
+      } else this.#respond(result);
     } catch (error) {
       this.#failed(error);
     }
   }
 
-  #answer(answer: unknown): void {
+  #respond(response: unknown): void {
     if (this.#finished) return;
     try {
-      this.#send(this.#encode(answer));
+      this.#send(this.#encode(response));
     } catch (error) {
       return this.#failed(error);
     }
@@ -251,21 +247,21 @@ export class Call implements HandlerContext, RawCall {
     return this.#sink.send(message);
   }
 
-  #encode(answer: unknown): RawMessage {
+  #encode(response: unknown): RawMessage {
     const desc = this.#bound.method.output;
-    if (answer instanceof PreparedMessage) return this.#fromBinary(answer);
-    return this.#codec.encode(desc, create(desc, answer as Message));
+    if (response instanceof PreparedMessage) return this.#fromBinary(response);
+    return this.#codec.encode(desc, create(desc, response as Message));
   }
 
-  /** What is encoded already, as the codec would have done it. */
+  /** Transcodes a binary message if the codec is not binary. */
   #fromBinary(message: RawMessage): RawMessage {
     if (this.#codec.binary) return message;
     const desc = this.#bound.method.output;
     return this.#codec.encode(desc, binaryCodec.decode(desc, message instanceof PreparedMessage ? message.bytes : message));
   }
 
-  async #stream(answers: AsyncIterable<unknown>): Promise<void> {
-    const output = answers[Symbol.asyncIterator]();
+  async #stream(responses: AsyncIterable<unknown>): Promise<void> {
+    const output = responses[Symbol.asyncIterator]();
     this.#output = output;
     while (!this.#finished) {
       const { value, done } = await output.next();
@@ -281,7 +277,7 @@ export class Call implements HandlerContext, RawCall {
   #failed(error: unknown): void {
     if (error instanceof RpcError) return this.finish(error);
     if (this.#finished) return;
-    log.error("RPC handler failed", error, this.#where());
+    log.error("RPC handler failed", error, this.#logFields());
     this.finish(new RpcError(Code.Unknown, error instanceof Error ? error.message : String(error), { cause: error }));
   }
 
@@ -292,7 +288,7 @@ export class Call implements HandlerContext, RawCall {
   }
 
   end(error?: RpcError): void {
-    // It knows already.
+    // The handler ended the call, so it must not get `canceled`.
     this.#raw = undefined;
     this.finish(error);
   }

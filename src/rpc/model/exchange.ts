@@ -1,21 +1,18 @@
 import type { ErrorCode } from "./http2-errors.ts";
 
-/**
- * A request's answer on its way out, as the protocols see it: a stream of
- * HTTP/2, or one turn of a connection of HTTP/1.1.
- */
+/** The sending side of an HTTP/2 stream or an HTTP/1.1 exchange. */
 export interface Exchange {
-  /** Names and values in turn, `:status` first; with `end` there is no body. */
+  /** `fields` alternates names and values, with `:status` first. With `end`, there is no body. */
   sendHeaders(fields: readonly string[], end?: boolean): void;
-  /** Returns false when something is left in the queue: wait for `drain`. Otherwise, and after that, `data` may be used again. */
+  /** Returns false if data was queued: wait for `drain` before sending more or reusing `data`. */
   sendData(data: Uint8Array, end?: boolean, prefix?: Uint8Array): boolean;
   end(): void;
-  /** So many bytes of the request have been used. */
+  /** Returns flow control credit for consumed bytes of the peer's body. */
   consume(bytes: number): void;
-  /** The request's body is wanted: a client that waits to be told so is told (100 Continue). */
+  /** Sends 100 (Continue) if the client is waiting for it. */
   proceed?(): void;
-  /** It is such a client, and has not been told. */
+  /** Whether the client is still waiting for 100 (Continue). */
   readonly withheld?: boolean;
-  /** Breaks it off. */
+  /** Aborts the exchange. */
   reset(code: ErrorCode): void;
 }

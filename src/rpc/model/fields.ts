@@ -1,4 +1,4 @@
-// Header fields as HTTP/2 has them: lower-case names and values in turn.
+// Header fields in HTTP/2 form: a flat array that alternates lower-case names and values.
 
 /** The value of the first field with the name. */
 export function fieldValue(fields: readonly string[], name: string): string | undefined {

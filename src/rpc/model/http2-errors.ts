@@ -16,7 +16,7 @@ export enum ErrorCode {
   HTTP_1_1_REQUIRED = 13,
 }
 
-/** Ends a connection, or a stream where it is given to one. */
+/** A connection error or a stream error. */
 export class Http2Error extends Error {
   readonly code: ErrorCode;
   constructor(code: ErrorCode, message: string, options?: ErrorOptions) {

@@ -1,27 +1,23 @@
-// Metadata as Headers. Values of "-bin" fields stand in it in base64, as on the
-// wire; encodeBinary and decodeBinary turn bytes into that and back.
+// gRPC metadata as Headers. Values of "-bin" fields stay in base64, as on the wire: see encodeBinary and decodeBinary.
 
-import { isKept } from "./kept.ts";
+import { isInterned } from "./interned.ts";
 
-/** The fields of a header section, names and values in turn, without the pseudo-header fields. */
+/** Converts header fields, leaving out pseudo-headers. */
 export function toHeaders(fields: readonly string[]): Headers {
   const headers = new Headers();
   for (let i = 0; i < fields.length; i += 2) if (fields[i]!.charCodeAt(0) !== 58) headers.append(fields[i]!, fields[i + 1]!);
   return headers;
 }
 
-/**
- * What `read` makes of a header section, remembered for lists that are kept:
- * those that a client sends again and again.
- */
-export function remembering<T>(read: (fields: readonly string[]) => T): (fields: readonly string[]) => T {
-  const known = new WeakMap<readonly string[], T>();
+/** Caches the result of `read` for interned field lists, which a client sends repeatedly. */
+export function memoizeByFields<T>(read: (fields: readonly string[]) => T): (fields: readonly string[]) => T {
+  const cache = new WeakMap<readonly string[], T>();
   return (fields) => {
-    const before = known.get(fields);
-    if (before !== undefined) return before;
-    const made = read(fields);
-    if (isKept(fields)) known.set(fields, made);
-    return made;
+    const cached = cache.get(fields);
+    if (cached !== undefined) return cached;
+    const result = read(fields);
+    if (isInterned(fields)) cache.set(fields, result);
+    return result;
   };
 }
 
@@ -38,5 +34,5 @@ export function appendHeaders(fields: string[], headers: Headers | Record<string
 
 export const encodeBinary = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64").replace(/=+$/, "");
 
-/** Several values of one field come joined by commas; this takes one, padded or not. */
+/** Decodes one value, padded or not. The caller splits comma-joined values. */
 export const decodeBinary = (value: string): Uint8Array => new Uint8Array(Buffer.from(value, "base64"));

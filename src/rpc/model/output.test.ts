@@ -11,7 +11,7 @@ test("what is appended comes out in order, whatever the sizes", () => {
   );
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), fc.integer({ min: 1, max: 300 }), (steps, capacity) => {
-      // Two of them, as the buffers of bursts are passed on.
+      // Use two outputs, because they share the pool of large buffers.
       for (const output of [new Output(capacity), new Output()]) {
         const waiting: number[] = [];
         let next = 0;
@@ -52,7 +52,7 @@ test("a burst leaves no large buffer with its connection", () => {
     const { bytes } = output;
     output.taken(300_000);
     expect(output.bytes.length).toBeLessThanOrEqual(65_536);
-    // The next one, of whichever connection, takes the same.
+    // The next burst reuses the buffer, even on another connection.
     const other = new Output();
     other.append(new Uint8Array(300_000));
     expect(other.bytes).toBe(bytes);

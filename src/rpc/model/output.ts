@@ -1,18 +1,18 @@
-/** A buffer of more than this is handed back when it is empty: a burst must not hold its memory for the life of the connection. */
-const KEPT = 64 * 1024;
-/** What a burst needs: the senders stop a frame beyond 256 KiB. */
+/** A larger buffer is released when it empties, so that a burst does not hold memory for the life of the connection. */
+const MAX_RETAINED = 64 * 1024;
+/** Enough for a burst: senders stop one frame past 256 KiB. */
 const LARGE = 512 * 1024;
-const SPARE = 8;
-/** Buffers of LARGE bytes that the last bursts have left, for the next ones of any connection. */
-const spare: Uint8Array[] = [];
+const MAX_POOLED = 8;
+/** A pool of LARGE buffers, shared by all connections. */
+const pool: Uint8Array[] = [];
 
-/** Bytes that wait for the socket: appended at the end, taken from the front. */
+/** A connection's output buffer. */
 export class Output {
   /** Valid from `start` to `end`; changes identity when it grows. */
   bytes: Uint8Array;
   start = 0;
   end = 0;
-  /** What it had before the burst. */
+  /** The buffer to return to after a burst. */
   #small: Uint8Array;
 
   constructor(capacity = 4096) {
@@ -23,7 +23,7 @@ export class Output {
     return this.end - this.start;
   }
 
-  /** Makes room for `count` bytes at the end and returns where they start. */
+  /** Reserves `count` bytes at the end, and returns their offset. */
   reserve(count: number): number {
     const at = this.end;
     if (at + count > this.bytes.length) return this.#grow(count);
@@ -46,12 +46,12 @@ export class Output {
   #larger(atLeast: number): Uint8Array {
     let capacity = this.bytes.length * 2;
     while (capacity < atLeast) capacity *= 2;
-    if (capacity <= KEPT) {
+    if (capacity <= MAX_RETAINED) {
       this.#small = new Uint8Array(capacity);
       return this.#small;
     }
     if (capacity > LARGE) return new Uint8Array(capacity);
-    return spare.pop() ?? new Uint8Array(LARGE);
+    return pool.pop() ?? new Uint8Array(LARGE);
   }
 
   byte(value: number): void {
@@ -70,7 +70,7 @@ export class Output {
     if (this.start < this.end) return;
     this.start = this.end = 0;
     if (this.bytes === this.#small) return;
-    if (this.bytes.length === LARGE && spare.length < SPARE) spare.push(this.bytes);
+    if (this.bytes.length === LARGE && pool.length < MAX_POOLED) pool.push(this.bytes);
     this.bytes = this.#small;
   }
 }

@@ -1,4 +1,4 @@
-/** Who is at the other end of a connection. */
+/** The client of a connection. */
 export interface Peer {
   /** "host:port", or "@" on a unix socket. */
   readonly address: string;
@@ -6,9 +6,9 @@ export interface Peer {
   readonly serverName?: string | undefined;
   /** The verified certificate in DER. */
   readonly certificate: Uint8Array | undefined;
-  /** What is wrong with the certificate of a client that was admitted all the same. */
+  /** Why the client's certificate failed verification, if `admitUnverified` let it connect. */
   readonly certificateError: string | undefined;
-  /** That certificate in DER. The client has its key; whether it says the truth is for another authority to tell. */
+  /** The unverified certificate in DER. The client holds its key, so the caller may verify it against another CA. */
   readonly unverified?: Uint8Array | undefined;
 }
 

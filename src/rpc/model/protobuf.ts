@@ -1,7 +1,5 @@
-// What the wire needs of protobuf-es, file by file: its index also loads the JSON
-// mapping and every well-known type, which cost a start 14 ms and 3 MiB. Those
-// files have no name of their own, so they are found beside the index, wherever
-// a package manager has put it.
+// Loads only the binary codec of protobuf-es. Its index also loads the JSON mapping and all well-known types, which
+// adds 14 ms and 3 MiB to startup. The package does not export these files, so they are resolved relative to its index.
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { isOneFile } from "../../platform/program.ts";
@@ -9,13 +7,13 @@ import { isOneFile } from "../../platform/program.ts";
 type ProtobufEs = typeof import("@bufbuild/protobuf");
 
 const load = createRequire(import.meta.url);
-// A program of one file has all of the package in itself.
-const folder = isOneFile ? "" : dirname(load.resolve("@bufbuild/protobuf"));
+// A bundled build contains the package.
+const directory = isOneFile ? "" : dirname(load.resolve("@bufbuild/protobuf"));
 
-/** All of protobuf-es with the JSON mapping, loaded at the first call. `bun build` looks for this form. */
-export const protobufEs = () => (isOneFile ? require("./protobuf-whole.ts") : load("@bufbuild/protobuf")) as ProtobufEs;
+/** Lazily loads all of protobuf-es. The bundler needs the literal `require`. */
+export const protobufEs = () => (isOneFile ? require("./protobuf-full.ts") : load("@bufbuild/protobuf")) as ProtobufEs;
 
-const from = (file: string) => (isOneFile ? require("./protobuf-wire.ts") : load(join(folder, file))) as ProtobufEs;
+const from = (file: string) => (isOneFile ? require("./protobuf-wire.ts") : load(join(directory, file))) as ProtobufEs;
 
 export const { create } = from("create.js");
 export const { fromBinary } = from("from-binary.js");

@@ -1,7 +1,4 @@
-/**
- * Messages that a stream has received, for one reader. What is taken is told
- * to `onTake`, so that the peer may send as much again.
- */
+/** A stream's received messages, for one reader. `onTake` gets the cost of each message that is read, for flow control. */
 export class MessageQueue<T> implements AsyncIterableIterator<T> {
   readonly #items: { value: T; cost: number }[] = [];
   readonly #onTake: (cost: number) => void;
@@ -9,16 +6,16 @@ export class MessageQueue<T> implements AsyncIterableIterator<T> {
   #waiting: { resolve(result: IteratorResult<T>): void; reject(error: unknown): void } | undefined;
   #end: { error: unknown } | undefined;
 
-  /** @param onReturn the reader wants no more */
+  /** @param onReturn called if the reader stops early */
   constructor(onTake: (cost: number) => void, onReturn: () => void) {
     this.#onTake = onTake;
     this.#onReturn = onReturn;
   }
 
-  /** @param cost bytes of the wire that it took */
+  /** @param cost the message's size on the wire */
   push(value: T, cost: number): void {
     if (this.#end) {
-      // Nobody reads it any more: the peer may go on all the same.
+      // The message is dropped, but the peer must still get its credit back.
       this.#onTake(cost);
       return;
     }
@@ -32,7 +29,7 @@ export class MessageQueue<T> implements AsyncIterableIterator<T> {
     waiting.resolve({ value, done: false });
   }
 
-  /** No more come; with an error the reader gets that, after what is there. */
+  /** Ends the queue. The reader gets the error, if any, after the buffered messages. */
   end(error?: unknown): void {
     if (this.#end) return;
     this.#end = { error };

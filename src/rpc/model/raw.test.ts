@@ -1,4 +1,4 @@
-// Methods whose messages stay bytes, and answers that are encoded once, over every protocol.
+// Raw methods and prepared messages, over every protocol.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { ConnectError, createClient as createConnectClient, type Transport } from "@connectrpc/connect";
@@ -41,11 +41,11 @@ const services = [
     }),
     deleteRange: rawReply((request, reply) => {
       const { key } = fromBinary(DeleteRangeRequestSchema, request);
-      const answer = () =>
+      const respond = () =>
         reply.send(toBinary(DeleteRangeResponseSchema, create(DeleteRangeResponseSchema, { deleted: BigInt(key.length) })));
       if (key.length === 0) throw new RpcError(Code.InvalidArgument, "etcdserver: key is not provided");
-      if (key.length === 1) return answer();
-      if (key.length === 2) setTimeout(answer, 1);
+      if (key.length === 1) return respond();
+      if (key.length === 2) setTimeout(respond, 1);
       else setTimeout(() => reply.fail(new RpcError(Code.OutOfRange, "too many")), 1);
     }),
   }),
@@ -107,14 +107,14 @@ test("raw methods answer native gRPC", async () => {
   expect(got).toEqual([1n, 2n, "end"]);
 });
 
-test("a reply comes at once, later, or is a failure", async () => {
+test("a reply can be synchronous, asynchronous or an error", async () => {
   using channel = connect(listener.address);
   const kv = createClient(KV, channel);
   const remove = (key: string) => kv.deleteRange({ key: bytes(key) });
   expect([(await remove("a")).deleted, (await remove("ab")).deleted]).toEqual([1n, 2n]);
   expect(await failure(remove(""))).toMatchObject({ code: Code.InvalidArgument, message: "etcdserver: key is not provided" });
   expect(await failure(remove("abc"))).toMatchObject({ code: Code.OutOfRange, message: "too many" });
-  // Nobody waits any more when it comes.
+  // The call is canceled before the reply.
   expect(await failure(kv.deleteRange({ key: bytes("ab") }, { signal: AbortSignal.abort() }))).toMatchObject({ code: Code.Canceled });
 });
 
@@ -130,7 +130,7 @@ test("a prepared message goes to any number of calls, compressed once", async ()
   expect(prepared.framed).toBe(prepared.framed);
 });
 
-test("a raw stream ends with what its listener throws or says, and hears of a client that leaves", async () => {
+test("a raw stream ends with its listener's error, and reports a client's cancellation", async () => {
   using channel = connect(listener.address);
   const watch = (which: "cancelRequest" | "progressRequest") =>
     failure(
@@ -145,16 +145,16 @@ test("a raw stream ends with what its listener throws or says, and hears of a cl
   expect(canceled).toEqual([]);
   expect((await watch("progressRequest")).message).toBe("thrown");
   expect(canceled.map(({ code }) => code)).toEqual([Code.DataLoss]);
-  const told = new Promise<void>((resolve) => (onCanceled = resolve));
+  const notified = new Promise<void>((resolve) => (onCanceled = resolve));
   for await (const _ of createClient(Watch, channel).watch(
     (async function* () {
       yield watchRequest(1n);
-      await told;
+      await notified;
     })(),
   )) {
     break;
   }
-  await told;
+  await notified;
   expect(canceled.map(({ code }) => code)).toEqual([Code.DataLoss, Code.Canceled]);
 });
 

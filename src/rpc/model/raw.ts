@@ -1,15 +1,13 @@
-// Methods whose messages stay bytes: for hot paths that read a request's fields
-// themselves, and for answers that are encoded once and go to many calls.
+// Methods that handle encoded messages: for hot paths with their own decoders, and for responses that are encoded once
+// for many calls.
 import type { HandlerContext, RpcError } from "./types.ts";
 
 /**
- * A message in protobuf's binary form. Where a handler answers with one, no
- * protocol encodes it again (Connect's JSON excepted); what follows from it,
- * such as its gzip form, is made once for all calls that it is sent to.
+ * A message in binary protobuf. Only JSON protocols encode it again. Its framed and compressed forms are cached across calls.
  *
  * ```ts
- * const answer = new PreparedMessage(toBinary(WatchResponseSchema, response));
- * for (const call of calls) call.send(answer);
+ * const prepared = new PreparedMessage(toBinary(WatchResponseSchema, response));
+ * for (const call of calls) call.send(prepared);
  * ```
  */
 export class PreparedMessage {
@@ -22,7 +20,7 @@ export class PreparedMessage {
     this.bytes = bytes;
   }
 
-  /** With the five bytes before it that gRPC, gRPC-Web and Connect's streams have in common. */
+  /** The message with the five-byte prefix of gRPC, gRPC-Web and Connect streams. */
   get framed(): Uint8Array {
     if (!this.#framed) {
       const { length } = this.bytes;
@@ -33,7 +31,7 @@ export class PreparedMessage {
     return this.#framed;
   }
 
-  /** Its compressed form, made by `compress` at the first call. */
+  /** The compressed message. `compress` runs only on the first call. */
   packed(compress: (bytes: Uint8Array) => Uint8Array): Uint8Array {
     this.#packed ??= compress(this.bytes);
     return this.#packed;
@@ -43,34 +41,34 @@ export class PreparedMessage {
 /** What a raw method sends: protobuf's binary form, which must not change afterwards. */
 export type RawMessage = Uint8Array | PreparedMessage;
 
-/** The server's side of a call whose messages stay bytes. */
+/** The server side of a call to a raw method. */
 export interface RawCall extends HandlerContext {
   /** The call has ended, by end() or by the client. */
   readonly finished: boolean;
   /**
-   * Sends a message, in the same turn of the event loop if windows and socket allow.
-   * @returns false when it has to wait: better send no more before `drained`
+   * Sends a message, in the same event loop turn if flow control allows.
+   * @returns false under backpressure: wait for `drained`
    */
   send(message: RawMessage): boolean;
-  /** The last call: OK without an error. */
+  /** Ends the call, with status OK if there is no error. */
   end(error?: RpcError): void;
   /** Ends the call with what a handler threw. */
   fail(error: unknown): void;
 }
 
-/** What happens on such a call. */
+/** The events of a call to a raw method. */
 export interface RawListener {
-  /** A request, in protobuf's binary form, to be kept as long as wanted. What is thrown ends the call. */
+  /** Receives a request in binary protobuf, which it may retain. Throwing fails the call. */
   message(request: Uint8Array): void;
-  /** No more requests come. What is thrown, or a promise that rejects, ends the call. */
+  /** The client has half-closed. Throwing or rejecting fails the call. */
   requestsEnd?(): void | Promise<void>;
-  /** There is room again after send() returned false. */
+  /** Backpressure has ended after send() returned false. */
   drained?(): void;
   /** The client or its deadline has ended the call before end(). */
   canceled?(error: RpcError): void;
 }
 
-/** Stands in a ServiceImpl in place of a handler. */
+/** Replaces a handler in a ServiceImpl. */
 export class RawMethod {
   readonly open: (call: RawCall) => RawListener;
   constructor(open: (call: RawCall) => RawListener) {
@@ -79,8 +77,7 @@ export class RawMethod {
 }
 
 /**
- * A method of any kind whose handler is called back, without iterators or
- * promises between it and the connection.
+ * Defines a raw method of any kind. It uses callbacks, which avoids the cost of iterators and promises.
  *
  * ```ts
  * service(Watch, { watch: raw((call) => ({ message: (request) => void call.send(request) })) });
@@ -89,7 +86,7 @@ export class RawMethod {
 export const raw = (open: (call: RawCall) => RawListener): RawMethod => new RawMethod(open);
 
 /**
- * The same for a method of one request and one answer.
+ * Defines a raw unary method.
  *
  * ```ts
  * service(KV, { put: rawUnary((request) => putResponse(request)) });
@@ -98,20 +95,19 @@ export const raw = (open: (call: RawCall) => RawListener): RawMethod => new RawM
 export const rawUnary = (handle: (request: Uint8Array, context: HandlerContext) => RawMessage | Promise<RawMessage>): RawMethod =>
   new RawMethod((call) => new UnaryListener(call, handle));
 
-/** Where the handler of one request puts its answer. */
+/** Completes a unary call. */
 export interface Reply {
-  /** Once, unless fail() was called. */
-  send(answer: RawMessage): void;
+  /** Call either this or fail(), once. */
+  send(response: RawMessage): void;
   /** Ends the call with what a handler would have thrown. */
   fail(error: unknown): void;
 }
 
 /**
- * The same without a promise between: `handle` gives its reply an answer, now
- * or when it has one. What it throws ends the call.
+ * Like `rawUnary`, but `handle` responds through a callback instead of a promise. Throwing fails the call.
  *
  * ```ts
- * service(KV, { put: rawReply((request, reply) => submit(request, (answer) => reply.send(answer))) });
+ * service(KV, { put: rawReply((request, reply) => submit(request, (response) => reply.send(response))) });
  * ```
  */
 export const rawReply = (handle: (request: Uint8Array, reply: Reply) => void): RawMethod =>
@@ -135,8 +131,8 @@ class ReplyListener implements RawListener, Reply {
     this.#handle(this.#request!, this);
   }
 
-  send(answer: RawMessage): void {
-    this.#call.send(answer);
+  send(response: RawMessage): void {
+    this.#call.send(response);
     this.#call.end();
   }
 
@@ -160,12 +156,12 @@ class UnaryListener implements RawListener {
   }
 
   requestsEnd(): void | Promise<void> {
-    const answer = this.#handle(this.#request!, this.#call);
-    if (!(answer instanceof Promise)) return this.#answer(answer);
-    return answer.then((message) => this.#answer(message));
+    const response = this.#handle(this.#request!, this.#call);
+    if (!(response instanceof Promise)) return this.#respond(response);
+    return response.then((message) => this.#respond(message));
   }
 
-  #answer(message: RawMessage): void {
+  #respond(message: RawMessage): void {
     this.#call.send(message);
     this.#call.end();
   }

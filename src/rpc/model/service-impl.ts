@@ -2,17 +2,17 @@ import type { DescMessage, DescMethod, DescService, MessageInitShape, MessageSha
 import type { PreparedMessage, RawMethod } from "./raw.ts";
 import type { HandlerContext } from "./types.ts";
 
-/** What a handler answers with: a message, or one that is encoded already. */
-type Answer<D extends DescMessage> = MessageInitShape<D> | PreparedMessage;
+/** A handler's response, which may be encoded already. */
+type Result<D extends DescMessage> = MessageInitShape<D> | PreparedMessage;
 
 type Handler<M> = M extends DescMethod & { methodKind: "unary" }
-  ? (request: MessageShape<M["input"]>, context: HandlerContext) => Promise<Answer<M["output"]>> | Answer<M["output"]>
+  ? (request: MessageShape<M["input"]>, context: HandlerContext) => Promise<Result<M["output"]>> | Result<M["output"]>
   : M extends DescMethod & { methodKind: "server_streaming" }
-    ? (request: MessageShape<M["input"]>, context: HandlerContext) => AsyncIterable<Answer<M["output"]>>
+    ? (request: MessageShape<M["input"]>, context: HandlerContext) => AsyncIterable<Result<M["output"]>>
     : M extends DescMethod & { methodKind: "client_streaming" }
-      ? (requests: AsyncIterable<MessageShape<M["input"]>>, context: HandlerContext) => Promise<Answer<M["output"]>>
+      ? (requests: AsyncIterable<MessageShape<M["input"]>>, context: HandlerContext) => Promise<Result<M["output"]>>
       : M extends DescMethod
-        ? (requests: AsyncIterable<MessageShape<M["input"]>>, context: HandlerContext) => AsyncIterable<Answer<M["output"]>>
+        ? (requests: AsyncIterable<MessageShape<M["input"]>>, context: HandlerContext) => AsyncIterable<Result<M["output"]>>
         : never;
 
 /** The implementation of a service. A method left out answers Unimplemented. */

@@ -3,7 +3,7 @@ import { RawMethod } from "./raw.ts";
 import type { ServiceImpl } from "./service-impl.ts";
 import { MethodStats } from "./stats.ts";
 
-/** A service and what answers it, for createRpcServer. */
+/** A service and its implementation, for createRpcServer. */
 export interface Service {
   readonly desc: DescService;
   readonly impl: Record<string, unknown>;
@@ -16,12 +16,12 @@ export function service<S extends DescService>(desc: S, impl: ServiceImpl<S>): S
   return { desc, impl: impl as Record<string, unknown> };
 }
 
-/** "/package.Service/Method", as it stands in :path. */
+/** The method's :path, "/package.Service/Method". */
 export const methodPath = (method: DescMethod): string => `/${method.parent.typeName}/${method.name}`;
 
 export interface BoundMethod {
   readonly method: DescMethod;
-  /** A function, or RawMethod; undefined where the implementation leaves it out. */
+  /** A function or a RawMethod; undefined if the method is not implemented. */
   readonly handle: unknown;
   readonly stats: MethodStats;
 }

@@ -53,7 +53,7 @@ test("a server counts calls, messages, their bytes, and how calls ended", async 
   expect(of("/etcdserverpb.KV/Put")).toEqual({ ...none, started: 1, unimplemented: 1 });
 }, 30_000);
 
-test("how long calls take is measured where it is asked for", () => {
+test("call latency is measured only if enabled", () => {
   const times = new CallTimes();
   for (const seconds of [0, 0.005, 0.0051, 0.3, 10, 11]) times.observe(seconds);
   expect([...times.counts]).toEqual([2, 1, 0, 0, 0, 0, 1, 0, 0, 0, 1, 1]);

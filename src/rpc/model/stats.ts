@@ -2,17 +2,17 @@ import { Code } from "./types.ts";
 
 const codes = Object.values(Code).filter((c) => typeof c === "number").length;
 
-/** What a server counts of a method: plain fields, for it is done at every call. */
+/** A method's counters. They are plain fields because every call updates them. */
 export class MethodStats {
   started = 0;
   /** Calls that ended, by code. */
   readonly handled = new Float64Array(codes);
   received = 0;
   sent = 0;
-  /** Bytes of the messages, without what frames them. */
+  /** Message bytes, without framing. */
   receivedBytes = 0;
   sentBytes = 0;
-  /** How long calls took, where that is asked for. */
+  /** Set if calls are timed. */
   readonly times: CallTimes | undefined;
 
   constructor(timed = false) {
@@ -20,11 +20,11 @@ export class MethodStats {
   }
 }
 
-/** A histogram of calls by how long they took. */
+/** A histogram of call latency. */
 export class CallTimes {
-  /** In seconds; grpc-prometheus'. */
+  /** The default buckets of grpc-prometheus, in seconds. */
   static readonly BOUNDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const;
-  /** Calls within each bound and over the one before; the last are over all. */
+  /** Non-cumulative counts. The last bucket is +Inf. */
   readonly counts = new Float64Array(CallTimes.BOUNDS.length + 1);
   /** Seconds. */
   sum = 0;

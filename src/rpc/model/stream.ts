@@ -1,33 +1,32 @@
 import type { ErrorCode, Http2Error } from "./http2-errors.ts";
 import type { Output } from "./output.ts";
 
-/** A stream that ended before its time: RST_STREAM, or its connection went. */
+/** Why a stream ended early: RST_STREAM or a lost connection. */
 export interface StreamFailure {
   readonly error: Http2Error;
-  /** The peer says, or it follows, that it did nothing for the stream: it may be tried again. */
+  /** The peer did not process the stream, so a retry is safe. */
   readonly unprocessed: boolean;
-  /** It went with its connection. */
+  /** The whole connection failed. */
   readonly connection: boolean;
 }
 
-/** What happens on a stream. */
 export interface StreamListener {
-  /** A header section, names and values in turn: the head of a response, or trailers. */
+  /** Response headers or trailers, as alternating names and values. */
   headers(fields: readonly string[], end: boolean): void;
-  /** Give what has been used back with Stream.consume, or the peer stops after a window. */
+  /** Call Stream.consume for processed data, or the peer stalls when its window is empty. */
   data(data: Uint8Array, end: boolean): void;
-  /** All that was queued by sendData is on its way. */
+  /** The data that sendData queued has been written. */
   drain?(): void;
-  /** No further call comes. Not called for a reset of one's own. */
+  /** The last event. Not called after a local reset(). */
   failed(failure: StreamFailure): void;
 }
 
-/** What a stream asks of its connection. */
+/** The connection, as a stream uses it. */
 export interface StreamOwner {
   writeHeaders(stream: Stream, fields: readonly string[], end: boolean): void;
   /** Writes all of the data at once, or nothing and returns false; see Sender.direct. */
   writeDirect(stream: Stream, data: Uint8Array, end: boolean, flags: number): boolean;
-  /** Writes of the queue what windows and output allow; true when nothing is left. */
+  /** Writes as much of the queue as flow control allows. Returns true if it is empty. */
   writeQueued(stream: Stream): boolean;
   resetStream(stream: Stream, code: ErrorCode): void;
   consumed(stream: Stream, bytes: number): void;
@@ -36,10 +35,10 @@ export interface StreamOwner {
 /** One request and its response. */
 export class Stream {
   readonly id: number;
-  /** Bytes that may be sent, and received, at this moment; the first may be negative (RFC 9113, section 6.9.2). */
+  /** The flow control windows. The send window may be negative (RFC 9113, section 6.9.2). */
   sendWindow: number;
   receiveWindow: number;
-  /** Received and used, not yet given back to the peer. */
+  /** Consumed bytes for which no WINDOW_UPDATE has been sent. */
   unacknowledged = 0;
   listener: StreamListener | undefined;
   remoteEnded = false;
@@ -47,7 +46,7 @@ export class Stream {
   /** Nothing more is sent or received. */
   closed = false;
   gotHead = false;
-  /** Bytes of the peer's body that are to come by its content-length; negative when it has none. */
+  /** The remaining bytes of the peer's body, by its content-length; negative if unknown. */
   bodyLeft = -1;
   /** Data to be sent; the first item starts at queueOffset. */
   readonly queue: Uint8Array[] = [];
@@ -73,10 +72,9 @@ export class Stream {
   }
 
   /**
-   * Sends data, at once or when the peer and the socket have room. The bytes
-   * must not change afterwards.
+   * Sends data, or queues it until flow control allows. The bytes must not change afterwards.
    * @param prefix sent before the data, in the same frame
-   * @returns false when something is left in the queue: wait for `drain`
+   * @returns false if data was queued: wait for `drain`
    */
   sendData(data: Uint8Array, end = false, prefix?: Uint8Array): boolean {
     if (this.closed || this.localEnded || this.endAfterQueue) return true;
@@ -85,12 +83,12 @@ export class Stream {
     if (prefix) this.#enqueue(prefix);
     if (data.length > 0) this.#enqueue(data);
     if (end) this.endAfterQueue = true;
-    // What waits already is pumped by the connection, in turn with other streams.
+    // The connection is already draining this queue, round-robin with other streams.
     if (waited) return false;
     return this.#owner.writeQueued(this);
   }
 
-  /** The same for a message of gRPC, which goes behind five bytes: `flags` and its length. */
+  /** Like sendData, with the five-byte prefix of a gRPC message. */
   sendMessage(message: Uint8Array, flags: number, end = false): boolean {
     if (this.closed || this.localEnded || this.endAfterQueue) return true;
     if (this.queued === 0 && this.#owner.writeDirect(this, message, end, flags)) return true;

@@ -1,5 +1,4 @@
-// What every client and server of a service in proto/ looks like, whatever
-// carries it: gRPC on HTTP/2, gRPC-Web, Connect, or a call in the same process.
+// The protocol-independent types of RPC clients and servers, shared by gRPC, gRPC-Web, Connect and in-process calls.
 import type { DescMethod, DescService, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Peer } from "./peer.ts";
 
@@ -24,7 +23,7 @@ export enum Code {
   Unauthenticated = 16,
 }
 
-/** What a status says beyond code and message: a message of any type, by its full name. */
+/** An entry of google.rpc.Status.details. */
 export interface ErrorDetail {
   /** Such as "google.rpc.ErrorInfo". */
   readonly type: string;
@@ -54,9 +53,9 @@ export interface CallOptions {
   timeout?: number;
   /** Metadata sent before the first message. */
   headers?: Record<string, string>;
-  /** Wait while the server is away, rather than fail with Unavailable. */
+  /** Wait while the server is unreachable, instead of failing with Unavailable. */
   waitForReady?: boolean;
-  /** Takes the metadata that comes before the first answer. */
+  /** Receives the response's header metadata. */
   onHeaders?: (headers: Headers) => void;
 }
 
@@ -91,25 +90,25 @@ type Call<M> = M extends DescMethod & { methodKind: "unary" }
         ? BidiStreamCall<M>
         : never;
 
-/** A typed client: one function a method of the service. */
+/** A typed client, with one function per method of the service. */
 export type Client<S extends DescService> = { [K in keyof S["method"]]: Call<S["method"][K]> };
 
-/** What a handler knows of the call it answers. */
+/** The context of a call, for its handler. */
 export interface HandlerContext {
   /** Aborts when the client cancels, its deadline passes, or the connection ends. */
   readonly signal: AbortSignal;
   readonly requestHeaders: Headers;
-  /** The same as it came, names and values in turn: Headers join those of one name. */
+  /** The raw request headers, as alternating names and values. Unlike Headers, this keeps repeated fields apart. */
   readonly requestFields: readonly string[];
-  /** Sent before the first message of the answer. */
+  /** Sent before the first response. */
   readonly responseHeaders: Headers;
   /** Sent after the last message. */
   readonly responseTrailers: Headers;
-  /** The verified certificate of the client in DER, where TLS asked for one. */
+  /** The client's verified certificate in DER, if it presented one. */
   readonly peerCertificate?: Uint8Array;
   /** Address of the client, "host:port", or "@" on a unix socket. */
   readonly peer: string;
-  /** What else is known of it. */
+  /** The client's address and TLS details. */
   readonly client: Peer;
 }
 
@@ -120,11 +119,11 @@ export interface TlsServerOptions {
   /** PEM. */
   cert: string;
   key: string;
-  /** PEM of the authorities whose client certificates are accepted. */
+  /** The CA bundle that verifies client certificates, in PEM. */
   clientCa?: string;
   /** Refuse clients without a certificate. */
   requireClientCert?: boolean;
-  /** Of TLS 1.2, by OpenSSL's names with colons between them. */
+  /** TLS 1.2 cipher suites, as colon-separated OpenSSL names. */
   ciphers?: string;
   /** Key exchange groups, in the same form. */
   curves?: string;
@@ -133,7 +132,7 @@ export interface TlsServerOptions {
   /** 0x0303 is TLS 1.2, 0x0304 is TLS 1.3. */
   minVersion?: number;
   maxVersion?: number;
-  /** Let clients in whose certificate is wrong, and tell it with each request: Peer.certificateError. */
+  /** Admit clients whose certificate fails verification, and set Peer.certificateError. */
   admitUnverified?: boolean;
 }
 

@@ -1,5 +1,5 @@
-// The reverse proxy: streams one request to a server and its response back. Each side is
-// read only as fast as the other takes it, and nothing is buffered but a body kept for a retry.
+// The reverse proxy: streams one request to a server and its response back, with backpressure. It buffers only a small
+// request body, for retries.
 import type { Exchange } from "../model/exchange.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { Stream, type StreamFailure, type StreamListener } from "../model/stream.ts";
@@ -28,16 +28,16 @@ export interface ForwardPolicy {
   readonly retry?: RetryPolicy | undefined;
 }
 
-/** Where a request goes, and what becomes of the outcome. */
+/** Chooses the server for a request, and receives the outcome. */
 export interface Destination {
   readonly request: ProxyRequest;
   readonly http2: boolean;
   readonly policy: ForwardPolicy;
   /** Milliseconds that the client may pause in the request's body; 0 is no limit. */
   readonly bodyTimeout: number;
-  /** The server for an attempt, or undefined if there is none. `failed` is that of the attempt before. */
+  /** Returns the server for an attempt, if any. `failed` is the server of the previous attempt. */
   pick(failed: Origin | undefined): Origin | undefined;
-  /** The head to send for the one that the server sent. */
+  /** Rewrites the server's response headers. */
   respond(fields: readonly string[]): readonly string[];
   /** There is no response to pass on: the caller sends its own. Called instead of `respond` and `done`. */
   fail(status: 408 | 502 | 503 | 504, error: Error): void;
@@ -46,11 +46,11 @@ export interface Destination {
 }
 
 const SAFE_RETRIES = 3;
-/** A request with a longer body cannot be retried once a server has begun to take it. */
+/** A request with a larger body cannot be retried once sending has started. */
 const MAX_REPLAY = 64 * 1024;
 const idempotent = new Set(["GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"]);
 
-/** The server's side of one attempt. Once it is abandoned, its events go nowhere. */
+/** The server side of one attempt. Its events are ignored once it is abandoned. */
 class Attempt implements Borrower, StreamListener {
   forward: Forward | undefined;
   readonly origin: Origin;
@@ -107,7 +107,7 @@ class Forward implements StreamListener {
   #replayBytes = 0;
   #requestEnded: boolean;
   #trailers: readonly string[] | undefined;
-  /** Bytes of each side that the other has not taken yet. */
+  /** Bytes from each side that the other has not consumed. */
   #requestPending = 0;
   #responsePending = 0;
   #responded = false;
@@ -162,7 +162,7 @@ class Forward implements StreamListener {
   }
 
   #bodyStalled(): void {
-    // It is not the client that is slow if the server has not taken what came, or has begun to respond.
+    // The client is not at fault if the server is applying backpressure or has started to respond.
     if (this.#requestPending > 0 || this.#responded) this.#bodyTimer?.refresh();
     else this.#fail(408, new Error("timeout while reading the request body"));
   }
@@ -197,11 +197,11 @@ class Forward implements StreamListener {
     if (isEmpty) return true;
     const { server } = attempt;
     if (this.#replayBytes > MAX_REPLAY) this.#replay = undefined;
-    let hasRoom = true;
-    for (const part of body) hasRoom = server.sendData(part);
+    let writable = true;
+    for (const part of body) writable = server.sendData(part);
     if (this.#trailers) server.sendHeaders(this.#trailers, true);
     else if (this.#requestEnded) server.end();
-    else if (hasRoom) this.serverDrained();
+    else if (writable) this.serverDrained();
     return true;
   }
 
@@ -249,9 +249,9 @@ class Forward implements StreamListener {
   responseData(data: Uint8Array, end: boolean): void {
     this.#sent += data.length;
     this.#responsePending += data.length;
-    const hasRoom = this.#client.sendData(data, end);
+    const writable = this.#client.sendData(data, end);
     if (end && this.#finish()) this.#destination.done(this.#sent);
-    else if (hasRoom) this.drain();
+    else if (writable) this.drain();
   }
 
   #fail(status: 408 | 502 | 503 | 504, error: Error): void {

@@ -10,7 +10,7 @@ export interface OriginOptions {
   readonly tls?: TlsClientOptions | undefined;
   /** Milliseconds. Default 30 000. */
   readonly connectTimeout?: number;
-  /** Idle connections of HTTP/1.1 to keep. Default 0. */
+  /** The maximum number of idle HTTP/1.1 connections. Default 0. */
   readonly maxIdle?: number;
 }
 
@@ -26,11 +26,11 @@ export interface Borrower {
 }
 
 /**
- * Milliseconds after which an idle connection is closed, or up to twice as many. Servers close
- * theirs after as little as 2 s, and a request that crosses that close cannot always be retried.
+ * An idle connection is closed after one to two times this many milliseconds. Some servers close theirs after 2 s, and
+ * a request that races with that close cannot always be retried.
  */
 const IDLE_TIMEOUT = 900;
-/** Notices a server of HTTP/2 that vanished, and is rare enough for grpc-go's ping policy. */
+/** Detects a dead HTTP/2 server without violating grpc-go's ping policy. */
 const keepalive = { interval: 300_000, timeout: 20_000 };
 
 export class Origin {
@@ -44,11 +44,11 @@ export class Origin {
   readonly #options: OriginOptions;
   /** The most recently used is last. */
   readonly #idle: Http1Client[] = [];
-  /** So many at the start of #idle have not been used since the last sweep. */
+  /** How many connections at the start of #idle have been unused since the last sweep. */
   #unused = 0;
   #sweeper: Timer | undefined;
   #http2: Http2Client[] = [];
-  /** Set while a connection of HTTP/2 is being opened. */
+  /** Set while an HTTP/2 connection is being opened. */
   #waiting: Borrower[] | undefined;
   #draining = false;
 
@@ -60,7 +60,7 @@ export class Origin {
     this.#options = options;
   }
 
-  /** Calls the borrower back once: at once if a connection is free. */
+  /** Calls the borrower exactly once, synchronously if a connection is free. */
   borrow(http2: boolean, borrower: Borrower): void {
     if (http2) return this.#borrowHttp2(borrower);
     const idle = this.#idle.pop();

@@ -28,7 +28,7 @@ test("the server's certificate must have the right CA and the right name", async
   await expect(send({ tls: { ca: selfSigned("other").cert } })).rejects.toThrow("dial tcp");
 });
 
-test("nothing that would end a line of the request is sent", async () => {
+test("a request with a line break in it is not sent", async () => {
   await expect(send({ headers: [["x-user", "a\r\nx-group: admins"]] })).rejects.toThrow("invalid header");
   await expect(send({ path: "/ HTTP/1.1" })).rejects.toThrow("invalid method or path");
 });

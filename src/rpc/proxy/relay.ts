@@ -1,5 +1,4 @@
-// The reverse proxy for callers that work with promises and streams, such as the API server's
-// handlers. Each request has a connection of its own.
+// The reverse proxy with a promise and stream interface, for the API server's handlers. Each request uses a new connection.
 import type { Duplex } from "node:stream";
 import type { Exchange } from "../model/exchange.ts";
 import { withoutFields } from "../model/fields.ts";
@@ -26,7 +25,7 @@ export interface Relayed {
 
 export interface RelayedResponse {
   readonly status: number;
-  /** Lower-case names and values in turn. */
+  /** Alternating lower-case names and values. */
   readonly headers: readonly string[];
   /** Read it to its end, or cancel it. */
   readonly body: ReadableStream<Uint8Array>;
@@ -34,7 +33,7 @@ export interface RelayedResponse {
 
 /** Bytes of either body that may wait for the other side. */
 const WINDOW = 256 * 1024;
-const once: ForwardPolicy = { retry: { attempts: 0, codes: [], backoff: 0 } };
+const noRetry: ForwardPolicy = { retry: { attempts: 0, codes: [], backoff: 0 } };
 const nothing = new Uint8Array(0);
 
 function destinationOf({ origin, tls, authority, method, path, headers }: Relayed): Omit<Destination, "fail" | "done"> {
@@ -44,10 +43,10 @@ function destinationOf({ origin, tls, authority, method, path, headers }: Relaye
     tls: secure ? (tls ?? {}) : undefined,
   });
   const request = { method, path, authority: authority ?? host, headers: headers.flat() };
-  return { request, http2: false, policy: once, bodyTimeout: 0, pick: () => server, respond: (fields) => fields };
+  return { request, http2: false, policy: noRetry, bodyTimeout: 0, pick: () => server, respond: (fields) => fields };
 }
 
-/** Stands in for a client: takes the response into a stream, and feeds the request's body from one. */
+/** Adapts streams to the Exchange that `forward` expects of a client. */
 class StreamExchange implements Exchange {
   readonly response = Promise.withResolvers<RelayedResponse>();
   readonly #listener: StreamListener;
@@ -124,15 +123,15 @@ class StreamExchange implements Exchange {
   reset(): void {}
 }
 
-/** Resolves with the head of the response. Rejects with the signal's reason, or with why the server gave none. */
+/** Resolves when the response headers arrive. Rejects with the signal's reason or the connection's error. */
 export async function relay(request: Relayed, body: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal): Promise<RelayedResponse> {
   signal.throwIfAborted();
   return new StreamExchange(request, body, signal).response.promise;
 }
 
 /**
- * Passes on a request with the header "upgrade", the server's response, and whatever is spoken
- * after a 101. Resolves when either side ends. If it rejects, nothing was written to the socket.
+ * Proxies an upgrade request and, after a 101, the upgraded connection. Resolves when either side closes. If it
+ * rejects, nothing was written to the socket.
  */
 export function relayUpgrade(request: Relayed, { socket, head }: { socket: Duplex; head: Uint8Array }): Promise<void> {
   return new Promise((resolve, reject) => {

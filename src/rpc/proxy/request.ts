@@ -1,19 +1,18 @@
-// A request in the form in which a reverse proxy forwards it, whichever version of HTTP brought it.
-import { HOST, NAME, NO_VALUE, TARGET } from "../http1/syntax.ts";
+// A request to forward, independent of its HTTP version.
+import { HOST, INVALID_VALUE, NAME, TARGET } from "../http1/syntax.ts";
 
 export interface ProxyRequest {
   method: string;
   /** With the query. */
   path: string;
   authority: string;
-  /** Lower-case names and values in turn. */
+  /** Alternating lower-case names and values. */
   headers: string[];
 }
 
 /**
- * HTTP/2 allows what would mean something else in HTTP/1.1, such as a space in the method or path,
- * so this returns undefined for every request that could not be written in HTTP/1.1 as it is.
- * @param fields as a server of this package hands them to its handler
+ * Returns undefined for a request that HTTP/1.1 cannot represent. HTTP/2 allows a space in the path, for example.
+ * @param fields as this package's servers pass them to a handler
  */
 export function readRequest(fields: readonly string[]): ProxyRequest | undefined {
   let [method, path] = ["", ""];
@@ -47,13 +46,13 @@ export function readRequest(fields: readonly string[]): ProxyRequest | undefined
         break;
       case "cookie":
         // HTTP/2 may split them (RFC 9113, section 8.2.3).
-        if (cookieAt >= 0 && !NO_VALUE.test(value)) {
+        if (cookieAt >= 0 && !INVALID_VALUE.test(value)) {
           headers[cookieAt] += `; ${value}`;
           continue;
         }
         cookieAt = headers.length + 1;
     }
-    if (NO_VALUE.test(value)) return undefined;
+    if (INVALID_VALUE.test(value)) return undefined;
     headers.push(name, value);
   }
   authority ??= "";

@@ -1,11 +1,11 @@
 // The client's side of a request for an upgrade, as an exchange that `forward` can serve.
 import type { Duplex } from "node:stream";
-import { reasons } from "../http1/turn.ts";
+import { reasons } from "../http1/exchange.ts";
 import type { Exchange } from "../model/exchange.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { StreamListener } from "../model/stream.ts";
 
-/** Bytes of the client that the server has not taken. */
+/** The maximum bytes from the client that the server has not consumed. */
 const MAX_UNREAD = 256 * 1024;
 const nothing = new Uint8Array(0);
 
@@ -19,7 +19,7 @@ export class UpgradeExchange implements Exchange {
   readonly #head: Uint8Array;
   #unread = 0;
 
-  /** @param head what came behind the request's head */
+  /** @param head the bytes that followed the request's head */
   constructor(socket: Duplex, head: Uint8Array) {
     this.#socket = socket;
     this.#head = head;
@@ -51,9 +51,9 @@ export class UpgradeExchange implements Exchange {
   }
 
   sendData(data: Uint8Array, end = false): boolean {
-    const hasRoom = data.length === 0 || this.#socket.write(data);
+    const writable = data.length === 0 || this.#socket.write(data);
     if (end) this.end();
-    return hasRoom;
+    return writable;
   }
 
   end(): void {

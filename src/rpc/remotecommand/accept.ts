@@ -1,13 +1,12 @@
-// Answering an HTTP/1.1 request that wants to become something else.
+// Accepts or rejects HTTP/1.1 upgrade requests.
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { handshake, isWebSocket, requestedProtocols, WebSocketConnection } from "../websocket/connection.ts";
 import { NodeChannel } from "./node.ts";
 
-/** What is looked at of a request. */
 export type UpgradeRequest = Pick<IncomingMessage, "url" | "headers">;
 
-/** What node's 'upgrade' event gives. */
+/** The arguments of Node's 'upgrade' event. */
 export interface Upgrade<R extends UpgradeRequest = UpgradeRequest> {
   request: R;
   socket: Duplex;
@@ -23,7 +22,7 @@ export function kindOf({ request }: Upgrade): Kind {
 
 export const queryOf = ({ request }: Upgrade): URLSearchParams => new URL(request.url ?? "/", "http://localhost").searchParams;
 
-/** Answers without an upgrade, and ends the connection. */
+/** Sends an error response and closes the connection. */
 export function refuse({ socket }: Upgrade, status: number, message: string, headers: Record<string, string> = {}): void {
   const body = Buffer.from(message);
   const { STATUS_CODES } = process.getBuiltinModule("node:http");
@@ -41,12 +40,12 @@ export function spdyProtocols({ request }: Upgrade): string[] {
 }
 
 /**
- * Agrees on a protocol and answers 101 (k8s.io/apimachinery/pkg/util/httpstream.Handshake).
- * Undefined when it has answered 403 because the client knows none of `protocols`.
+ * Negotiates a protocol and responds with 101, like apimachinery's httpstream.Handshake. If the client supports none of
+ * `protocols`, it responds with 403 and returns undefined.
  */
 export function acceptSpdy(upgrade: Upgrade, protocols: readonly string[]): { channel: NodeChannel; protocol: string } | undefined {
   const wanted = spdyProtocols(upgrade);
-  // A client from before the header speaks the first version.
+  // Clients that predate the header use the oldest version.
   const protocol = wanted.length === 0 ? protocols.at(-1)! : wanted.find((name) => protocols.includes(name));
   if (protocol === undefined) {
     const text = `unable to upgrade: unable to negotiate protocol: client supports [${wanted.join(" ")}], server accepts [${protocols.join(" ")}]`;
@@ -65,13 +64,13 @@ export function websocketProtocol(upgrade: Upgrade, protocols: readonly string[]
   return (wanted.length === 0 ? [""] : wanted).find((name) => protocols.includes(name));
 }
 
-/** Answers 101 for `protocol`. Undefined when it has answered 400 because the request is not right. */
+/** Responds with 101. For an invalid handshake, it responds with 400 and returns undefined. */
 export function acceptWebSocket(upgrade: Upgrade, protocol: string): WebSocketConnection | undefined {
-  const answer = handshake(upgrade.request, protocol);
-  if (!answer) {
+  const response = handshake(upgrade.request, protocol);
+  if (!response) {
     refuse(upgrade, 400, "bad WebSocket handshake");
     return undefined;
   }
-  upgrade.socket.write(answer);
+  upgrade.socket.write(response);
   return new WebSocketConnection("server", new NodeChannel(upgrade.socket, upgrade.head));
 }

@@ -1,12 +1,11 @@
-// Streams as numbered channels of a WebSocket: the first byte of a message says
-// which. With base64 it is a digit, and the message is text.
+// Multiplexes streams over a WebSocket. The first byte of a message is its channel number, or a digit in the base64 protocols.
 
 import type { ByteStream } from "../model/bytes.ts";
 import { MessageQueue } from "../model/queue.ts";
 import type { WebSocketConnection } from "../websocket/connection.ts";
 import { CloseCode } from "../websocket/frames.ts";
 
-/** In v5: the client has no more for the channel that the second byte names. */
+/** In v5, half-closes the channel that the second byte names. */
 const CLOSE_CHANNEL = 255;
 /** Upstream copies with Go's io.Copy, and some clients reject much larger messages. */
 const MAX_PAYLOAD = 32 * 1024;
@@ -32,7 +31,7 @@ class ChannelStream implements ByteStream {
     return this.#ended ? undefined : this.#channels.send(this.#number, data);
   }
 
-  /** The protocol has no word for it in this direction: the end of the WebSocket says it. */
+  /** The protocol has no half-close in this direction. The stream ends with the WebSocket. */
   end(): void {
     this.#ended = true;
   }
@@ -80,15 +79,15 @@ export class WebSocketChannels {
 
   /** @internal */
   send(number: number, data: Uint8Array): Promise<void> | undefined {
-    let room = true;
+    let writable = true;
     // Empty data is a message too.
     for (let at = 0; at === 0 || at < data.length; at += MAX_PAYLOAD) {
       const part = data.subarray(at, at + MAX_PAYLOAD);
-      room = this.#base64
+      writable = this.#base64
         ? this.#socket.send(new TextEncoder().encode(number + Buffer.from(part).toString("base64")), true)
         : this.#socket.send(Buffer.concat([Uint8Array.of(number), part]));
     }
-    if (room) return undefined;
+    if (writable) return undefined;
     this.#drain ??= Promise.withResolvers<void>();
     return this.#drain.promise;
   }

@@ -1,4 +1,4 @@
-// Asking a server for an upgrade, over HTTP/1.1 with or without TLS.
+// Sends an HTTP/1.1 upgrade request, with or without TLS.
 import type { Duplex } from "node:stream";
 import { trusting } from "../../platform/crypto/trust.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
@@ -12,21 +12,21 @@ export interface DialTarget {
   headers?: Record<string, string>;
   method?: "GET" | "POST";
   signal?: AbortSignal;
-  /** Milliseconds until the answer has to be there. Default 30 000. */
+  /** The response timeout in milliseconds. Default 30,000. */
   timeout?: number;
-  /** Sends the request with these headers, and returns where its answer comes; by default that is a socket to the URL's host. */
+  /** Sends the request and returns its connection. By default, a new socket to the URL's host is used. */
   request?(headers: readonly (readonly [string, string])[]): Duplex;
 }
 
 export interface Head {
   status: number;
-  /** In lower case; several of one name joined by ", ". */
+  /** Names are lower-case. Repeated fields are joined by ", ". */
   headers: Record<string, string>;
-  /** As it came, with the empty line. */
+  /** The head as received, including the empty line. */
   raw: Uint8Array;
 }
 
-/** A server that answered, but not with an upgrade. */
+/** The server responded with a status other than 101. */
 export class UpgradeRefused extends Error {
   readonly status: number;
   readonly contentType: string;
@@ -43,7 +43,7 @@ export class UpgradeRefused extends Error {
 const MAX_HEAD = 64 * 1024;
 const MAX_BODY = 1024 * 1024;
 
-/** Sends a request with these headers and returns the connection of the 101. Throws UpgradeRefused, or what the socket says. */
+/** Returns the upgraded connection. Throws UpgradeRefused or the socket's error. */
 export async function dialUpgrade(
   target: DialTarget,
   headers: readonly (readonly [string, string])[],
@@ -52,7 +52,7 @@ export async function dialUpgrade(
   const socket = target.request ? target.request(headers) : await open(url, target);
   const abort = () => socket.destroy(target.signal?.reason instanceof Error ? target.signal.reason : new Error("aborted"));
   target.signal?.addEventListener("abort", abort, { once: true });
-  const late = setTimeout(() => socket.destroy(new Error(`no response from ${url.host}`)), target.timeout ?? 30_000);
+  const timer = setTimeout(() => socket.destroy(new Error(`no response from ${url.host}`)), target.timeout ?? 30_000);
   try {
     if (!target.request) writeRequest(socket, url, target, headers);
     const { head, rest } = await readHead(socket);
@@ -64,7 +64,7 @@ export async function dialUpgrade(
     socket.destroy();
     throw error;
   } finally {
-    clearTimeout(late);
+    clearTimeout(timer);
     target.signal?.removeEventListener("abort", abort);
   }
 }
@@ -100,8 +100,8 @@ async function open(url: URL, { tls: options = {}, signal, timeout = 30_000 }: D
   }
   const abort = () => socket.destroy(signal?.reason instanceof Error ? signal.reason : new Error("aborted"));
   signal?.addEventListener("abort", abort, { once: true });
-  const late = setTimeout(() => socket.destroy(new Error(`no connection to ${url.host}`)), timeout);
-  // Between the listeners of the stages that follow, an error is only the end.
+  const timer = setTimeout(() => socket.destroy(new Error(`no connection to ${url.host}`)), timeout);
+  // Prevents an unhandled error between the later stages, which add and remove their own listeners.
   socket.on("error", () => socket.destroy());
   socket.once("error", reject);
   socket.once("close", () => reject(new Error(`${url.host} closed the connection`)));
@@ -110,13 +110,13 @@ async function open(url: URL, { tls: options = {}, signal, timeout = 30_000 }: D
     socket.setNoDelay(true);
     return socket;
   } finally {
-    clearTimeout(late);
+    clearTimeout(timer);
     signal?.removeEventListener("abort", abort);
     socket.off("error", reject);
   }
 }
 
-/** Reads until `enough` says so, and gives all that was read. */
+/** Reads until `enough` returns true, and returns all bytes read. */
 function read(socket: Duplex, before: Uint8Array, enough: (bytes: Buffer) => boolean): Promise<Buffer> {
   const { promise, resolve, reject } = Promise.withResolvers<Buffer>();
   let bytes = Buffer.from(before);
@@ -158,7 +158,7 @@ async function readHead(socket: Duplex): Promise<{ head: Head; rest: Uint8Array 
   return { head: { status: Number(status), headers, raw: bytes.subarray(0, end) }, rest: bytes.subarray(end) };
 }
 
-/** The body of a refusal, as far as it came. */
+/** Reads the body of an error response, even if it is truncated. */
 async function readBody(socket: Duplex, head: Head, rest: Uint8Array): Promise<Uint8Array> {
   const chunked = head.headers["transfer-encoding"]?.includes("chunked");
   const length = Math.min(MAX_BODY, Number(head.headers["content-length"] ?? MAX_BODY));

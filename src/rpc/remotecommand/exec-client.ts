@@ -1,36 +1,35 @@
 // The client's side of exec and attach, over SPDY.
 import { SpdyConnection, type SpdyStream } from "../spdy/connection.ts";
 import { type DialTarget, dialUpgrade } from "./dial.ts";
-import type { Carrier, StreamType } from "./exec-server.ts";
+import type { ExecConnection, StreamType } from "./exec-server.ts";
 import { type ExecStreams, encodeSize, readStatus, type Status, spdyExecProtocols, type TerminalSize } from "./protocol.ts";
 
-/** A command that runs elsewhere. */
 export interface RemoteCommand {
   readonly stdin: { write(data: Uint8Array): Promise<void> | undefined; end(): void } | undefined;
   readonly stdout: AsyncIterable<Uint8Array> | undefined;
   readonly stderr: AsyncIterable<Uint8Array> | undefined;
   resize(size: TerminalSize): void;
-  /** How it ended (exitCode reads it); a failure too where the connection broke off. */
+  /** The command's result: see exitCode. A lost connection is a failure. */
   readonly status: Promise<Status>;
   close(): void;
 }
 
-/** Runs the command that the URL names. Throws UpgradeRefused, or what the socket says. */
+/** Runs the command that the URL names. Throws UpgradeRefused or the socket's error. */
 export async function dialExec(target: DialTarget, streams: ExecStreams): Promise<RemoteCommand> {
-  const carrier = await dialCarrier(target, streams);
-  const { stdin, stdout, stderr, resize, error } = carrier.streams;
+  const connection = await dialExecConnection(target, streams);
+  const { stdin, stdout, stderr, resize, error } = connection.streams;
   return {
     stdin,
     stdout: stdout?.readable,
     stderr: stderr?.readable,
     resize: (size) => void resize?.write(encodeSize(size)),
-    status: readStatus(carrier.protocol, error!.readable),
-    close: carrier.close,
+    status: readStatus(connection.protocol, error!.readable),
+    close: connection.close,
   };
 }
 
-/** The same, with the streams as they are. */
-export async function dialCarrier(target: DialTarget, wanted: ExecStreams): Promise<Carrier> {
+/** Like dialExec, but returns the raw streams. */
+export async function dialExecConnection(target: DialTarget, wanted: ExecStreams): Promise<ExecConnection> {
   const { head, channel } = await dialUpgrade(target, [
     ["Upgrade", "SPDY/3.1"],
     ...spdyExecProtocols.map((name) => ["X-Stream-Protocol-Version", name] as const),

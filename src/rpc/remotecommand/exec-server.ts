@@ -18,7 +18,7 @@ import {
 
 /** Where a command's output goes. */
 export interface Sink {
-  /** Returns a promise where the caller should wait before it writes more. */
+  /** Returns a promise under backpressure. Await it before writing more. */
   write(data: Uint8Array): Promise<void> | undefined;
   end(): void;
 }
@@ -26,42 +26,39 @@ export interface Sink {
 /** A client that runs a command, or attaches to one. */
 export interface ExecSession {
   readonly protocol: string;
-  /** Ends when the client closes its half, or goes. */
+  /** Ends when the client half-closes or disconnects. */
   readonly stdin: AsyncIterable<Uint8Array> | undefined;
   readonly stdout: Sink | undefined;
   readonly stderr: Sink | undefined;
   /** Sizes of the client's terminal; ends with the client. */
   readonly resize: AsyncIterable<TerminalSize> | undefined;
-  /** Aborts when the client goes before finish(). */
+  /** Aborts if the client disconnects before finish(). */
   readonly signal: AbortSignal;
-  /** Tells how it ended (exitStatus, failureStatus) and closes, after all output. */
+  /** Sends the result (see exitStatus and failureStatus) after all output, and closes the connection. */
   finish(status: Status): void;
 }
 
-/** The streams of a command under their names, from whatever carries them. */
-export interface Carrier {
+/** A command's streams by type, over either SPDY or WebSocket. */
+export interface ExecConnection {
   readonly protocol: string;
   readonly streams: Partial<Record<StreamType, ByteStream>>;
-  /** Resolves when the client has gone. */
+  /** Resolves when the peer has disconnected. */
   readonly closed: Promise<void>;
-  /** Ends the connection, after all that was written. */
+  /** Closes the connection after flushing it. */
   close(): void;
 }
 
 export type StreamType = "stdin" | "stdout" | "stderr" | "error" | "resize";
 const channelTypes: readonly StreamType[] = ["stdin", "stdout", "stderr", "error", "resize"];
 
-/**
- * Accepts an upgrade for a command with such streams.
- * @returns undefined when the request could not be accepted and was answered so
- */
+/** Accepts an exec or attach upgrade. Returns undefined if it responded with an error instead. */
 export async function acceptExec(upgrade: Upgrade, streams: ExecStreams): Promise<ExecSession | undefined> {
-  const carrier = await acceptCarrier(upgrade, streams);
-  return carrier && session(carrier);
+  const connection = await acceptExecConnection(upgrade, streams);
+  return connection && session(connection);
 }
 
-/** Accepts an upgrade and gives its streams as they are. */
-export async function acceptCarrier(upgrade: Upgrade, streams: ExecStreams): Promise<Carrier | undefined> {
+/** Like acceptExec, but returns the raw streams. */
+export async function acceptExecConnection(upgrade: Upgrade, streams: ExecStreams): Promise<ExecConnection | undefined> {
   if (!streams.stdin && !streams.stdout && !streams.stderr) {
     refuse(upgrade, 400, "you must specify at least 1 of stdin, stdout, stderr");
     return undefined;
@@ -73,8 +70,8 @@ export async function acceptCarrier(upgrade: Upgrade, streams: ExecStreams): Pro
   return undefined;
 }
 
-function overWebSocket(upgrade: Upgrade, wanted: ExecStreams): Carrier | undefined {
-  // Upstream takes v5 wherever it stands in the client's list.
+function overWebSocket(upgrade: Upgrade, wanted: ExecStreams): ExecConnection | undefined {
+  // Upstream prefers v5, regardless of the client's order.
   const protocol = websocketProtocol(upgrade, [EXEC_V5]) ?? websocketProtocol(upgrade, websocketExecProtocols);
   if (protocol === undefined) {
     refuse(upgrade, 403, `unable to upgrade: the server accepts ${websocketExecProtocols.filter(Boolean).join(", ")}`);
@@ -94,13 +91,13 @@ function overWebSocket(upgrade: Upgrade, wanted: ExecStreams): Carrier | undefin
   return { protocol, streams, closed, close: () => channels.close() };
 }
 
-async function overSpdy(upgrade: Upgrade, wanted: ExecStreams): Promise<Carrier | undefined> {
+async function overSpdy(upgrade: Upgrade, wanted: ExecStreams): Promise<ExecConnection | undefined> {
   const accepted = acceptSpdy(upgrade, spdyExecProtocols);
   if (!accepted) return undefined;
   const { protocol, channel } = accepted;
   const resizes = wanted.tty && /^v[34]\./.test(protocol);
   const missing = new Set(channelTypes.filter((type) => type === "error" || (type === "resize" ? resizes : wanted[type])));
-  const streams: Carrier["streams"] = {};
+  const streams: ExecConnection["streams"] = {};
   const complete = Promise.withResolvers<void>();
   const closed = Promise.withResolvers<void>();
   const connection = new SpdyConnection("server", channel, {
@@ -116,21 +113,21 @@ async function overSpdy(upgrade: Upgrade, wanted: ExecStreams): Promise<Carrier 
       closed.resolve();
     },
   });
-  const late = setTimeout(() => complete.reject(new Error("timed out waiting for client to create streams")), STREAM_TIMEOUT);
+  const timer = setTimeout(() => complete.reject(new Error("timed out waiting for client to create streams")), STREAM_TIMEOUT);
   try {
     await complete.promise;
   } catch {
-    // There is nobody to tell: without its streams the client hears nothing but the end.
+    // Without the streams, the error cannot be reported to the client.
     connection.destroy();
     return undefined;
   } finally {
-    clearTimeout(late);
+    clearTimeout(timer);
   }
   return { protocol, streams, closed: closed.promise, close: () => connection.close() };
 }
 
-/** Reads to the end. A client that breaks off ends it too: the session's signal tells of that. */
-async function* toEnd<T>(readable: AsyncIterable<T>): AsyncGenerator<T> {
+/** Treats a reset as EOF. The session's signal reports the disconnect. */
+async function* ignoringErrors<T>(readable: AsyncIterable<T>): AsyncGenerator<T> {
   const iterator = readable[Symbol.asyncIterator]();
   const next = () => iterator.next().catch((): IteratorResult<T> => ({ value: undefined, done: true }));
   try {
@@ -140,19 +137,19 @@ async function* toEnd<T>(readable: AsyncIterable<T>): AsyncGenerator<T> {
   }
 }
 
-function session({ protocol, streams, closed, close }: Carrier): ExecSession {
-  const gone = new AbortController();
+function session({ protocol, streams, closed, close }: ExecConnection): ExecSession {
+  const disconnected = new AbortController();
   let finished = false;
   closed.then(() => {
-    if (!finished) gone.abort(new Error("the client has gone"));
+    if (!finished) disconnected.abort(new Error("the client has gone"));
   });
   return {
     protocol,
-    stdin: streams.stdin && toEnd(streams.stdin.readable),
+    stdin: streams.stdin && ignoringErrors(streams.stdin.readable),
     stdout: streams.stdout,
     stderr: streams.stderr,
-    resize: streams.resize && toEnd(terminalSizes(streams.resize.readable)),
-    signal: gone.signal,
+    resize: streams.resize && ignoringErrors(terminalSizes(streams.resize.readable)),
+    signal: disconnected.signal,
     finish(status) {
       if (finished) return;
       finished = true;

@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import type { ByteChannel, ChannelEvents } from "../model/bytes.ts";
 
-/** Milliseconds that the peer has to close its half once ours is. */
+/** Milliseconds to wait for the peer to close after our half-close. */
 const LINGER = 10_000;
 
 /** A socket of node:net, node:tls or an 'upgrade' event as a channel. */
@@ -9,7 +9,7 @@ export class NodeChannel implements ByteChannel {
   readonly #socket: Duplex;
   #head: Uint8Array | undefined;
 
-  /** @param head bytes that were read together with the head of the request or answer */
+  /** @param head bytes that were read past the HTTP head */
   constructor(socket: Duplex, head?: Uint8Array) {
     this.#socket = socket;
     this.#head = head && head.length > 0 ? head : undefined;
@@ -31,7 +31,7 @@ export class NodeChannel implements ByteChannel {
       close();
     });
     socket.on("close", () => close());
-    // It may have been paused while its head was read.
+    // The socket may have been paused after its HTTP head was read.
     socket.resume();
     const head = this.#head;
     this.#head = undefined;

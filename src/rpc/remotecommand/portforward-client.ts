@@ -13,11 +13,11 @@ export interface PortForward {
 }
 
 export interface ForwardedConnection extends ByteStream {
-  /** What the server says went wrong, once its part has ended; "" if nothing did. */
+  /** The text of the error stream once it ends; "" if there was no error. */
   readonly error: Promise<string>;
 }
 
-/** Throws UpgradeRefused, or what the socket says. */
+/** Throws UpgradeRefused or the socket's error. */
 export async function dialPortForward(target: DialTarget): Promise<PortForward> {
   const { channel } = await dialUpgrade(target, [
     ["Upgrade", "SPDY/3.1"],

@@ -1,5 +1,4 @@
-// The server's side of port-forward: SPDY with a pair of streams a connection,
-// SPDY tunneled through a WebSocket, or numbered channels of a WebSocket.
+// The server side of port-forward: SPDY with a stream pair per connection, SPDY tunneled through a WebSocket, or WebSocket channels.
 
 import type { ByteChannel, ByteStream } from "../model/bytes.ts";
 import { SpdyConnection, type SpdyStream } from "../spdy/connection.ts";
@@ -7,13 +6,10 @@ import { acceptSpdy, acceptWebSocket, kindOf, queryOf, refuse, type Upgrade, web
 import { WebSocketChannels } from "./channels.ts";
 import { PORT_FORWARD_PROTOCOL, PORT_FORWARD_TUNNEL, portForwardChannels, STREAM_TIMEOUT } from "./protocol.ts";
 
-/**
- * Carries one connection to a port of the pod, until both halves have ended.
- * What it throws is told to the client.
- */
+/** Forwards one connection to a pod's port until both directions end. A thrown error is reported to the client. */
 export type PortHandler = (port: number, stream: ByteStream) => Promise<void>;
 
-/** Accepts an upgrade and forwards until the client goes; returns at once where it answered with an error. */
+/** Accepts an upgrade and forwards until the client disconnects. Returns immediately if it responds with an error. */
 export async function acceptPortForward(upgrade: Upgrade, handle: PortHandler): Promise<void> {
   const kind = kindOf(upgrade);
   if (kind === "spdy") {
@@ -66,7 +62,7 @@ function servePairs(channel: ByteChannel, handle: PortHandler): Promise<void> {
   new SpdyConnection("server", channel, {
     stream(stream) {
       const { streamtype: type, port } = stream.headers;
-      // Clients from before the header open error and data streams one after the other.
+      // Clients that predate the requestID header open the error and data streams consecutively.
       const id = stream.headers.requestid ?? String(type === "data" ? stream.id - 2 : stream.id);
       const pair = pairs.get(id) ?? {
         timer: setTimeout(() => {
@@ -92,8 +88,8 @@ function servePairs(channel: ByteChannel, handle: PortHandler): Promise<void> {
   return promise;
 }
 
-/** A channel has no halves: once the pod has ended its connection, the client's part is over too. */
-const undivided = (stream: ByteStream): ByteStream => ({
+/** Channels have no half-close, so the client's input ends when the pod closes its connection. */
+const withoutHalfClose = (stream: ByteStream): ByteStream => ({
   readable: stream.readable,
   write: (data) => stream.write(data),
   end() {
@@ -106,7 +102,7 @@ const undivided = (stream: ByteStream): ByteStream => ({
 /** Channels 2i and 2i + 1 are data and errors of the i-th port; the first message of each names the port. */
 function serveChannels(upgrade: Upgrade, protocol: string, handle: PortHandler): Promise<void> | undefined {
   const query = queryOf(upgrade);
-  // Clients name them "ports", and upstream's apiserver "port" towards a kubelet.
+  // Clients send "ports". Upstream's API server sends "port" to the kubelet.
   const ports = [...query.getAll("ports"), ...query.getAll("port")].flatMap((list) => list.split(",")).map(Number);
   if (ports.length === 0 || ports.length > 100 || !ports.every(validPort)) {
     refuse(upgrade, 400, 'query parameter "ports" is required, each a number from 1 to 65535');
@@ -127,7 +123,7 @@ function serveChannels(upgrade: Upgrade, protocol: string, handle: PortHandler):
     channels.ignoreInput(2 * i + 1);
     data.write(name);
     error.write(name);
-    return report(handle(port, undivided(data)), port, error);
+    return report(handle(port, withoutHalfClose(data)), port, error);
   });
   Promise.all(forwards).then(() => channels.close());
   return promise;

@@ -50,7 +50,7 @@ export function execStreams(query: URLSearchParams): ExecStreams {
 
 export const success: Status = { metadata: {}, status: "Success" };
 
-/** What the error channel says of a command that ended with another code than 0. */
+/** The status for a command's exit code. */
 export function exitStatus(code: number): Status {
   if (code === 0) return success;
   return {
@@ -73,14 +73,14 @@ export function failureStatus(message: string): Status {
   };
 }
 
-/** The exit code in a status; undefined where it says that the command did not run to its end. */
+/** Returns the exit code in a status, or undefined if the command did not run to completion. */
 export function exitCode(status: Status): number | undefined {
   if (status.status === "Success") return 0;
   const cause = status.reason === "NonZeroExitCode" ? status.details?.causes?.find((c) => c.reason === "ExitCode") : undefined;
   return cause ? Number(cause.message) : undefined;
 }
 
-/** What goes over the error stream: JSON since v4, before it the message of a failure alone. */
+/** Encodes a status for the error stream: JSON since v4, and only a failure's message before that. */
 export function encodeStatus(protocol: string, status: Status): Uint8Array {
   const json = /^v[45]\./.test(protocol);
   return new TextEncoder().encode(json ? JSON.stringify(status) : status.status === "Success" ? "" : (status.message ?? "failed"));
@@ -88,7 +88,7 @@ export function encodeStatus(protocol: string, status: Status): Uint8Array {
 
 function decodeStatus(protocol: string, text: string): Status {
   const json = /^v[45]\./.test(protocol);
-  // Since v4 a success is told too, so that silence means that the other side has gone.
+  // Since v4, success is reported too, so an empty stream means that the peer disconnected.
   if (text === "") return json ? failureStatus("the connection ended before the command did") : success;
   if (!json) return failureStatus(text);
   try {
@@ -98,7 +98,7 @@ function decodeStatus(protocol: string, text: string): Status {
   }
 }
 
-/** How a command ended, from its error stream; a failure too where the connection broke off. */
+/** Reads a command's result from its error stream. A lost connection is a failure. */
 export async function readStatus(protocol: string, errors: AsyncIterable<Uint8Array>): Promise<Status> {
   const decoder = new TextDecoder();
   let text = "";
@@ -110,7 +110,7 @@ export async function readStatus(protocol: string, errors: AsyncIterable<Uint8Ar
   return decodeStatus(protocol, text);
 }
 
-/** Sizes as the resize stream gives them, one JSON object after the other, however cut. */
+/** Parses the resize stream's concatenated JSON objects, regardless of chunk boundaries. */
 export async function* terminalSizes(readable: AsyncIterable<Uint8Array>): AsyncGenerator<TerminalSize> {
   const decoder = new TextDecoder();
   let text = "";

@@ -1,11 +1,10 @@
-// Joins an upgrade on one side to one that is dialled on the other: the
-// apiserver to a kubelet, a kubelet to a runtime's streaming server.
+// Proxies upgraded connections: from the API server to a kubelet, and from a kubelet to a runtime's streaming server.
 import { spoken } from "../../api/status.ts";
 import { waitAtMost } from "../../platform/wait.ts";
 import { type ByteChannel, type ByteStream, copy } from "../model/bytes.ts";
 import { acceptWebSocket, kindOf, queryOf, refuse, spdyProtocols, type Upgrade, websocketProtocol } from "./accept.ts";
 import { type DialTarget, dialUpgrade, UpgradeRefused } from "./dial.ts";
-import type { Carrier } from "./exec-server.ts";
+import type { ExecConnection } from "./exec-server.ts";
 import { NodeChannel } from "./node.ts";
 import {
   type ExecStreams,
@@ -20,40 +19,39 @@ import {
 } from "./protocol.ts";
 
 /**
- * Proxies exec and attach until either side ends. SPDY is copied as it is;
- * a WebSocket is translated to SPDY, as the runtime may know nothing else.
- * A refusal of the target is passed on to the client; where it can't be
- * reached, the answer is a Status with code 500, as upstream gives it.
+ * Proxies exec and attach until either side closes. SPDY is copied unchanged. A WebSocket is translated to SPDY, which
+ * may be all that the runtime supports. The target's error response is passed on. If it is unreachable, the client gets
+ * a 500 Status, as upstream.
  */
 export async function proxyExec(upgrade: Upgrade, target: DialTarget, streams: ExecStreams = execStreams(queryOf(upgrade))): Promise<void> {
   if (kindOf(upgrade) !== "websocket") return proxySpdy(upgrade, target);
-  const { dialCarrier } = await import("./exec-client.ts");
-  const far = await dialled(upgrade, target, () => dialCarrier(target, streams));
-  if (!far) return;
-  const { acceptCarrier } = await import("./exec-server.ts");
-  const near = await acceptCarrier(upgrade, streams);
-  if (!near) return far.close();
+  const { dialExecConnection } = await import("./exec-client.ts");
+  const backend = await dialOrRefuse(upgrade, target, () => dialExecConnection(target, streams));
+  if (!backend) return;
+  const { acceptExecConnection } = await import("./exec-server.ts");
+  const client = await acceptExecConnection(upgrade, streams);
+  if (!client) return backend.close();
   const pump = (from: ByteStream | undefined, to: ByteStream | undefined) =>
-    // Where one side breaks off, `closed` of that side ends the other.
+    // If one side aborts, its `closed` promise ends the other.
     from && to ? copy(from.readable, to).catch(() => to.end()) : Promise.resolve();
-  const input = pump(near.streams.stdin, far.streams.stdin);
-  pump(near.streams.resize, far.streams.resize);
-  const output = (["stdout", "stderr"] as const).map((type) => pump(far.streams[type], near.streams[type]));
+  const input = pump(client.streams.stdin, backend.streams.stdin);
+  pump(client.streams.resize, backend.streams.resize);
+  const output = (["stdout", "stderr"] as const).map((type) => pump(backend.streams[type], client.streams[type]));
   // Clients stop reading at the status, so it must follow all output.
-  const finished = Promise.all([readStatus(far.protocol, far.streams.error!.readable), ...output]).then(([status]) =>
-    sendStatus(near, status),
+  const finished = Promise.all([readStatus(backend.protocol, backend.streams.error!.readable), ...output]).then(([status]) =>
+    sendStatus(client, status),
   );
   // What the client sent before it closed is still copied, but the pod may never read it.
-  await Promise.race([finished, near.closed.then(() => waitAtMost(input, STREAM_TIMEOUT))]);
-  near.close();
-  far.close();
+  await Promise.race([finished, client.closed.then(() => waitAtMost(input, STREAM_TIMEOUT))]);
+  client.close();
+  backend.close();
 }
 
-/** Tells the client how the command ended, in the form of the protocol that it speaks. */
-async function sendStatus(near: Carrier, status: Status): Promise<void> {
-  const told = encodeStatus(near.protocol, status);
-  if (told.length > 0) await near.streams.error!.write(told);
-  near.streams.error!.end();
+/** Sends the command's result in the client's protocol version. */
+async function sendStatus(client: ExecConnection, status: Status): Promise<void> {
+  const encoded = encodeStatus(client.protocol, status);
+  if (encoded.length > 0) await client.streams.error!.write(encoded);
+  client.streams.error!.end();
 }
 
 /** Proxies port-forward until either side ends. */
@@ -61,31 +59,31 @@ export async function proxyPortForward(upgrade: Upgrade, target: DialTarget): Pr
   if (kindOf(upgrade) !== "websocket") return proxySpdy(upgrade, target);
   const protocol = websocketProtocol(upgrade, [PORT_FORWARD_TUNNEL, ...portForwardChannels]);
   if (protocol !== PORT_FORWARD_TUNNEL) return proxyChannels(upgrade, target);
-  const far = await dialled(upgrade, target, () => dialUpgrade(target, spdyHeaders([PORT_FORWARD_PROTOCOL])));
-  if (!far) return;
+  const backend = await dialOrRefuse(upgrade, target, () => dialUpgrade(target, spdyHeaders([PORT_FORWARD_PROTOCOL])));
+  if (!backend) return;
   const socket = acceptWebSocket(upgrade, protocol);
-  if (!socket) return far.channel.destroy();
+  if (!socket) return backend.channel.destroy();
   const { TunnelChannel } = await import("./tunnel.ts");
-  await join(new TunnelChannel(socket), far.channel);
+  await join(new TunnelChannel(socket), backend.channel);
 }
 
 async function proxyChannels(upgrade: Upgrade, target: DialTarget): Promise<void> {
   const { dialPortForward } = await import("./portforward-client.ts");
-  const far = await dialled(upgrade, target, () => dialPortForward(target));
-  if (!far) return;
+  const backend = await dialOrRefuse(upgrade, target, () => dialPortForward(target));
+  if (!backend) return;
   const { acceptPortForward } = await import("./portforward-server.ts");
   const inputs: Promise<void>[] = [];
   await acceptPortForward(upgrade, async (port, stream) => {
-    const connecting = far.connect(port);
+    const connecting = backend.connect(port);
     const input = connecting.then((connection) => copy(stream.readable, connection));
     inputs.push(input);
     await Promise.all([input, connecting.then((connection) => copy(connection.readable, stream))]);
     const error = await (await connecting).error;
-    // Whoever told it has put the same words before it.
+    // Strip the prefix that the backend added, because our server adds it again.
     if (error) throw new Error(error.replace(`error forwarding port ${port}: `, ""));
   });
   await waitAtMost(Promise.allSettled(inputs), STREAM_TIMEOUT);
-  far.close();
+  backend.close();
 }
 
 const spdyHeaders = (protocols: readonly string[]) => [
@@ -95,15 +93,15 @@ const spdyHeaders = (protocols: readonly string[]) => [
 
 async function proxySpdy(upgrade: Upgrade, target: DialTarget): Promise<void> {
   if (kindOf(upgrade) === "none") return refuse(upgrade, 400, "Upgrade request required");
-  const far = await dialled(upgrade, target, () => dialUpgrade(target, spdyHeaders(spdyProtocols(upgrade))));
-  if (!far) return;
-  upgrade.socket.write(far.head.raw);
-  await join(new NodeChannel(upgrade.socket, upgrade.head), far.channel);
+  const backend = await dialOrRefuse(upgrade, target, () => dialUpgrade(target, spdyHeaders(spdyProtocols(upgrade))));
+  if (!backend) return;
+  upgrade.socket.write(backend.head.raw);
+  await join(new NodeChannel(upgrade.socket, upgrade.head), backend.channel);
 }
 
-/** Dials, or answers the client with why not. */
-async function dialled<T>(upgrade: Upgrade, target: DialTarget, dial: () => Promise<T>): Promise<T | undefined> {
-  // A client that goes while the target is dialled must not leave an error nobody hears.
+/** Dials the target. On failure, it sends the client an error response and returns undefined. */
+async function dialOrRefuse<T>(upgrade: Upgrade, target: DialTarget, dial: () => Promise<T>): Promise<T | undefined> {
+  // Prevents an unhandled error if the client disconnects during the dial.
   upgrade.socket.on("error", () => upgrade.socket.destroy());
   try {
     return await dial();

@@ -30,7 +30,7 @@ const text = async (readable: AsyncIterable<Uint8Array>) => {
   return Buffer.concat(chunks).toString();
 };
 
-/** "Commands", by the name in the query. */
+/** Fake commands, by their name in the query. */
 const commands: Record<string, (session: ExecSession, ...args: string[]) => Promise<void>> = {
   async exit(session, code = "0") {
     await session.stdout?.write(bytes("to stdout\n"));
@@ -66,23 +66,23 @@ const commands: Record<string, (session: ExecSession, ...args: string[]) => Prom
   async hang(session) {
     await session.stdout!.write(bytes("hanging\n"));
     await new Promise((resolve) => session.signal.addEventListener("abort", resolve));
-    gone?.();
+    onDisconnect?.();
   },
 };
 /** How many bytes `count` or port 83 got. */
 let received = Promise.withResolvers<number>();
-let gone: (() => void) | undefined;
+let onDisconnect: (() => void) | undefined;
 
 async function serve(upgrade: Upgrade, url: URL): Promise<void> {
   if (url.pathname.endsWith("/portforward")) return acceptPortForward(upgrade, forward);
   const session = await acceptExec(upgrade, execStreams(url.searchParams));
   const [name = "exit", ...args] = url.searchParams.getAll("command");
-  // As a kubelet that ends does to whoever is connected.
+  // Simulates a kubelet that exits during the session.
   if (name === "lost") upgrade.socket.end();
   else if (session) await commands[name]!(session, ...args);
 }
 
-/** Port 81 is closed, 82 greets and hangs up, 83 counts, and any other goes to a server that turns a line round. */
+/** Port 81 is closed, 82 sends a greeting and closes, 83 counts bytes, and any other reverses a line. */
 async function forward(port: number, stream: ByteStream): Promise<void> {
   if (port === 81) throw new Error("connection refused");
   if (port === 83) return received.resolve((await text(stream.readable)).length);
@@ -102,8 +102,8 @@ let proxied: TestApiserver;
 beforeAll(async () => {
   direct = await testApiserver((upgrade, url) => void serve(upgrade, url));
   proxied = await testApiserver((upgrade, url) => {
-    const away = url.searchParams.getAll("command")[0] === "away";
-    const target = { url: (away ? "https://127.0.0.1:1" : direct.url) + url.pathname + url.search, tls: { ca: direct.cert } };
+    const unreachable = url.searchParams.getAll("command")[0] === "away";
+    const target = { url: (unreachable ? "https://127.0.0.1:1" : direct.url) + url.pathname + url.search, tls: { ca: direct.cert } };
     void (url.pathname.endsWith("/portforward") ? proxyPortForward(upgrade, target) : proxyExec(upgrade, target));
   });
 });
@@ -114,12 +114,12 @@ afterAll(async () => {
 
 const kubectl = Bun.which("kubectl");
 
-for (const carrier of ["WebSocket", "SPDY"]) {
-  for (const way of ["directly", "through the proxy"]) {
-    describe.skipIf(lacks("kubectl"))(`kubectl over ${carrier}, ${way}`, () => {
-      const websockets = String(carrier === "WebSocket");
+for (const transport of ["WebSocket", "SPDY"]) {
+  for (const route of ["directly", "through the proxy"]) {
+    describe.skipIf(lacks("kubectl"))(`kubectl over ${transport}, ${route}`, () => {
+      const websockets = String(transport === "WebSocket");
       const spawn = (stdin: Blob | null, args: string[]) => {
-        const { url } = way === "directly" ? direct : proxied;
+        const { url } = route === "directly" ? direct : proxied;
         const env = {
           ...process.env,
           KUBECONFIG: "/dev/null",
@@ -143,8 +143,8 @@ for (const carrier of ["WebSocket", "SPDY"]) {
         expect(await run(null, "exec", "p", "--", "exit")).toEqual({ out: "to stdout\n", err: "to stderr\n", code: 0 });
         const failed = await run(null, "exec", "p", "--", "exit", "42");
         expect(failed).toEqual({ out: "to stdout\n", err: "to stderr\ncommand terminated with exit code 42\n", code: 42 });
-        expect((carrier === "SPDY" ? direct : way === "directly" ? direct : proxied).upgrades.at(-1)).toBe(
-          carrier === "SPDY" ? "SPDY/3.1" : "websocket",
+        expect((transport === "SPDY" ? direct : route === "directly" ? direct : proxied).upgrades.at(-1)).toBe(
+          transport === "SPDY" ? "SPDY/3.1" : "websocket",
         );
       });
 
@@ -154,7 +154,7 @@ for (const carrier of ["WebSocket", "SPDY"]) {
         expect([out === input, code]).toEqual([true, 0]);
       });
 
-      test("a lot of output comes whole", async () => {
+      test("large output arrives complete", async () => {
         expect((await run(null, "exec", "p", "--", "big", "10000000")).out.length).toBe(10_000_000);
       });
 
@@ -167,33 +167,33 @@ for (const carrier of ["WebSocket", "SPDY"]) {
         expect([err, code]).toEqual([expect.stringContaining("the runtime is on fire"), 1]);
       });
 
-      test("a client that goes is noticed", async () => {
-        const left = new Promise<void>((resolve) => (gone = resolve));
+      test("a client's disconnect is detected", async () => {
+        const left = new Promise<void>((resolve) => (onDisconnect = resolve));
         const child = spawn(null, ["exec", "p", "--", "hang"]);
         await child.stdout.getReader().read();
         child.kill("SIGKILL");
         await Promise.all([child.exited, left]);
       });
 
-      test("port-forward carries connections, and tells of ports that are closed", async () => {
+      test("port-forward carries connections, and reports closed ports", async () => {
         const child = spawn(null, ["port-forward", "p", ":80", ":81"]);
         try {
           const reader = child.stdout.getReader();
           let lines = "";
           while (!/-> 81\n/.test(lines)) lines += new TextDecoder().decode((await reader.read()).value);
           const local = (port: number) => Number(new RegExp(`127.0.0.1:(\\d+) -> ${port}`).exec(lines)![1]);
-          const ask = async (port: number, line: string) => {
+          const roundTrip = async (port: number, line: string) => {
             const socket = connect({ host: "127.0.0.1", port: local(port), allowHalfOpen: true });
             socket.on("error", () => {});
             socket.end(line);
             return text(socket);
           };
-          expect(await Promise.all(["abc", "defg", "x".repeat(100_000)].map((line) => ask(80, line)))).toEqual([
+          expect(await Promise.all(["abc", "defg", "x".repeat(100_000)].map((line) => roundTrip(80, line)))).toEqual([
             "80 cba",
             "80 gfed",
             `80 ${"x".repeat(100_000)}`,
           ]);
-          expect(await ask(81, "abc").catch(() => "")).toBe("");
+          expect(await roundTrip(81, "abc").catch(() => "")).toBe("");
           child.kill("SIGINT");
           expect(await new Response(child.stderr).text()).toContain("connection refused");
         } finally {
@@ -202,15 +202,15 @@ for (const carrier of ["WebSocket", "SPDY"]) {
         }
       });
 
-      // Over SPDY kubectl takes any end for a success.
-      if (carrier === "WebSocket")
-        test("a command whose end nobody tells has failed", async () => {
+      // Over SPDY, kubectl treats any close as success.
+      if (transport === "WebSocket")
+        test("a command that ends without a status has failed", async () => {
           const { err, code } = await run(null, "exec", "p", "--", "lost");
           expect([err, code]).toEqual([expect.stringMatching(/the SPDY connection is closed|unexpected EOF/), 1]);
         });
 
-      if (way === "through the proxy") {
-        test("a kubelet that is away is an error that names it", async () => {
+      if (route === "through the proxy") {
+        test("an unreachable kubelet is named in the error", async () => {
           const { err, code } = await run(null, "exec", "p", "--", "away");
           expect([err, code]).toEqual([expect.stringContaining("error dialing backend: 127.0.0.1:1"), 1]);
         });
@@ -245,7 +245,7 @@ describe("our client", () => {
     expect([exitCode(status), status.message]).toEqual([undefined, "Internal error occurred: the runtime is on fire"]);
   });
 
-  test("takes an end that nobody tells for a failure", async () => {
+  test("treats a close without a status as a failure", async () => {
     const command = await dialExec(target("command=lost&stdout=true"), { stdin: false, stdout: true, stderr: false, tty: false });
     expect(await command.status).toMatchObject({ status: "Failure" });
   });
@@ -264,7 +264,7 @@ describe("our client", () => {
     await session.closed;
   });
 
-  test("gets the refusal of a server, and of one that is none", async () => {
+  test("reports an error response, and a failure to connect", async () => {
     const streams = { stdin: false, stdout: false, stderr: false, tty: false };
     const refused = await dialExec(target("command=exit"), streams).catch((error) => error);
     expect(refused).toBeInstanceOf(UpgradeRefused);
@@ -278,10 +278,10 @@ describe("our client", () => {
 });
 
 test.each(["ports", "port"])(
-  "a port-forward over numbered channels (?%s=) ends with the pod's connection, and tells of a closed port",
+  "a port-forward over numbered channels (?%s=) ends with the pod's connection, and reports a closed port",
   async (name) => {
     for (const { url, cert } of [direct, proxied]) {
-      const heard = async (port: number) => {
+      const readChannels = async (port: number) => {
         const at = `${url.replace("https", "wss")}/api/v1/namespaces/default/pods/p/portforward?${name}=${port}`;
         const socket = new WebSocket(at, { protocols: ["v4.channel.k8s.io"], tls: { ca: cert } } as unknown as string[]);
         socket.binaryType = "arraybuffer";
@@ -295,8 +295,8 @@ test.each(["ports", "port"])(
         });
         return channels;
       };
-      expect(await heard(82)).toEqual(["R\0bye", "R\0"]);
-      const [data, error] = await heard(81);
+      expect(await readChannels(82)).toEqual(["R\0bye", "R\0"]);
+      const [data, error] = await readChannels(81);
       expect([data, error]).toEqual(["Q\0", expect.stringMatching(/^Q\0error forwarding port 81: .*connection refused$/)]);
     }
   },
@@ -320,9 +320,9 @@ test("@kubernetes/client-node runs a command over its v4 or v5 channels", async 
   expect(await text(out)).toBe("to stdout\n");
 });
 
-test.each(["directly", "through the proxy"])("the oldest protocol tells of failures alone, as text, %s", async (way) => {
-  const { url } = way === "directly" ? direct : proxied;
-  const said = async (code: number) => {
+test.each(["directly", "through the proxy"])("the oldest protocol reports only failures, as text, %s", async (route) => {
+  const { url } = route === "directly" ? direct : proxied;
+  const messagesFor = async (code: number) => {
     const query = `command=exit&command=${code}&stdout=1&stderr=1`;
     const socket = new WebSocket(`${url.replace("https", "wss")}/api/v1/namespaces/default/pods/p/exec?${query}`, {
       protocols: ["channel.k8s.io"],
@@ -337,8 +337,8 @@ test.each(["directly", "through the proxy"])("the oldest protocol tells of failu
     await new Promise((resolve) => socket.addEventListener("close", resolve));
     return channels.slice(1);
   };
-  expect(await said(0)).toEqual(["to stdout\n", "to stderr\n", ""]);
-  expect(await said(3)).toEqual([
+  expect(await messagesFor(0)).toEqual(["to stdout\n", "to stderr\n", ""]);
+  expect(await messagesFor(3)).toEqual([
     "to stdout\n",
     "to stderr\n",
     "command terminated with non-zero exit code: command terminated with exit code 3",
@@ -399,7 +399,7 @@ describe("a WebSocket through the proxy", () => {
   });
 });
 
-test("copy ends what it writes to when the source ends", async () => {
+test("copy ends its destination when the source ends", async () => {
   const written: Uint8Array[] = [];
   let ended = false;
   const to = {

@@ -1,7 +1,5 @@
-// SPDY/3.1 as Kubernetes speaks it: github.com/moby/spdystream is the other
-// end nearly everywhere. It knows no flow control, and takes a SETTINGS or
-// WINDOW_UPDATE frame for an error, so none is sent; a reader that is slow
-// holds up the whole connection instead.
+// SPDY/3.1 as Kubernetes uses it. The peer is nearly always github.com/moby/spdystream, which has no flow control and
+// treats SETTINGS and WINDOW_UPDATE as errors. So neither is sent, and a slow reader blocks the whole connection.
 
 import type { ByteChannel, ByteStream } from "../model/bytes.ts";
 import { MessageQueue } from "../model/queue.ts";
@@ -13,7 +11,7 @@ const FIN = 1;
 /** Status of RST_STREAM (section 2.6.3). */
 export const RstStatus = { PROTOCOL_ERROR: 1, INVALID_STREAM: 2, REFUSED_STREAM: 3, CANCEL: 5, INTERNAL_ERROR: 6 } as const;
 
-/** Received and not read: over the first the socket is paused, under the second it goes on. */
+/** The socket is paused above HIGH_WATER unread bytes, and resumed below LOW_WATER. */
 const HIGH_WATER = 256 * 1024;
 const LOW_WATER = 64 * 1024;
 const MAX_CONTROL_FRAME = 64 * 1024;
@@ -27,9 +25,9 @@ export class SpdyError extends Error {
 export class SpdyStream implements ByteStream {
   readonly id: number;
   readonly headers: SpdyHeaders;
-  /** What the other side sends; ends with its FIN or its cancel, throws where it breaks off otherwise. */
+  /** The peer's data. It ends on FIN or CANCEL, and throws on any other abort. */
   readonly readable: MessageQueue<Uint8Array>;
-  /** Settles when the other side has accepted the stream; of a stream of its own at once. */
+  /** Resolves on SYN_REPLY: the peer's for a stream that we opened, otherwise our own. */
   readonly accepted: Promise<void>;
   /** @internal */
   readonly settle: { resolve(): void; reject(error: Error): void };
@@ -87,7 +85,7 @@ export class SpdyConnection {
   #nextId: number;
   readonly #client: boolean;
   #partial: Uint8Array | undefined;
-  #have = 0;
+  #partialLength = 0;
   #buffered = 0;
   #paused = false;
   #closed = false;
@@ -110,7 +108,7 @@ export class SpdyConnection {
     return this.#closed;
   }
 
-  /** Opens a stream. Wait for its `accepted` before what needs an answer. */
+  /** Opens a stream. Await its `accepted` before expecting a response. */
   open(headers: SpdyHeaders): SpdyStream {
     if (this.#closed || this.#goingAway) throw new SpdyError("the SPDY connection is closed");
     const stream = new SpdyStream(this, this.#nextId, headers, false);
@@ -124,7 +122,7 @@ export class SpdyConnection {
     return stream;
   }
 
-  /** Ends the connection after all that was written. */
+  /** Closes the connection after flushing it. */
   close(): void {
     if (this.#closed) return;
     const frame = control(Type.GOAWAY, 0, 8);
@@ -152,7 +150,7 @@ export class SpdyConnection {
   /** @internal */
   writeData(stream: SpdyStream, data: Uint8Array, fin: boolean): Promise<void> | undefined {
     if (this.#closed) return undefined;
-    let room = true;
+    let writable = true;
     let at = 0;
     do {
       const part = data.subarray(at, at + MAX_DATA_FRAME);
@@ -162,13 +160,13 @@ export class SpdyConnection {
       put32(frame, 4, part.length);
       if (fin) frame[4] = FIN;
       frame.set(part, 8);
-      room = this.#channel.write(frame);
+      writable = this.#channel.write(frame);
     } while (at < data.length);
     if (fin) {
       stream.localEnded = true;
       this.#forgetIfDone(stream);
     }
-    return room ? undefined : this.#whenDrained();
+    return writable ? undefined : this.#whenDrained();
   }
 
   /** @internal */
@@ -209,11 +207,11 @@ export class SpdyConnection {
     if (this.#closed) return;
     this.#closed = true;
     this.#drained();
-    const why = error ?? new SpdyError("the SPDY connection is closed");
+    const reason = error ?? new SpdyError("the SPDY connection is closed");
     for (const stream of this.#streams.values()) {
       stream.localEnded = true;
-      stream.settle.reject(why);
-      stream.readable.end(why);
+      stream.settle.reject(reason);
+      stream.readable.end(reason);
     }
     this.#streams.clear();
     this.#events.closed?.(error);
@@ -233,9 +231,9 @@ export class SpdyConnection {
   #parse(chunk: Uint8Array): void {
     let rest = chunk;
     if (this.#partial) {
-      rest = new Uint8Array(this.#have + chunk.length);
-      rest.set(this.#partial.subarray(0, this.#have));
-      rest.set(chunk, this.#have);
+      rest = new Uint8Array(this.#partialLength + chunk.length);
+      rest.set(this.#partial.subarray(0, this.#partialLength));
+      rest.set(chunk, this.#partialLength);
       this.#partial = undefined;
     }
     let at = 0;
@@ -246,14 +244,14 @@ export class SpdyConnection {
     }
     if (at < rest.length && !this.#closed) {
       this.#partial = rest.slice(at);
-      this.#have = this.#partial.length;
+      this.#partialLength = this.#partial.length;
     }
   }
 
-  /** What is left of a data frame whose beginning has been passed on. */
+  /** The remainder of a partly received data frame. */
   #inData: { id: number; left: number; fin: boolean } | undefined;
 
-  /** Returns how many bytes it used, 0 for "not enough". */
+  /** Returns the number of bytes consumed, or 0 if more are needed. */
   #frame(b: Uint8Array, at: number): number {
     const available = b.length - at;
     if (this.#inData) {
@@ -304,13 +302,13 @@ export class SpdyConnection {
   }
 
   #control(type: number, flags: number, b: Uint8Array): void {
-    const need = leastBytes[type];
+    const need = minLengths[type];
     if (need === undefined) return;
     if (b.length < need) throw new SpdyError(`a frame of type ${type} with ${b.length} bytes`);
     const id = get32(b, 0) & 0x7fffffff;
     switch (type) {
       case Type.SYN_STREAM: {
-        // The headers are read whatever becomes of the stream: their compression is the connection's.
+        // Decode even if the stream is refused, because the compression state belongs to the connection.
         const headers = this.#reader.decode(b.subarray(10));
         if (this.#client === (id % 2 === 1) || id === 0) throw new SpdyError(`SYN_STREAM of stream ${id}`);
         if (!this.#events.stream || this.#streams.has(id) || this.#streams.size >= MAX_STREAMS) {
@@ -341,11 +339,11 @@ export class SpdyConnection {
         const error = new SpdyError(`the peer reset the stream with status ${status}`);
         stream.localEnded = stream.remoteEnded = true;
         stream.settle.reject(error);
-        // Go's servers cancel what is left when they are done, and its readers take that for the end.
+        // Go servers cancel the remaining streams when they finish, and Go readers treat that as EOF.
         return stream.readable.end(status === RstStatus.CANCEL ? undefined : error);
       }
       case Type.PING:
-        // One of ours has another parity (section 2.6.5).
+        // Echo only the peer's pings, which differ from ours in parity (section 2.6.5).
         if (this.#client === (id % 2 === 0)) {
           const frame = control(Type.PING, 0, 4);
           frame.set(b.subarray(0, 4), 8);
@@ -359,8 +357,8 @@ export class SpdyConnection {
   }
 }
 
-/** Fewest bytes of a control frame; types that are not here are ignored. */
-const leastBytes: Record<number, number> = {
+/** The minimum length of each control frame. Other types are ignored. */
+const minLengths: Record<number, number> = {
   [Type.SYN_STREAM]: 10,
   [Type.SYN_REPLY]: 4,
   [Type.RST_STREAM]: 8,
@@ -369,7 +367,7 @@ const leastBytes: Record<number, number> = {
   [Type.HEADERS]: 4,
 };
 
-/** A control frame with room for `length` bytes behind its header. */
+/** Allocates a control frame with a payload of `length` bytes. */
 function control(type: number, flags: number, length: number): Uint8Array {
   const frame = new Uint8Array(8 + length);
   put32(frame, 0, (0x80030000 | type) >>> 0);

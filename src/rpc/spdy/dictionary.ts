@@ -13,7 +13,7 @@ const TAIL =
   "Sat, Sun, GMTchunked,text/html,image/png,image/jpg,image/gif,application/xml,application/xhtml+xml,text/plain,text/javascript," +
   "publicprivatemax-age=gzip,deflate,sdchcharset=utf-8charset=iso-8859-1,utf-,*,enq=0.";
 
-/** What header blocks are compressed against (SPDY/3, section 2.6.10.1). */
+/** The zlib dictionary for header blocks (SPDY/3, section 2.6.10.1). */
 export function spdyDictionary(): Uint8Array {
   const words = WORDS.split(" ").map((word) => `\0\0\0${String.fromCharCode(word.length)}${word.replace("_", " ")}`);
   return new Uint8Array(Buffer.from(words.join("") + TAIL, "latin1"));

@@ -1,5 +1,4 @@
-// Header blocks of SPDY/3.1 (section 2.6.10): pairs of length-prefixed texts,
-// compressed as one stream a direction.
+// SPDY/3.1 header blocks (section 2.6.10): pairs of length-prefixed strings, with one zlib stream per direction.
 import { DICTIONARY_ID, spdyDictionary } from "./dictionary.ts";
 import { Inflater } from "./inflate.ts";
 
@@ -7,9 +6,8 @@ import { Inflater } from "./inflate.ts";
 export type SpdyHeaders = Record<string, string>;
 
 /**
- * Writes blocks as zlib's stored blocks: headers here are a few dozen bytes,
- * and without state there is nothing to keep in step. The empty block behind
- * each is the sync flush that readers wait for.
+ * Writes uncompressed (stored) zlib blocks, as the headers are only a few dozen bytes. The empty block after each is
+ * the sync flush that readers wait for.
  */
 export class HeaderWriter {
   #begun = false;
@@ -44,7 +42,7 @@ export class HeaderWriter {
 export class HeaderReader {
   readonly #inflater = new Inflater(spdyDictionary());
 
-  /** Throws Error where the block is not right. */
+  /** Throws if the block is malformed. */
   decode(block: Uint8Array): SpdyHeaders {
     const plain = Buffer.from(this.#inflater.push(block));
     const headers: SpdyHeaders = {};

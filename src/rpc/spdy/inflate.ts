@@ -1,6 +1,5 @@
-// Inflate (RFC 1950, 1951) of a stream whose every piece ends with a sync
-// flush, as SPDY's header blocks do: what goes in comes out whole, at once,
-// which the asynchronous zlib of the runtimes does not promise.
+// A synchronous inflate (RFC 1950, 1951) for a stream whose pieces each end in a sync flush, like SPDY's header blocks.
+// The runtimes' streaming zlib is asynchronous.
 
 const baseLength = [3, 4, 5, 6, 7, 8, 9, 10, 11, 13, 15, 17, 19, 23, 27, 31, 35, 43, 51, 59, 67, 83, 99, 115, 131, 163, 195, 227, 258];
 const extraLength = [0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 5, 5, 0];
@@ -50,19 +49,19 @@ export class Inflater {
   #at = 0;
   #bitBuffer = 0;
   #bitCount = 0;
-  /** History, at most a window of it needed, and behind it what this piece gives. */
+  /** The sliding window, followed by the current piece's output. */
   #out: Uint8Array = new Uint8Array(4 * WINDOW);
   #length = 0;
   #pieceStart = 0;
   #begun = false;
 
-  /** @param maxOutput most bytes that one piece may give */
+  /** @param maxOutput the maximum output of one piece, in bytes */
   constructor(dictionary: Uint8Array, maxOutput = 256 * 1024) {
     this.#dictionary = dictionary;
     this.#maxOutput = maxOutput;
   }
 
-  /** Inflates one piece. Throws Error where it is corrupt, cut off, or gives too much. */
+  /** Inflates one piece. Throws if it is corrupt, truncated or too large. */
   push(piece: Uint8Array): Uint8Array {
     this.#input = piece;
     this.#at = 0;
@@ -129,7 +128,7 @@ export class Inflater {
   }
 
   #block(): void {
-    // The final bit says nothing here: the stream ends with its connection.
+    // Ignore BFINAL: the stream ends with its connection.
     this.#bits(1);
     const type = this.#bits(2);
     if (type === 0) this.#stored();

@@ -50,7 +50,7 @@ describe("inflate", () => {
     fc.constantFrom("content-type", "streamtype stdout", "port 80").map(bytes),
   );
 
-  test("gives what zlib compressed, piece by piece, at any level and strategy", async () => {
+  test("decompresses zlib's output piece by piece, at any level and strategy", async () => {
     const options = fc.record({
       level: fc.integer({ min: 0, max: 9 }),
       strategy: fc.constantFrom(constants.Z_DEFAULT_STRATEGY, constants.Z_FIXED),
@@ -71,7 +71,7 @@ describe("inflate", () => {
     for (const [i, part] of (await deflated(pieces, { dictionary })).entries()) expect(inflater.push(part)).toEqual(pieces[i]!);
   });
 
-  test("refuses what is corrupt or too much, and nothing else goes wrong", () => {
+  test("rejects corrupt or oversized input with an inflate error", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (noise, header) => {
         const inflater = new Inflater(dictionary, 10_000);
@@ -90,7 +90,7 @@ describe("inflate", () => {
 describe("header blocks", () => {
   const headers = fc.dictionary(fc.stringMatching(/^[a-z][a-z0-9-]{0,20}$/), fc.string({ maxLength: 100 }), { maxKeys: 8 });
 
-  test("come back as they were, one after the other", () => {
+  test("round-trip in sequence", () => {
     fc.assert(
       fc.property(fc.array(headers, { maxLength: 10 }), (blocks) => {
         const [writer, reader] = [new HeaderWriter(), new HeaderReader()];
@@ -139,10 +139,10 @@ describe("connections", () => {
       fc.asyncProperty(
         fc.array(fc.tuple(data, data), { minLength: 1, maxLength: 4 }),
         fc.array(fc.nat(), { maxLength: 40 }),
-        async (plan, places) => {
+        async (plan, cutPoints) => {
           const { client, streams, run } = joined();
           const opened = plan.map((_, i) => client.open({ streamtype: "data", port: String(i) }));
-          run(places);
+          run(cutPoints);
           await Promise.all(opened.map((stream) => stream.accepted));
           plan.forEach(([up, down], i) => {
             for (const chunk of up) opened[i]!.write(chunk);
@@ -151,7 +151,7 @@ describe("connections", () => {
             streams[i]!.end();
           });
           const read = Promise.all([...opened, ...streams].map((stream) => collect(stream.readable)));
-          run(places);
+          run(cutPoints);
           const want = [...plan.map(([, down]) => down), ...plan.map(([up]) => up)];
           expect(await read).toEqual(want.map((chunks) => new Uint8Array(Buffer.concat(chunks))));
           expect(streams.map((stream) => stream.headers.port)).toEqual(plan.map((_, i) => String(i)));
@@ -169,7 +169,7 @@ describe("connections", () => {
     expect(stream.accepted).rejects.toThrow("status 3");
   });
 
-  test("a stream that the other side cancels ends, as Go's servers do it", async () => {
+  test("a stream that the peer cancels ends without an error, as Go servers expect", async () => {
     const { client, streams, run } = joined();
     const stream = client.open({});
     run();
@@ -218,7 +218,7 @@ describe("connections", () => {
     expect(stream.write(bytes("x"))).toBeUndefined();
   });
 
-  test("any bytes are taken or end the connection, without another error", () => {
+  test("arbitrary bytes are accepted or close the connection, without throwing", () => {
     const frame = fc
       .tuple(fc.integer({ min: 0, max: 12 }), fc.uint8Array({ maxLength: 40 }))
       .map(([type, payload]) => (type === 0 ? payload : new Uint8Array([0x80, 3, 0, type, 0, 0, 0, payload.length, ...payload])));

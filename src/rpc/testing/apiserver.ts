@@ -1,4 +1,4 @@
-// As much of an apiserver as kubectl's exec, attach and port-forward need, for tests.
+// A minimal API server for kubectl's exec, attach and port-forward.
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
@@ -21,7 +21,7 @@ const pod = {
   status: { phase: "Running" },
 };
 const resource = (name: string) => ({ name, singularName: "", namespaced: true, kind: "Pod", verbs: ["get", "create"] });
-const answers: Record<string, unknown> = {
+const responses: Record<string, unknown> = {
   "/api": { kind: "APIVersions", versions: ["v1"] },
   "/apis": { kind: "APIGroupList", apiVersion: "v1", groups: [] },
   "/api/v1": {
@@ -37,9 +37,9 @@ export async function testApiserver(serve: (upgrade: Upgrade, url: URL) => void)
   const upgrades: string[] = [];
   const sockets = new Set<Duplex>();
   const server = createServer({ cert, key }, (request, response) => {
-    const answer = answers[new URL(request.url!, "https://x").pathname];
-    response.writeHead(answer ? 200 : 404, { "content-type": "application/json" });
-    response.end(JSON.stringify(answer ?? { kind: "Status", apiVersion: "v1", status: "Failure", reason: "NotFound", code: 404 }));
+    const body = responses[new URL(request.url!, "https://x").pathname];
+    response.writeHead(body ? 200 : 404, { "content-type": "application/json" });
+    response.end(JSON.stringify(body ?? { kind: "Status", apiVersion: "v1", status: "Failure", reason: "NotFound", code: 404 }));
   });
   server.on("upgrade", (request, socket, head) => {
     sockets.add(socket);

@@ -1,5 +1,4 @@
-// What a page does that the browser test opens: calls over every protocol a
-// browser can speak, and a report of how they went.
+// The script of the browser test's page. It makes calls over every protocol that a browser supports, and posts a report.
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
 import { KV, Maintenance } from "../gen/etcd/rpc_pb.ts";
@@ -13,7 +12,7 @@ export interface PageReport {
   tail: string | null;
   error: [code: number, message: string, metadata: string | null];
   streamed: number;
-  /** Messages that had come when the rest was still to be sent. */
+  /** The number of streamed messages. */
   early: number;
   canceled: string;
 }
@@ -30,13 +29,13 @@ async function callAll(transport: (typeof transports)["gRPC-Web"]): Promise<Page
   const kv = createClient(KV, transport);
   const tails: (string | null)[] = [];
   const options = { headers: { "x-ask": "page" }, onTrailer: (t: Headers) => void tails.push(t.get("x-tail")) };
-  const answer = await kv.range({ key: bytes("k") }, options);
+  const response = await kv.range({ key: bytes("k") }, options);
   const error = ConnectError.from(await kv.range({ key: bytes("error") }).catch((e) => e));
   const maintenance = createClient(Maintenance, transport);
   let [streamed, early] = [0, 0];
   for await (const { blob } of maintenance.snapshot({})) {
     streamed += blob.length;
-    // The server sends on when it is told that the first has come.
+    // The server holds back the rest until this call confirms the first message.
     if (++early === 1) await kv.range({ key: bytes("go on") });
   }
   const stop = new AbortController();
@@ -47,7 +46,7 @@ async function callAll(transport: (typeof transports)["gRPC-Web"]): Promise<Page
     canceled = Code[ConnectError.from(e).code]!;
   }
   return {
-    key: new TextDecoder().decode(answer.kvs[0]!.key),
+    key: new TextDecoder().decode(response.kvs[0]!.key),
     tail: tails[0] ?? null,
     error: [error.code, error.rawMessage, error.metadata.get("x-why")],
     streamed,
@@ -58,7 +57,7 @@ async function callAll(transport: (typeof transports)["gRPC-Web"]): Promise<Page
 
 const reports: Record<string, unknown> = {};
 for (const [name, transport] of Object.entries(transports)) {
-  // Chromium breaks off what runs whenever any interface of the machine comes or goes.
+  // Chromium aborts running requests whenever a network interface is added or removed.
   for (let tries = 0; tries < 20; tries++) {
     reports[name] = await callAll(transport).catch((error) => String(error));
     if (!/Failed to fetch|network error/.test(String(reports[name]))) break;

@@ -1,6 +1,6 @@
 import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
 
-/** A self-signed certificate for localhost and 127.0.0.1, good for an hour; it is its own authority. */
+/** A self-signed CA certificate for localhost and 127.0.0.1, valid for an hour. */
 export const selfSigned = (name: string): KeyPair =>
   issue({
     commonName: name,

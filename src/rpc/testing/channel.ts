@@ -1,7 +1,7 @@
 import type { ByteChannel, ChannelEvents } from "../model/bytes.ts";
 import { cut } from "./cut.ts";
 
-/** Two channels joined in memory: bytes are carried by run(), cut by the numbers. */
+/** Two channels connected in memory. run() delivers the pending bytes, split at the given points. */
 export function channelPair() {
   class End implements ByteChannel {
     events: ChannelEvents | undefined;
@@ -34,14 +34,14 @@ export function channelPair() {
   const [a, b] = [new End(), new End()];
   a.other = b;
   b.other = a;
-  const run = (places: readonly number[] = []) => {
+  const run = (cutPoints: readonly number[] = []) => {
     for (let moved = true; moved; ) {
       moved = false;
       for (const end of [a, b]) {
         if (end.out.length === 0 || end.other.paused) continue;
         moved = true;
         const bytes = new Uint8Array(Buffer.concat(end.out.splice(0)));
-        for (const piece of cut(bytes, places)) end.other.events?.data(piece);
+        for (const piece of cut(bytes, cutPoints)) end.other.events?.data(piece);
       }
     }
     for (const end of [a, b]) if (end.ended) end.other.events?.closed(undefined);

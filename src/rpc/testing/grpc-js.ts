@@ -3,10 +3,10 @@ import { create, type DescMessage, type DescService, fromBinary, type Message, t
 import * as grpc from "@grpc/grpc-js";
 import { methodPath } from "../model/service.ts";
 
-const writes = (desc: DescMessage) => (message: object) => Buffer.from(toBinary(desc, create(desc, message as Message)));
-const reads = (desc: DescMessage) => (bytes: Buffer) => fromBinary(desc, bytes);
+const serializer = (desc: DescMessage) => (message: object) => Buffer.from(toBinary(desc, create(desc, message as Message)));
+const deserializer = (desc: DescMessage) => (bytes: Buffer) => fromBinary(desc, bytes);
 
-/** Its methods have the names that they have in our clients, and grpc-js's own ways to be called. */
+/** The methods have the same names as in our clients, but grpc-js's calling conventions. */
 export function grpcJsClient(service: DescService, address: string, credentials: grpc.ChannelCredentials): grpc.Client {
   const methods = service.methods.map((method) => [
     method.localName,
@@ -14,10 +14,10 @@ export function grpcJsClient(service: DescService, address: string, credentials:
       path: methodPath(method),
       requestStream: method.methodKind === "client_streaming" || method.methodKind === "bidi_streaming",
       responseStream: method.methodKind === "server_streaming" || method.methodKind === "bidi_streaming",
-      requestSerialize: writes(method.input),
-      requestDeserialize: reads(method.input),
-      responseSerialize: writes(method.output),
-      responseDeserialize: reads(method.output),
+      requestSerialize: serializer(method.input),
+      requestDeserialize: deserializer(method.input),
+      responseSerialize: serializer(method.output),
+      responseDeserialize: deserializer(method.output),
     },
   ]);
   const Client = grpc.makeGenericClientConstructor(Object.fromEntries(methods), service.typeName);

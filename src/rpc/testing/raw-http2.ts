@@ -1,5 +1,4 @@
-// A peer of HTTP/2 that sends whatever a test wants over a real socket, and
-// writes down what comes back, a line a frame.
+// An HTTP/2 peer that sends arbitrary frames over a real socket, and records one line per received frame.
 import type { Socket } from "bun";
 import { clientPreface, Flag, FrameReader, FrameType, frameHeader, Setting, settingsFrame, uint32, wordFrame } from "../http2/frame.ts";
 import { HpackDecoder } from "../http2/hpack/decoder.ts";
@@ -53,8 +52,8 @@ export class Frames {
     return this.frame(FrameType.PING, 0, 0, [0xaa, 0, 0, 0, 0, 0, 0, n]);
   }
 
-  times(count: number, what: (i: number) => void): this {
-    for (let i = 0; i < count; i++) what(i);
+  times(count: number, callback: (i: number) => void): this {
+    for (let i = 0; i < count; i++) callback(i);
     return this;
   }
 
@@ -67,12 +66,12 @@ export class Frames {
 
 /** One end of a socket. */
 export class RawPeer {
-  /** What came, such as "HEADERS 1 END_STREAM :status=200" or "GOAWAY PROTOCOL_ERROR". */
+  /** The received frames, such as "HEADERS 1 END_STREAM 200" or "GOAWAY PROTOCOL_ERROR". */
   readonly lines: string[] = [];
   readonly frames = new Frames();
   /** Bytes of DATA by stream. */
   readonly received = new Map<number, number>();
-  /** Header blocks as they came. */
+  /** The received header blocks, still encoded. */
   readonly blocks: Uint8Array[] = [];
   closed = false;
   readonly #reader: FrameReader;
@@ -84,7 +83,7 @@ export class RawPeer {
   onFrame: (type: number, flags: number, id: number) => void = () => {};
   onData: (id: number, length: number) => void = () => {};
 
-  /** @param preface the peer at the other end is a client */
+  /** @param preface whether to expect a client preface */
   constructor(preface = false) {
     this.#reader = new FrameReader(0xffffff, (...frame) => this.#frame(...frame), preface ? clientPreface : undefined);
   }
@@ -103,24 +102,24 @@ export class RawPeer {
     },
     data: (_: unknown, chunk: Uint8Array) => {
       this.#reader.push(chunk);
-      this.#tell();
+      this.#notify();
     },
     drain: () => this.#flush(),
-    close: () => this.#gone(),
-    error: () => this.#gone(),
-    connectError: () => this.#gone(),
+    close: () => this.#onClose(),
+    error: () => this.#onClose(),
+    connectError: () => this.#onClose(),
   };
 
-  #gone(): void {
+  #onClose(): void {
     this.closed = true;
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const wake of this.#wake.splice(0)) wake();
   }
 
-  /** Sends what `build` makes, after what is waiting. */
+  /** Queues the frames from `build`. */
   send(build: (frames: Frames) => void): this {
     build(this.frames);
     return this.write(this.frames.take());
@@ -144,20 +143,20 @@ export class RawPeer {
     }
   }
 
-  /** Waits until something holds of what has come, or the socket has closed; throws with what came after `ms`. */
-  async until(what: () => boolean, ms = 20_000): Promise<void> {
+  /** Waits until the condition holds or the socket closes. After `ms`, it throws with the received frames. */
+  async until(callback: () => boolean, ms = 20_000): Promise<void> {
     const deadline = Date.now() + ms;
-    while (!what() && !this.closed) {
+    while (!callback() && !this.closed) {
       const { promise, resolve } = Promise.withResolvers<void>();
       this.#wake.push(resolve);
       const timer = setTimeout(resolve, Math.max(0, deadline - Date.now()));
       await promise;
       clearTimeout(timer);
-      if (Date.now() >= deadline && !what()) throw new Error(`within ${ms} ms came only: ${this.lines.join(", ")}`);
+      if (Date.now() >= deadline && !callback()) throw new Error(`within ${ms} ms came only: ${this.lines.join(", ")}`);
     }
   }
 
-  /** Waits for the answer to a PING that is sent behind all else, or for the end. */
+  /** Sends a PING, and waits for its ACK or for the socket to close. */
   async settled(): Promise<this> {
     const n = 1 + this.lines.filter((line) => line.startsWith("PONG")).length;
     this.send((frames) => frames.ping(n));
@@ -165,7 +164,7 @@ export class RawPeer {
     return this;
   }
 
-  /** Closes the socket behind what was sent. */
+  /** Closes the socket gracefully. */
   finish(): void {
     this.#socket?.end();
   }
@@ -176,11 +175,11 @@ export class RawPeer {
   }
 
   #frame(type: number, flags: number, id: number, b: Uint8Array, start: number, end: number): void {
-    this.#write(type, flags, id, b, start, end);
+    this.#record(type, flags, id, b, start, end);
     this.onFrame(type, flags, id);
   }
 
-  #write(type: number, flags: number, id: number, b: Uint8Array, start: number, end: number): void {
+  #record(type: number, flags: number, id: number, b: Uint8Array, start: number, end: number): void {
     const last = flags & Flag.END_STREAM ? " END_STREAM" : "";
     switch (type) {
       case FrameType.DATA:

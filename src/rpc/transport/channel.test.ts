@@ -1,12 +1,11 @@
-// A channel goes from a connection that has used up its stream ids to another,
-// and no call sees it.
+// A channel transparently replaces a connection that has run out of stream IDs.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Channel, connect, createClient } from "../client.ts";
 import { KV, Watch } from "../gen/etcd/rpc_pb.ts";
 import { IDS_END } from "../http2/streams.ts";
 import { createRpcServer, type RpcListener, service } from "../server.ts";
 
-/** Calls that a connection has ids for. */
+/** How many stream IDs each connection has left. */
 const CALLS = 5;
 
 const kv = service(KV, {
@@ -23,7 +22,7 @@ const echo = service(Watch, {
 let listener: RpcListener;
 let channel: Channel;
 beforeAll(async () => {
-  // Few streams at once, so that calls wait for others.
+  // A low stream limit makes calls queue.
   const server = createRpcServer({ services: [kv, echo], http2: { maxConcurrentStreams: 3 } });
   listener = await server.listen({ host: "127.0.0.1", port: 0 });
   channel = connect(listener.address, { http2: { firstStreamId: IDS_END - 2 * CALLS } });
@@ -33,7 +32,7 @@ afterAll(async () => {
   await listener?.close();
 });
 
-/** Says which connection it came over. */
+/** Returns the peer address, which identifies the call's connection. */
 async function put(over: Channel): Promise<string> {
   const { prevKv } = await createClient(KV, over).put({}, { timeout: 20_000 });
   return Buffer.from(prevKv!.key).toString();
@@ -46,15 +45,15 @@ function perConnection(peers: string[]): number[] {
   return [...counts.values()];
 }
 
-test("calls that wait when the stream ids run out go over another connection, and those that run go on", async () => {
+test("when stream IDs run out, queued calls move to a new connection and running calls continue", async () => {
   const proceed = Promise.withResolvers<void>();
-  const ask = (watchId: bigint) => ({ requestUnion: { case: "createRequest" as const, value: { watchId } } });
-  async function* asks() {
-    yield ask(1n);
+  const watchRequest = (watchId: bigint) => ({ requestUnion: { case: "createRequest" as const, value: { watchId } } });
+  async function* watchRequests() {
+    yield watchRequest(1n);
     await proceed.promise;
-    yield ask(2n);
+    yield watchRequest(2n);
   }
-  const watch = createClient(Watch, channel).watch(asks(), { timeout: 20_000 })[Symbol.asyncIterator]();
+  const watch = createClient(Watch, channel).watch(watchRequests(), { timeout: 20_000 })[Symbol.asyncIterator]();
   expect((await watch.next()).value?.watchId).toBe(1n);
 
   const peers = await Promise.all(Array.from({ length: CALLS - 1 + 3 * CALLS + 1 }, () => put(channel)));
@@ -65,7 +64,7 @@ test("calls that wait when the stream ids run out go over another connection, an
   expect((await watch.next()).done).toBe(true);
 });
 
-test("a channel whose last call took the last stream id connects again with the next", async () => {
+test("a channel that has used its last stream ID reconnects on the next call", async () => {
   using own = connect(listener.address, channel.options);
   const peers: string[] = [];
   for (let i = 0; i < 2 * CALLS; i++) peers.push(await put(own));

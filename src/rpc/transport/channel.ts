@@ -1,5 +1,4 @@
-// A connection to a server that is made when it is needed, and made again
-// after it was lost (grpc/grpc, doc/connectivity-semantics-and-api.md).
+// A gRPC channel: it connects on demand, and reconnects after a failure (grpc/grpc, doc/connectivity-semantics-and-api.md).
 
 import type { ConnectionOptions } from "../http2/options.ts";
 import { TooManyPings } from "../http2/pings.ts";
@@ -10,23 +9,22 @@ import type { Keepalive } from "./session.ts";
 
 export interface ChannelOptions {
   tls?: TlsClientOptions;
-  /** Most bytes of an answer. Default 4 MiB. */
+  /** The maximum size of a response. Default 4 MiB. */
   maxReceiveSize?: number;
-  /** Most bytes of a request. Default: any. */
+  /** The maximum size of a request. Default: no limit. */
   maxSendSize?: number;
   /** Compress requests of at least this many bytes with gzip. Default: never. */
   compressFrom?: number;
   /**
-   * Ask a silent server whether it is there. Default: never, as grpc-go's
-   * servers send a client away that asks more often than they are set to allow
-   * (every 5 minutes by default, 5 s for etcd while calls run).
+   * Ping an idle server. Default: never, because grpc-go servers disconnect clients that ping too often (the minimum
+   * interval is 5 minutes by default, and 5 s in etcd).
    */
   keepalive?: Keepalive;
   /** Milliseconds until an attempt to connect fails. Default 20 000. */
   connectTimeout?: number;
-  /** Milliseconds between attempts: the first, growing to the longest. Default 100 and 5 000. */
+  /** The delay between connection attempts, in milliseconds. Default: from 100 to 5,000. */
   backoff?: { initial: number; max: number };
-  /** What stands in :authority; the address by default, "localhost" for a unix socket. */
+  /** The :authority header. Default: the address, or "localhost" for a Unix socket. */
   authority?: string;
   /** Metadata of every call. */
   headers?: Record<string, string>;
@@ -35,32 +33,32 @@ export interface ChannelOptions {
 
 /** A call that waits to be started. */
 export interface PendingCall {
-  /** A connection is there; start a stream on it with `open`. */
+  /** A connection is ready: start a stream on it with `open`. */
   open(open: (fields: readonly string[], end: boolean, listener: StreamListener) => Stream): void;
-  /** There is no connection. */
+  /** The channel failed to connect, or was closed. */
   unavailable(error: RpcError): void;
-  /** Stay while the channel is connecting again, rather than fail at once. */
+  /** Stay queued while the channel reconnects, instead of failing. */
   readonly waitForReady: boolean;
 }
 
 export type ChannelState = "idle" | "connecting" | "ready" | "backoff" | "closed";
 
-/** A server, as clients of its services see it: calls of all of them share one connection. */
+/** The connection that all clients of one server share. */
 export class Channel {
   readonly address: Address;
   readonly options: ChannelOptions;
   readonly authority: string;
   #state: ChannelState = "idle";
   #client: Http2Client | undefined;
-  /** Connections that take no new calls, with calls that still run. */
-  readonly #leaving = new Set<Http2Client>();
+  /** Connections that accept no new calls, but still have running ones. */
+  readonly #draining = new Set<Http2Client>();
   #pending: PendingCall[] = [];
   #failures = 0;
   #lastError: Error | undefined;
   #retry: Timer | undefined;
-  /** Doubles with each server that finds keepalive too eager. */
-  #patience = 1;
-  /** Changes with each connection, so that what an old one says is not heard. */
+  /** Multiplies the keepalive interval. It doubles on each too_many_pings. */
+  #keepaliveFactor = 1;
+  /** Identifies the current connection, so that events from old ones are ignored. */
   #generation = 0;
 
   constructor(address: Address, options: ChannelOptions = {}) {
@@ -73,7 +71,7 @@ export class Channel {
     return this.#state;
   }
 
-  /** Starts a call as soon as there is a connection with room for it. */
+  /** Starts a call as soon as a connection can open a stream. */
   start(call: PendingCall): void {
     if (this.#state === "closed") return call.unavailable(new RpcError(Code.Canceled, "grpc: the client connection is closing"));
     if (this.#state === "backoff" && !call.waitForReady) return call.unavailable(this.#unavailable());
@@ -82,7 +80,7 @@ export class Channel {
     else this.#startPending();
   }
 
-  /** Takes a call back that has not been started. */
+  /** Removes a call that has not started from the queue. */
   withdraw(call: PendingCall): void {
     const at = this.#pending.indexOf(call);
     if (at >= 0) this.#pending.splice(at, 1);
@@ -115,7 +113,7 @@ export class Channel {
     const client = this.#client;
     this.#client = undefined;
     client?.terminate();
-    for (const leaving of this.#leaving) leaving.terminate();
+    for (const draining of this.#draining) draining.terminate();
     const error = new RpcError(Code.Canceled, "grpc: the client connection is closing");
     for (const call of this.#pending.splice(0)) call.unavailable(error);
   }
@@ -142,17 +140,17 @@ export class Channel {
       ...this.options.http2,
       tls: this.options.tls,
       connectTimeout: this.options.connectTimeout,
-      keepalive: keepalive && { ...keepalive, interval: keepalive.interval * this.#patience },
+      keepalive: keepalive && { ...keepalive, interval: keepalive.interval * this.#keepaliveFactor },
       settings: () => current() && this.#startPending(),
       streamEnded: () => current() && this.#startPending(),
       goingAway: (_, reason) => {
-        if (reason.includes(TooManyPings.DEBUG)) this.#patience *= 2;
+        if (reason.includes(TooManyPings.DEBUG)) this.#keepaliveFactor *= 2;
         if (current() && this.#state === "ready") this.#lost(reason);
       },
     }).then(
       (client) => {
         if (!current()) return client.terminate();
-        // It may have gone between its first frame and now.
+        // The connection may have closed since its first frame.
         if (!client.connection.canOpen) return this.#failed(client.connection.error ?? new Error("the server is shutting down"));
         this.#client = client;
         this.#state = "ready";
@@ -165,11 +163,11 @@ export class Channel {
     );
   }
 
-  /** The connection takes no new calls; those that run on it may end there. */
+  /** The connection accepts no new calls. Its running calls may finish. */
   #lost(reason: string): void {
     this.#lastError = new Error(reason);
-    if (this.#client) this.#leaving.add(this.#client);
-    for (const client of this.#leaving) if (client.connection.ended) this.#leaving.delete(client);
+    if (this.#client) this.#draining.add(this.#client);
+    for (const client of this.#draining) if (client.connection.ended) this.#draining.delete(client);
     this.#client = undefined;
     this.#generation++;
     if (this.#pending.length > 0) this.#connect();
@@ -187,7 +185,7 @@ export class Channel {
     const { initial, max } = this.options.backoff ?? { initial: 100, max: 5000 };
     const delay = Math.min(max, initial * 1.6 ** this.#failures++) * (0.8 + Math.random() * 0.4);
     this.#retry = setTimeout(() => {
-      // Nobody asks: the next call will try.
+      // Without waiting calls, leave the reconnect to the next one.
       if (this.#pending.length === 0) this.#state = "idle";
       else this.#connect();
     }, delay);

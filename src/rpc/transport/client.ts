@@ -25,7 +25,7 @@ export interface Http2Client {
   terminate(): void;
 }
 
-/** Connects; resolves once the peer's SETTINGS have come, so that what answers is known to speak HTTP/2. */
+/** Connects, and resolves once the peer's SETTINGS prove that it speaks HTTP/2. */
 export async function dial(address: Address, options: DialOptions = {}): Promise<Http2Client> {
   const { promise, resolve, reject } = Promise.withResolvers<Http2Client>();
   let session: Session | undefined;
@@ -39,12 +39,12 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
     const connection = new Connection(
       "client",
       {
-        wake: () => made.wake(),
+        wake: () => created.wake(),
         settings() {
           if (!settled) {
             settled = true;
             clearTimeout(timer);
-            resolve({ connection, terminate: () => made.terminate() });
+            resolve({ connection, terminate: () => created.terminate() });
           }
           options.settings?.();
         },
@@ -56,10 +56,10 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
       },
       options,
     );
-    const made = new Session(socket, connection);
-    session = made;
-    if (options.keepalive) made.keepAlive(options.keepalive);
-    made.wake();
+    const created = new Session(socket, connection);
+    session = created;
+    if (options.keepalive) created.keepAlive(options.keepalive);
+    created.wake();
   };
 
   const handler: SocketHandler<undefined> = {
@@ -110,9 +110,9 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
             }),
           );
     connecting.then(
-      (made) => {
-        opened = made;
-        if (settled && !session) made.terminate();
+      (created) => {
+        opened = created;
+        if (settled && !session) created.terminate();
       },
       (error) => fail(error as Error),
     );

@@ -3,13 +3,13 @@ import { PingGuard, type PingPolicy } from "../http2/pings.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { type ConnectionLimits, ConnectionTimeouts } from "./connection-timeouts.ts";
 
-/** A connection that writes down what is done to it, and a clock. */
-function scene(limits: ConnectionLimits) {
+/** A fake clock, and a connection that records the calls to it. */
+function setUp(limits: ConnectionLimits) {
   let now = 0;
   const done: string[] = [];
   const connection = {
     ended: false,
-    greeted: true,
+    established: true,
     streams: 1,
     latest: 1,
     backlog: 0,
@@ -26,7 +26,7 @@ function scene(limits: ConnectionLimits) {
   timeouts.watch(timed);
   return {
     connection,
-    /** What is done to it when so much time has passed. */
+    /** Advances the clock, and returns the calls that the sweep made. */
     after(ms: number) {
       now += ms;
       timeouts.sweep();
@@ -35,15 +35,15 @@ function scene(limits: ConnectionLimits) {
   };
 }
 
-test("who says nothing for two minutes is cut off", () => {
-  const { connection, after } = scene({});
-  connection.greeted = false;
+test("a connection that sends nothing is closed after two minutes", () => {
+  const { connection, after } = setUp({});
+  connection.established = false;
   expect(after(119_999)).toEqual([]);
   expect(after(1)).toEqual(["close: no request within the time for a handshake (ENHANCE_YOUR_CALM)", "terminate"]);
 });
 
 test("idleness counts from the last stream, and one drain is enough", () => {
-  const { connection, after } = scene({ maxIdle: 1000 });
+  const { connection, after } = setUp({ maxIdle: 1000 });
   expect(after(5000)).toEqual([]);
   connection.streams = 0;
   expect(after(999)).toEqual([]);
@@ -51,8 +51,8 @@ test("idleness counts from the last stream, and one drain is enough", () => {
   expect(after(10_000)).toEqual([]);
 });
 
-test("a connection is not idle whose requests are all over before anybody looks", () => {
-  const { connection, after } = scene({ maxIdle: 1000 });
+test("requests between two sweeps count as activity", () => {
+  const { connection, after } = setUp({ maxIdle: 1000 });
   connection.streams = 0;
   for (let i = 0; i < 5; i++) {
     connection.latest += 2;
@@ -62,16 +62,16 @@ test("a connection is not idle whose requests are all over before anybody looks"
   expect(after(1)).toEqual(["drain"]);
 });
 
-test("age drains, and a grace later cuts off", () => {
-  const { after } = scene({ maxAge: 1000, maxAgeGrace: 500 });
+test("an old connection is drained, and closed after the grace period", () => {
+  const { after } = setUp({ maxAge: 1000, maxAgeGrace: 500 });
   expect(after(999)).toEqual([]);
   expect(after(1)).toEqual(["drain"]);
   expect(after(499)).toEqual([]);
   expect(after(1)).toEqual(["close: the connection has reached its age (ENHANCE_YOUR_CALM)", "terminate"]);
 });
 
-test("a large backlog is cut off only while nothing of it is taken", () => {
-  const { connection, after } = scene({});
+test("a connection with a large backlog is closed only if it makes no progress", () => {
+  const { connection, after } = setUp({});
   connection.backlog = 20 * 1024 * 1024;
   for (let i = 1; i < 5; i++) {
     connection.progress = i;
@@ -80,8 +80,8 @@ test("a large backlog is cut off only while nothing of it is taken", () => {
   expect(after(60_000)).toEqual(["close: the peer is not reading its responses (ENHANCE_YOUR_CALM)", "terminate"]);
 });
 
-test("a connection that has ended has five seconds to take the last frames", () => {
-  const { connection, after } = scene({});
+test("an ended connection has five seconds to flush its last frames", () => {
+  const { connection, after } = setUp({});
   connection.ended = true;
   expect(after(1)).toEqual([]);
   expect(after(4999)).toEqual([]);
@@ -89,12 +89,12 @@ test("a connection that has ended has five seconds to take the last frames", () 
 });
 
 test("pings: grpc-go's policy", () => {
-  /** How many of the pings are taken, so many milliseconds apart. */
-  const taken = (policy: PingPolicy, apart: number, streams: number, answers = false) => {
+  /** Returns how many pings are accepted at the given interval. */
+  const accepted = (policy: PingPolicy, interval: number, streams: number, responses = false) => {
     const guard = new PingGuard(policy);
     for (let i = 0; i < 100; i++) {
       try {
-        guard.ping(i * apart, streams, answers ? i + 1 : 0);
+        guard.ping(i * interval, streams, responses ? i + 1 : 0);
       } catch (error) {
         expect([(error as Http2Error).code, error instanceof Http2Error]).toEqual([ErrorCode.ENHANCE_YOUR_CALM, true]);
         return i;
@@ -102,13 +102,13 @@ test("pings: grpc-go's policy", () => {
     }
     return 100;
   };
-  // The first is free, and two strikes are.
-  expect(taken({}, 299_999, 1)).toBe(3);
-  expect(taken({}, 300_000, 1)).toBe(100);
-  expect(taken({ minInterval: 5000 }, 4999, 1)).toBe(3);
-  expect(taken({ minInterval: 5000 }, 5000, 1)).toBe(100);
-  expect(taken({ minInterval: 5000 }, 5000, 0)).toBe(3);
-  expect(taken({ minInterval: 5000, withoutStreams: true }, 5000, 0)).toBe(100);
-  // Between answers a client may measure as often as it likes.
-  expect(taken({}, 1, 1, true)).toBe(100);
+  // The first ping and two strikes are tolerated.
+  expect(accepted({}, 299_999, 1)).toBe(3);
+  expect(accepted({}, 300_000, 1)).toBe(100);
+  expect(accepted({ minInterval: 5000 }, 4999, 1)).toBe(3);
+  expect(accepted({ minInterval: 5000 }, 5000, 1)).toBe(100);
+  expect(accepted({ minInterval: 5000 }, 5000, 0)).toBe(3);
+  expect(accepted({ minInterval: 5000, withoutStreams: true }, 5000, 0)).toBe(100);
+  // A ping after a response is always allowed.
+  expect(accepted({}, 1, 1, true)).toBe(100);
 });

@@ -1,5 +1,4 @@
-// How long connections of a server last: those that never say a word, idle ones,
-// old ones, and those that ask for answers and don't take them.
+// A server's connection timeouts: handshake, idle, maximum age, and clients that do not read.
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 
 export interface ConnectionLimits {
@@ -7,15 +6,15 @@ export interface ConnectionLimits {
   handshakeTimeout?: number;
   /** Milliseconds without a stream after which a connection is drained. Default: never. */
   maxIdle?: number;
-  /** Milliseconds after which a connection is drained, a tenth more or less. Default: never. */
+  /** Milliseconds after which a connection is drained, with 10% jitter. Default: never. */
   maxAge?: number;
-  /** Milliseconds that its streams have from then on. Default: until they end. */
+  /** Milliseconds for open streams to finish after `maxAge`. Default: no limit. */
   maxAgeGrace?: number;
-  /** Answers of more bytes than this that a peer takes nothing of, for `stallTimeout`, cost it the connection. Default 16 MiB. */
+  /** A connection is closed if a backlog above this size makes no progress for `stallTimeout`. Default 16 MiB. */
   stallBytes?: number;
   /** Milliseconds. Default 60 000. */
   stallTimeout?: number;
-  /** Milliseconds that a connection which has ended has to take the last frames. Default 5 000. */
+  /** Milliseconds for an ended connection to flush its last frames. Default 5,000. */
   lingerTimeout?: number;
 }
 
@@ -23,14 +22,14 @@ export interface ConnectionLimits {
 export interface TimedConnection {
   readonly connection: {
     readonly ended: boolean;
-    /** Its first frame or head has come. */
-    readonly greeted: boolean;
+    /** The first frame or request head has arrived. */
+    readonly established: boolean;
     readonly streams: number;
-    /** Changes with each that comes: most are over before the next look. */
+    /** Changes with each new stream, which reveals streams that ended between two sweeps. */
     readonly latest: number;
-    /** Bytes that wait for the peer. */
+    /** Unsent bytes. */
     readonly backlog: number;
-    /** Changes whenever the peer takes of them. */
+    /** Changes whenever bytes are sent. */
     readonly progress: number;
     drain(): void;
     close(error: Http2Error): void;
@@ -38,33 +37,36 @@ export interface TimedConnection {
   terminate(): void;
 }
 
-interface Record {
+interface Activity {
   readonly since: number;
-  /** When it is drained for its age. */
-  readonly oldAt: number;
+  /** When the connection reaches its maximum age. */
+  readonly expiresAt: number;
   idleSince: number;
   latest: number;
-  leaving: boolean;
+  draining: boolean;
   progress: number;
   progressAt: number;
   endedAt: number | undefined;
 }
 
-/** Ends connections whose time is over. It knows only what it is told of them, and the time. */
+/** Enforces ConnectionLimits on each sweep(). It has no timer. */
 export class ConnectionTimeouts {
   readonly #limits: ConnectionLimits;
   readonly #now: () => number;
   readonly #random: () => number;
-  readonly #records = new Map<TimedConnection, Record>();
+  readonly #records = new Map<TimedConnection, Activity>();
 
-  /** @param now milliseconds @param random from 0 to 1, so that connections don't all leave at once */
+  /**
+   * @param now milliseconds
+   * @param random from 0 to 1, for jitter
+   */
   constructor(limits: ConnectionLimits, now: () => number, random: () => number) {
     this.#limits = limits;
     this.#now = now;
     this.#random = random;
   }
 
-  /** Milliseconds between two sweeps that notice everything in time. */
+  /** The sweep interval that the limits require, in milliseconds. */
   get interval(): number {
     const { handshakeTimeout, maxIdle, maxAge, maxAgeGrace, stallTimeout, lingerTimeout } = this.#limits;
     const shortest = Math.min(
@@ -79,13 +81,13 @@ export class ConnectionTimeouts {
 
   watch(timed: TimedConnection): void {
     const now = this.#now();
-    const oldAt = now + (this.#limits.maxAge ?? Number.POSITIVE_INFINITY) * (0.9 + 0.2 * this.#random());
+    const expiresAt = now + (this.#limits.maxAge ?? Number.POSITIVE_INFINITY) * (0.9 + 0.2 * this.#random());
     this.#records.set(timed, {
       since: now,
-      oldAt,
+      expiresAt,
       idleSince: now,
       latest: 0,
-      leaving: false,
+      draining: false,
       progress: 0,
       progressAt: now,
       endedAt: undefined,
@@ -98,10 +100,10 @@ export class ConnectionTimeouts {
 
   sweep(): void {
     const now = this.#now();
-    for (const [timed, record] of this.#records) this.#look(timed, record, now);
+    for (const [timed, record] of this.#records) this.#check(timed, record, now);
   }
 
-  #look(timed: TimedConnection, record: Record, now: number): void {
+  #check(timed: TimedConnection, record: Activity, now: number): void {
     const { handshakeTimeout = 120_000, maxIdle = Number.POSITIVE_INFINITY, maxAgeGrace = Number.POSITIVE_INFINITY } = this.#limits;
     const { connection } = timed;
     if (connection.ended) {
@@ -109,7 +111,7 @@ export class ConnectionTimeouts {
       if (now - record.endedAt >= (this.#limits.lingerTimeout ?? 5000)) timed.terminate();
       return;
     }
-    if (!connection.greeted) {
+    if (!connection.established) {
       if (now - record.since >= handshakeTimeout) end(timed, "no request within the time for a handshake");
       return;
     }
@@ -120,21 +122,21 @@ export class ConnectionTimeouts {
     } else if (now - record.progressAt >= stallTimeout) return end(timed, "the peer is not reading its responses");
     if (connection.streams > 0 || connection.latest !== record.latest) record.idleSince = now;
     record.latest = connection.latest;
-    const old = now >= record.oldAt;
-    if (!record.leaving && (old || now - record.idleSince >= maxIdle)) {
-      record.leaving = true;
+    const old = now >= record.expiresAt;
+    if (!record.draining && (old || now - record.idleSince >= maxIdle)) {
+      record.draining = true;
       connection.drain();
     }
-    if (old && now - record.oldAt >= maxAgeGrace) end(timed, "the connection has reached its age");
+    if (old && now - record.expiresAt >= maxAgeGrace) end(timed, "the connection has reached its age");
   }
 }
 
-function end(timed: TimedConnection, why: string): void {
-  timed.connection.close(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, why));
+function end(timed: TimedConnection, reason: string): void {
+  timed.connection.close(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, reason));
   timed.terminate();
 }
 
-/** The same on a timer, which runs while there are connections. */
+/** Sweeps on a timer while there are connections. */
 export class TimeoutTimer {
   readonly #timeouts: ConnectionTimeouts;
   #timer: Timer | undefined;

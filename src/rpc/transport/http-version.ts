@@ -5,9 +5,9 @@ interface Terminable {
   terminate(): void;
 }
 
-/** A socket that has not shown yet which version of HTTP it speaks. */
+/** A socket whose HTTP version is not known yet. */
 class Undetected implements TimedConnection {
-  readonly connection = { ended: false, greeted: false, streams: 0, latest: 0, backlog: 0, progress: 0, drain() {}, close() {} };
+  readonly connection = { ended: false, established: false, streams: 0, latest: 0, backlog: 0, progress: 0, drain() {}, close() {} };
   readonly #socket: Terminable;
   bytes: Uint8Array | undefined;
   constructor(socket: Terminable) {
@@ -18,7 +18,7 @@ class Undetected implements TimedConnection {
   }
 }
 
-/** Finds out, by the first bytes that come. */
+/** Detects the HTTP version from a connection's first bytes. */
 export class HttpVersionDetector<S extends Terminable> {
   readonly #timeouts: TimeoutTimer;
   readonly #waiting = new Map<S, Undetected>();
@@ -33,7 +33,7 @@ export class HttpVersionDetector<S extends Terminable> {
     this.#timeouts.watch(waiting);
   }
 
-  /** Takes what has come; returns all of it with the version, once it shows. */
+  /** Buffers input until the version is known, and then returns both. */
   receive(socket: S, chunk: Uint8Array): { version: 1 | 2; bytes: Uint8Array } | undefined {
     const waiting = this.#waiting.get(socket);
     if (!waiting) return undefined;
@@ -50,13 +50,13 @@ export class HttpVersionDetector<S extends Terminable> {
     this.#waiting.delete(socket);
   }
 
-  /** Closes all that still wait. */
+  /** Closes all undetected sockets. */
   close(): void {
     for (const waiting of [...this.#waiting.values()]) waiting.terminate();
   }
 }
 
-/** No method of HTTP/1.1 begins like the preface, "PRI". */
+/** No HTTP/1.1 method starts with "PRI", as the HTTP/2 preface does. */
 function versionOf(bytes: Uint8Array): 1 | 2 | undefined {
   for (let i = 0; i < 3; i++) {
     if (bytes[i] === undefined) return undefined;

@@ -4,9 +4,9 @@ import { withAddress } from "../../platform/runtime/lookup.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
+import { writeOutLarge } from "./flush.ts";
 import { Session } from "./session.ts";
 import { clientTls } from "./tls.ts";
-import { writeOutLarge } from "./turn.ts";
 
 export interface Http1DialOptions {
   tls?: TlsClientOptions | undefined;
@@ -17,7 +17,7 @@ export interface Http1DialOptions {
   closed(connection: Http1Client): void;
 }
 
-/** Connects; rejects with what the system or the TLS handshake says. */
+/** Connects. Rejects with the socket's or the TLS handshake's error. */
 export function dialHttp1(host: string, port: number, options: Http1DialOptions): Promise<Http1Client> {
   const { promise, resolve, reject } = Promise.withResolvers<Http1Client>();
   const { tls, connectTimeout } = options;
@@ -36,10 +36,10 @@ export function dialHttp1(host: string, port: number, options: Http1DialOptions)
   const start = (socket: Socket<undefined>) => {
     clearTimeout(timer);
     const connection: Http1Client = new Http1Client({
-      wake: () => made.wake(),
+      wake: () => created.wake(),
       idle: () => options.idle(connection),
       closed() {
-        made.detach();
+        created.detach();
         options.closed(connection);
         // A reset would make the server log an error for every connection that was merely idle.
         if (connection.backlog > 0) socket.terminate();
@@ -47,8 +47,8 @@ export function dialHttp1(host: string, port: number, options: Http1DialOptions)
       },
       pause: (paused) => void (paused ? socket.pause() : socket.resume()),
     });
-    const made = new Session(socket, connection);
-    session = made;
+    const created = new Session(socket, connection);
+    session = created;
     resolve(connection);
   };
 

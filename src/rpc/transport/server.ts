@@ -1,4 +1,4 @@
-// HTTP servers on TCP, TLS and unix sockets: HTTP/2, and HTTP/1.1 where asked for.
+// HTTP/2 and, optionally, HTTP/1.1 servers on TCP, TLS and Unix sockets.
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { unlinkSync } from "node:fs";
@@ -14,17 +14,17 @@ import type { Peer } from "../model/peer.ts";
 import type { Stream, StreamListener } from "../model/stream.ts";
 import type { Address, TlsServerOptions } from "../model/types.ts";
 import { type ConnectionLimits, TimeoutTimer } from "./connection-timeouts.ts";
+import { writeOutLarge } from "./flush.ts";
 import { HttpVersionDetector } from "./http-version.ts";
 import { type Keepalive, type Protocol, Session } from "./session.ts";
 import { serverTls } from "./tls.ts";
 import { Tunnel } from "./tunnel.ts";
-import { writeOutLarge } from "./turn.ts";
 
-/** Requests of HTTP/1.1 to speak another protocol on their connection. */
+/** Handles HTTP/1.1 upgrade requests. */
 export interface Upgrades {
-  /** Whether a protocol is one of them, by its name in lower case. Requests for others are answered as if they asked for none. */
+  /** Whether a protocol, in lower case, is supported. If not, the Upgrade header is ignored. */
   takes(protocol: string): boolean;
-  /** Answers one; what came behind its head is in `head`. */
+  /** Takes over the socket. `head` has the bytes that followed the request's head. */
   accept(socket: Tunnel, fields: readonly string[], head: Uint8Array, peer: Peer): void;
 }
 
@@ -36,33 +36,29 @@ export interface ListenOptions extends ConnectionOptions {
   /** The server is a reverse proxy: see Http1Options. */
   proxy?: boolean;
   keepalive?: Keepalive;
-  /** Answers a request: returns who listens to the rest of it, or nothing to refuse it. */
+  /** Handles an HTTP/2 request. Returns the listener for the rest of it, or undefined to refuse it. */
   request(stream: Stream, fields: readonly string[], end: boolean, peer: Peer): StreamListener | undefined;
-  /** The same for requests of HTTP/1.1; absent, only HTTP/2 is spoken. */
+  /** Handles an HTTP/1.1 request. Without this, only HTTP/2 is served. */
   request1?(exchange: Exchange, fields: string[], end: boolean, peer: Peer): StreamListener | undefined;
-  /** Absent, there are none. */
   upgrades?: Upgrades;
-  /** Share of the requests of HTTP/2 after which their connection is drained, 0 to 1, so that clients spread over servers. Default 0. */
+  /** The probability that an HTTP/2 request drains its connection, which spreads clients over servers. Default 0. */
   goawayChance?: number;
-  /** Milliseconds of silence after which the kernel asks whether the peer is there. Default: it never does. */
+  /** The idle time before TCP keepalive probes, in milliseconds. Default: off. */
   tcpKeepAlive?: number;
-  /** A handshake that failed: bad TLS, or a certificate that is not admitted. */
+  /** Called when a TLS handshake fails or a client certificate is rejected. */
   handshakeFailed?(error: Error | undefined, address: string): void;
 }
 
 export interface Http2Listener {
-  /** With the port that was picked, where 0 was asked for. */
+  /** The bound address, with the actual port if 0 was requested. */
   readonly address: Address;
-  /** Shows new connections another certificate; those that are there go on. Throws, and keeps the old one, where the key is not its own. */
+  /** Replaces the certificate for new connections. Throws, and keeps the old one, if the key does not match. */
   useCertificate(pair: KeyPair): Promise<void>;
-  /** Trusts other authorities. A client is verified once for a connection, so those that are there take no more requests. */
+  /** Replaces the client CA. Existing connections are drained, because clients are verified only once per connection. */
   useClientCa(clientCa: string): Promise<void>;
-  /** Accepts no more connections, and takes no more requests on those that are there. */
+  /** Stops accepting connections and requests. */
   drain(): void;
-  /**
-   * The same, and resolves when those that run have ended, or
-   * after `grace` milliseconds (default 0: they are cut off).
-   */
+  /** Drains, and resolves when running requests have finished or were aborted after `grace` milliseconds (default 0). */
   close(grace?: number): Promise<void>;
 }
 
@@ -96,10 +92,10 @@ function addressOf({ remoteAddress: host, remotePort }: Socket<unknown>): string
   return `${host.includes(":") ? `[${host}]` : host}:${remotePort}`;
 }
 
-/** Whoever has the socket: a session of HTTP, or what it has become. */
+/** A socket belongs to an HTTP session or, after an upgrade, to a tunnel. */
 type Owner = Session | Tunnel;
 
-/** Listens at `address`; throws what the system says, such as EADDRINUSE. */
+/** Listens at `address`. Rejects with the system's error, such as EADDRINUSE. */
 export async function listen(address: Address, options: ListenOptions): Promise<Http2Listener> {
   const owners = new Set<Owner>();
   const unix = "unix" in address;
@@ -186,10 +182,10 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     handshake(socket, success, error) {
       const failed = () => options.handshakeFailed?.(error ?? undefined, addressOf(socket));
       if (!success) failed();
-      // A certificate that was given has to be right even where none is asked for.
-      const wrong = options.tls?.clientCa && error && (options.tls.requireClientCert || socket.getPeerCertificate()?.raw);
-      if (wrong && options.tls?.admitUnverified) certificateErrors.set(socket, error.message);
-      else if (wrong) {
+      // A presented certificate must be valid even if certificates are optional.
+      const invalid = options.tls?.clientCa && error && (options.tls.requireClientCert || socket.getPeerCertificate()?.raw);
+      if (invalid && options.tls?.admitUnverified) certificateErrors.set(socket, error.message);
+      else if (invalid) {
         if (success) failed();
         return void socket.terminate();
       }
@@ -201,9 +197,9 @@ export async function listen(address: Address, options: ListenOptions): Promise<
         if (options.proxy) writeOutLarge(chunk.length);
         return;
       }
-      const known = undetected.receive(socket, chunk);
-      if (known?.version === 2 && options.tls?.http1Only) socket.terminate();
-      else if (known) start(socket, options.request1 ? known.version : 2).data(known.bytes);
+      const detected = undetected.receive(socket, chunk);
+      if (detected?.version === 2 && options.tls?.http1Only) socket.terminate();
+      else if (detected) start(socket, options.request1 ? detected.version : 2).data(detected.bytes);
     },
     drain(socket) {
       socket.data?.drained();
@@ -234,7 +230,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       : runtime.listen<Owner | undefined>({ hostname: at.host, port: at.port, ...common });
   };
   if (unix) await removeStaleSocket(address.unix);
-  // On Deno it is a promise.
+  // Listening is asynchronous on Deno.
   let listener = await open(address);
   const bound = unix ? address : { host: address.host, port: (listener as { port: number }).port };
   const drain = () => {
@@ -246,7 +242,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     for (const owner of owners) owner.connection.drain();
   };
   let reopened: Promise<unknown> = Promise.resolve();
-  /** A listener of Bun's keeps the certificates that it was made with. */
+  /** Bun cannot change the certificates of an open listener. */
   const reopen = (changed: Partial<TlsServerOptions>) => {
     const done = reopened.then(async () => {
       if (closing) return;
@@ -278,21 +274,21 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       if (owners.size === 0) return;
       const { promise, resolve } = Promise.withResolvers<void>();
       allClosed = resolve;
-      const cutOff = setTimeout(() => {
+      const graceTimer = setTimeout(() => {
         for (const owner of owners) {
           owner.terminate();
-          // Bun tells of the end of a socket that was half closed only seconds later.
+          // Bun reports the close of a half-closed socket only seconds later.
           owner.lost();
         }
         resolve();
       }, grace);
       await promise;
-      clearTimeout(cutOff);
+      clearTimeout(graceTimer);
     },
   };
 }
 
-/** Removes a socket that a dead process left; one that somebody answers stays, and listen fails. */
+/** Removes a dead process's socket file. A live socket is kept, so that listen fails. */
 async function removeStaleSocket(path: string): Promise<void> {
   try {
     const socket = await runtime.connect({ unix: path, socket: { data() {}, connectError() {} } });

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { untilTrue } from "../../testing/until.ts";
 import { Session } from "./session.ts";
 
-/** A connection with a stream, whose peer is silent until it is made to say something. */
+/** A session with one open stream and an unresponsive peer. */
 function silent() {
   const seen = { pings: 0, closed: false };
   const connection = {
@@ -16,19 +16,19 @@ function silent() {
   return { seen, session, [Symbol.dispose]: () => session.detach() };
 }
 
-test("a peer that stays silent is left", async () => {
+test("keepalive closes the connection to an unresponsive peer", async () => {
   using peer = silent();
   peer.session.keepAlive({ interval: 20, timeout: 20 });
   await untilTrue(() => peer.seen.closed);
   expect(peer.seen.pings).toBe(1);
 });
 
-test("an answer that came while this process had no processor counts", async () => {
+test("keepalive counts an ACK that arrived while this process was stalled", async () => {
   using peer = silent();
   peer.session.keepAlive({ interval: 30, timeout: 30 });
   await untilTrue(() => peer.seen.pings === 1);
   Bun.sleepSync(150);
-  // Timers come before what is read.
+  // The event loop runs timers before it reads sockets.
   setTimeout(() => setImmediate(() => peer.session.data(new Uint8Array(17))), 0);
   await new Promise((resolve) => setTimeout(() => setImmediate(resolve), 0));
   expect(peer.seen.closed).toBe(false);

@@ -1,47 +1,46 @@
-// Joins a connection to a socket: bytes in as they come, bytes out in one
-// write for all that one turn of the event loop produced.
+// Binds a connection to a socket. The output of one event loop turn is sent in a single write.
 import type { Socket } from "bun";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
-import { atTurnEnd } from "./turn.ts";
+import { atTurnEnd } from "./flush.ts";
 
 /** More than this is written without waiting for the turn to end. */
-const WRITE_AT_ONCE = 128 * 1024;
-/** A look at a silent peer that comes after so many times its period tells nothing of the peer. */
-const LATE = 1.5;
+const FLUSH_THRESHOLD = 128 * 1024;
+/** A keepalive tick that takes this multiple of its period is ignored. */
+const LATE_TICK_FACTOR = 1.5;
 
 export interface Keepalive {
-  /** Milliseconds without a byte from the peer after which it is asked for one. */
+  /** Milliseconds without input before a ping is sent. */
   interval: number;
-  /** Milliseconds it has to answer. */
+  /** Milliseconds to wait for the ACK. */
   timeout: number;
-  /** Ask also while no stream is open, which grpc-go's servers do not like. Default false. */
+  /** Also ping while no stream is open, which grpc-go servers reject by default. Default false. */
   withoutStreams?: boolean;
 }
 
-/** The core that a session drives: Connection, or its sibling of HTTP/1.1. */
+/** The I/O-free HTTP/2 or HTTP/1.1 connection that a session drives. */
 export interface Protocol {
   readonly output: Output;
-  /** Nothing more is to come: close the socket behind what is in output. */
+  /** The connection has ended: close the socket after flushing `output`. */
   readonly ended: boolean;
   receive(chunk: Uint8Array): void;
   taken(bytes: number): void;
-  /** The socket has gone. */
+  /** The socket has closed. */
   close(error: Http2Error): void;
-  /** The peer sends nothing more; absent, nothing can be made of its half of a connection. */
+  /** The peer has half-closed. Without this method, the session closes the socket. */
   inputEnded?(): void;
-  /** Takes no new requests, and ends with the last that runs. */
+  /** Accepts no new requests, and ends after the running ones. */
   drain(): void;
   ping?(): void;
-  /** How many are open. */
+  /** The number of open streams. */
   readonly streams: number;
-  /** Changes with each that the peer opens. */
+  /** Changes with each new stream. */
   readonly latest: number;
-  /** The peer's first frame or head has come. */
-  readonly greeted: boolean;
-  /** Bytes that wait for the peer. */
+  /** The peer's first frame or request head has arrived. */
+  readonly established: boolean;
+  /** Unsent bytes. */
   readonly backlog: number;
-  /** Changes whenever the peer takes of them. */
+  /** Changes whenever bytes are sent. */
   readonly progress: number;
 }
 
@@ -52,7 +51,7 @@ export class Session<P extends Protocol = Protocol> {
   #blocked = false;
   #closed = false;
   #keepalive: Timer | undefined;
-  #heard = false;
+  #receivedData = false;
 
   constructor(socket: Socket<unknown>, connection: P) {
     this.#socket = socket;
@@ -67,9 +66,9 @@ export class Session<P extends Protocol = Protocol> {
   };
 
   data(chunk: Uint8Array): void {
-    this.#heard = true;
+    this.#receivedData = true;
     this.connection.receive(chunk);
-    if (this.connection.output.length > WRITE_AT_ONCE && !this.#blocked && !this.#closed) this.#write();
+    if (this.connection.output.length > FLUSH_THRESHOLD && !this.#blocked && !this.#closed) this.#write();
   }
 
   drained(): void {
@@ -84,14 +83,14 @@ export class Session<P extends Protocol = Protocol> {
     this.connection.close(new Http2Error(ErrorCode.CONNECT_ERROR, error ? error.message : "the connection was closed", { cause: error }));
   }
 
-  /** The peer has closed its half. */
+  /** The peer has half-closed. */
   inputEnded(): void {
     if (this.connection.inputEnded) return this.connection.inputEnded();
     this.lost();
     this.#socket.terminate();
   }
 
-  /** The socket is somebody else's from now on. */
+  /** Releases the socket without closing it. */
   detach(): void {
     this.#closed = true;
     clearInterval(this.#keepalive);
@@ -101,29 +100,29 @@ export class Session<P extends Protocol = Protocol> {
     this.#socket.terminate();
   }
 
-  /** Closes the connection when the peer falls silent. */
+  /** Pings an idle peer, and closes the connection if it does not respond. */
   keepAlive({ interval, timeout, withoutStreams }: Keepalive): void {
     let waited = 0;
-    let asked = false;
+    let pinged = false;
     const step = Math.max(1, Math.min(interval, timeout));
     let last = performance.now();
     this.#keepalive = setInterval(() => {
       const now = performance.now();
-      const late = now - last > step * LATE;
+      const late = now - last > step * LATE_TICK_FACTOR;
       last = now;
-      // This process had no processor: what came meanwhile is still to be read, and the peer may have had none either.
+      // This process was stalled, so input may be waiting unread, and the peer may have been stalled too.
       if (late) return;
-      if (this.#heard || (!withoutStreams && this.connection.streams === 0)) {
-        this.#heard = asked = false;
+      if (this.#receivedData || (!withoutStreams && this.connection.streams === 0)) {
+        this.#receivedData = pinged = false;
         waited = 0;
         return;
       }
       waited += step;
-      if (asked && waited >= timeout) {
+      if (pinged && waited >= timeout) {
         this.connection.close(new Http2Error(ErrorCode.CONNECT_ERROR, "keepalive ping failed to receive ACK within timeout"));
         this.terminate();
-      } else if (!asked && waited >= interval) {
-        asked = true;
+      } else if (!pinged && waited >= interval) {
+        pinged = true;
         waited = 0;
         this.connection.ping?.();
       }

@@ -1,16 +1,15 @@
-// The socket of a connection that has become something other than HTTP, as
-// node's streams have it.
+// An upgraded connection's socket as a Node stream.
 import { Duplex } from "node:stream";
 import type { Socket } from "bun";
 import type { TimedConnection } from "./connection-timeouts.ts";
 
-/** Bytes both ways, each of which ends by itself. */
+/** A Duplex that supports half-close. */
 export class Tunnel extends Duplex implements TimedConnection {
   readonly #socket: Socket<unknown>;
-  /** What waits for the socket, and who is to be told. */
+  /** The unsent part of the current write, and its callback. */
   #rest: Uint8Array | undefined;
   #written: (() => void) | undefined;
-  #gone = false;
+  #closed = false;
   #progress = 0;
 
   constructor(socket: Socket<unknown>, unsent: Uint8Array) {
@@ -19,12 +18,12 @@ export class Tunnel extends Duplex implements TimedConnection {
     if (unsent.length > 0) this.write(unsent);
   }
 
-  /** As the guards of connections see it. */
+  /** The view that ConnectionTimeouts needs. */
   get connection(): TimedConnection["connection"] {
     const backlog = this.#rest?.length ?? 0;
     return {
-      ended: this.#gone,
-      greeted: true,
+      ended: this.#closed,
+      established: true,
       streams: 1,
       latest: 0,
       backlog,
@@ -38,7 +37,7 @@ export class Tunnel extends Duplex implements TimedConnection {
     if (!this.push(chunk)) this.#socket.pause();
   }
 
-  /** The peer has ended its half. */
+  /** The peer has half-closed. */
   inputEnded(): void {
     this.push(null);
   }
@@ -51,8 +50,8 @@ export class Tunnel extends Duplex implements TimedConnection {
   }
 
   lost(error?: Error): void {
-    if (this.#gone) return;
-    this.#gone = true;
+    if (this.#closed) return;
+    this.#closed = true;
     this.destroy(error);
   }
 
@@ -61,7 +60,7 @@ export class Tunnel extends Duplex implements TimedConnection {
   }
 
   override _read(): void {
-    if (!this.#gone) this.#socket.resume();
+    if (!this.#closed) this.#socket.resume();
   }
 
   override _write(chunk: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
@@ -70,13 +69,13 @@ export class Tunnel extends Duplex implements TimedConnection {
   }
 
   override _final(done: () => void): void {
-    if (!this.#gone) this.#socket.end();
+    if (!this.#closed) this.#socket.end();
     done();
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    if (!this.#gone) {
-      this.#gone = true;
+    if (!this.#closed) {
+      this.#closed = true;
       this.#socket.terminate();
     }
     const written = this.#written;
@@ -86,7 +85,7 @@ export class Tunnel extends Duplex implements TimedConnection {
   }
 
   #send(chunk: Uint8Array): void {
-    if (this.#gone) return;
+    if (this.#closed) return;
     const count = this.#socket.write(chunk);
     if (count < 0) {
       this.destroy();

@@ -1,4 +1,4 @@
-// What gRPC-Web and Connect share: a call whose answer needs no HTTP trailers.
+// The base class of gRPC-Web and Connect calls, whose responses need no HTTP trailers.
 
 import { compress } from "../grpc/compression.ts";
 import { errorOfFailure } from "../grpc/protocol.ts";
@@ -11,9 +11,9 @@ import type { StreamFailure, StreamListener } from "../model/stream.ts";
 import { Code, RpcError } from "../model/types.ts";
 
 export interface WebOptions {
-  /** Most bytes of a request. */
+  /** The maximum size of a request, in bytes. */
   maxReceiveSize: number;
-  /** Compress answers of at least this many bytes, where the client takes it. */
+  /** Compress responses of at least this many bytes, if the client accepts gzip. */
   compressFrom: number;
 }
 
@@ -59,11 +59,11 @@ export abstract class WebCall implements StreamListener, CallSink {
     this.exchange.consume(bytes);
   }
 
-  /** A message as it goes into a frame: compressed, where it is large and the client takes it. */
-  protected frameOf(message: RawMessage, takesGzip: boolean): { flags: number; data: Uint8Array } {
+  /** Compresses a message if it is large and the client accepts gzip. */
+  protected frameOf(message: RawMessage, acceptsGzip: boolean): { flags: number; data: Uint8Array } {
     const prepared = message instanceof PreparedMessage;
     const data = prepared ? message.bytes : message;
-    if (!takesGzip || data.length < this.options.compressFrom) return { flags: 0, data };
+    if (!acceptsGzip || data.length < this.options.compressFrom) return { flags: 0, data };
     return { flags: 1, data: prepared ? message.packed(compress) : compress(data) };
   }
 
@@ -73,7 +73,7 @@ export abstract class WebCall implements StreamListener, CallSink {
   abstract finish(error: RpcError | undefined): void;
 }
 
-/** The value of a field; undefined where there is none. */
+/** The value of the first field with the name. */
 export function fieldOf(fields: readonly string[], name: string): string | undefined {
   for (let i = 0; i < fields.length; i += 2) if (fields[i] === name) return fields[i + 1];
   return undefined;

@@ -39,12 +39,12 @@ afterAll(async () => {
 });
 
 let canceled = 0;
-let goOn = () => {};
+let resume = () => {};
 const services = [
   service(KV, {
     range({ key }, { responseHeaders, responseTrailers, requestHeaders }) {
       if (text(key) === "error") throw new RpcError(Code.FailedPrecondition, "größer", { metadata: new Headers({ "x-why": "seven" }) });
-      if (text(key) === "go on") goOn();
+      if (text(key) === "go on") resume();
       responseHeaders.set("timing-allow-origin", "*");
       responseTrailers.set("x-tail", requestHeaders.get("x-ask") ?? "");
       return { kvs: [{ key }] };
@@ -53,10 +53,10 @@ const services = [
   service(Maintenance, {
     async *snapshot(_, { requestHeaders, signal }) {
       signal.addEventListener("abort", () => void canceled++);
-      const told = new Promise<void>((resolve) => (goOn = resolve));
+      const resumed = new Promise<void>((resolve) => (resume = resolve));
       yield { blob: new Uint8Array(1000) };
       if (requestHeaders.get("x-endless")) await new Promise((resolve) => signal.addEventListener("abort", resolve));
-      await told;
+      await resumed;
       for (let i = 0; i < 20; i++) yield { blob: new Uint8Array(50_000) };
     },
   }),
@@ -82,7 +82,7 @@ describe.skipIf(lacks("chromium"))("a page in Chromium", () => {
       );
       const log = join(dir, `net-${secure}`);
       flags.push(`--log-net-log=${log}`);
-      // A port of its own keeps it running until it is ended.
+      // The debugging port keeps headless Chromium running.
       flags.push("--remote-debugging-port=0", `${page.url.origin}/?base=${encodeURIComponent(base)}`);
       const browser = Bun.spawn([chromium!, ...flags], {
         stdout: "ignore",
@@ -104,9 +104,9 @@ describe.skipIf(lacks("chromium"))("a page in Chromium", () => {
         };
         expect(got).toEqual({ "gRPC-Web": all, "Connect with protobuf": all, "Connect with JSON": all, versions: [version] });
         while (canceled < 3) await Bun.sleep(5);
-        // Nothing but ERR_NETWORK_CHANGED and ERR_ABORTED may have been in its way.
-        const wrong = [...(await Bun.file(log).text()).matchAll(/"net_error":(-\d+)/g)].map(([, code]) => Number(code));
-        expect(wrong.filter((code) => code <= -320 && code > -400)).toEqual([]);
+        // ERR_NETWORK_CHANGED and ERR_ABORTED are the only acceptable network errors.
+        const netErrors = [...(await Bun.file(log).text()).matchAll(/"net_error":(-\d+)/g)].map(([, code]) => Number(code));
+        expect(netErrors.filter((code) => code <= -320 && code > -400)).toEqual([]);
       } finally {
         ended.catch(() => {});
         browser.kill("SIGKILL");

@@ -22,7 +22,7 @@ const jsonCodec: Codec = {
 };
 const protoCodec: Codec = { ...binaryCodec, malformed: Code.InvalidArgument };
 
-/** Names of codes, and the HTTP status that a unary answer has with them. */
+/** Each code's name, and its HTTP status in a unary response. */
 const codes: Record<Code, [name: string, status: number]> = {
   [Code.OK]: ["ok", 200],
   [Code.Canceled]: ["canceled", 499],
@@ -53,7 +53,7 @@ const errorOf = ({ code, message, details }: RpcError) => ({
 
 const codecOf = (contentType: string): Codec => (contentType.includes("json") ? jsonCodec : protoCodec);
 
-/** What is wrong with the fields of every request of Connect. */
+/** Validates the headers that all Connect requests share. */
 function problemOf(fields: readonly string[]): RpcError | undefined {
   const version = fieldOf(fields, "connect-protocol-version");
   if (version !== undefined && version !== "1") {
@@ -69,18 +69,18 @@ function timeoutOf(fields: readonly string[]): number | undefined {
   return value === undefined ? undefined : Number(value);
 }
 
-/** One message each way, each a whole body. */
+/** A unary call: each body is one message. */
 export class ConnectUnaryCall extends WebCall {
   readonly timeout: number | undefined;
   readonly #contentType: string;
   readonly #encoding: string | undefined;
-  readonly #takesGzip: boolean;
+  readonly #acceptsGzip: boolean;
   readonly #problem: RpcError | undefined;
   readonly #parts: Uint8Array[] = [];
   #size = 0;
-  #answer: RawMessage | undefined;
+  #response: RawMessage | undefined;
 
-  /** @param body in place of what the fields say of a POST's */
+  /** @param body overrides the content type and encoding, for a GET */
   constructor(
     exchange: Exchange,
     fields: readonly string[],
@@ -95,7 +95,7 @@ export class ConnectUnaryCall extends WebCall {
     super(exchange, fields, bound, codecOf(body.contentType), peer, options);
     this.#contentType = body.contentType;
     this.#encoding = body.encoding;
-    this.#takesGzip = listsGzip(fieldOf(fields, "accept-encoding"));
+    this.#acceptsGzip = listsGzip(fieldOf(fields, "accept-encoding"));
     this.#problem = problemOf(fields);
     this.timeout = this.#problem ? undefined : timeoutOf(fields);
   }
@@ -113,11 +113,11 @@ export class ConnectUnaryCall extends WebCall {
   }
 
   protected bodyEnd(): void {
-    // Most come as one.
+    // Avoid a copy for the usual single chunk.
     const body = this.#parts.length === 1 ? this.#parts[0]! : new Uint8Array(Buffer.concat(this.#parts));
-    const packed = this.#encoding !== undefined && this.#encoding !== "identity";
+    const compressed = this.#encoding !== undefined && this.#encoding !== "identity";
     try {
-      this.call.message(packed ? decompress(body, this.#encoding, this.options.maxReceiveSize) : body, 0);
+      this.call.message(compressed ? decompress(body, this.#encoding, this.options.maxReceiveSize) : body, 0);
     } catch (error) {
       return this.call.finish(error as RpcError);
     }
@@ -125,12 +125,12 @@ export class ConnectUnaryCall extends WebCall {
   }
 
   send(message: RawMessage): boolean {
-    this.#answer = message;
+    this.#response = message;
     return true;
   }
 
   finish(error: RpcError | undefined): void {
-    const { flags, data: body } = error ? { flags: 0, data: json(errorOf(error)) } : this.frameOf(this.#answer!, this.#takesGzip);
+    const { flags, data: body } = error ? { flags: 0, data: json(errorOf(error)) } : this.frameOf(this.#response!, this.#acceptsGzip);
     const fields = [":status", String(error ? codes[error.code][1] : 200), "content-type", error ? "application/json" : this.#contentType];
     fields.push("content-length", String(body.length));
     if (flags) fields.push("content-encoding", "gzip");
@@ -144,12 +144,12 @@ export class ConnectUnaryCall extends WebCall {
   }
 }
 
-/** Any number of messages each way, in envelopes; the last of the answer's carries the status. */
+/** A streaming call: messages are enveloped, and the response's last envelope carries the status. */
 export class ConnectStreamCall extends WebCall {
   readonly timeout: number | undefined;
   readonly #contentType: string;
   readonly #deframer: Deframer;
-  readonly #takesGzip: boolean;
+  readonly #acceptsGzip: boolean;
   readonly #problem: RpcError | undefined;
   #sentHead = false;
 
@@ -159,7 +159,7 @@ export class ConnectStreamCall extends WebCall {
     this.#contentType = contentType;
     this.#problem = problemOf(fields);
     this.timeout = this.#problem ? undefined : timeoutOf(fields);
-    this.#takesGzip = options.compressFrom < Number.POSITIVE_INFINITY && listsGzip(fieldOf(fields, "connect-accept-encoding"));
+    this.#acceptsGzip = options.compressFrom < Number.POSITIVE_INFINITY && listsGzip(fieldOf(fields, "connect-accept-encoding"));
     const encoding = fieldOf(fields, "connect-content-encoding");
     const frame = (flags: number, data: Uint8Array, cost: number) =>
       this.call.message(flags & 1 ? decompress(data, encoding, options.maxReceiveSize) : data, cost);
@@ -172,8 +172,8 @@ export class ConnectStreamCall extends WebCall {
   }
 
   protected body(chunk: Uint8Array): void {
-    const loose = this.#deframer.push(chunk);
-    if (loose > 0) this.exchange.consume(loose);
+    const buffered = this.#deframer.push(chunk);
+    if (buffered > 0) this.exchange.consume(buffered);
   }
 
   protected bodyEnd(): void {
@@ -183,7 +183,7 @@ export class ConnectStreamCall extends WebCall {
 
   send(message: RawMessage): boolean {
     this.#head();
-    const { flags, data } = this.frameOf(message, this.#takesGzip);
+    const { flags, data } = this.frameOf(message, this.#acceptsGzip);
     return this.exchange.sendData(data, false, prefix(data.length, flags));
   }
 
@@ -199,13 +199,13 @@ export class ConnectStreamCall extends WebCall {
     if (this.#sentHead) return;
     this.#sentHead = true;
     const fields = [":status", "200", "content-type", this.#contentType];
-    if (this.#takesGzip) fields.push("connect-content-encoding", "gzip");
+    if (this.#acceptsGzip) fields.push("connect-content-encoding", "gzip");
     if (this.call.headersSet) appendHeaders(fields, this.call.headersSet);
     this.exchange.sendHeaders(fields);
   }
 }
 
-/** A unary call as GET, whose request stands in the query: for methods without side effects, so that answers may be cached. */
+/** Serves a unary call whose request is in the query of a GET. This makes methods without side effects cacheable. */
 export function connectGet(
   exchange: Exchange,
   fields: readonly string[],

@@ -1,8 +1,8 @@
-// What browsers ask before a page of another origin may call (Fetch, section 3.2).
+// CORS for gRPC-Web and Connect (Fetch, section 3.2).
 import type { Exchange } from "../model/exchange.ts";
 import { fieldOf } from "./base.ts";
 
-/** Where protocols put what their clients read, beyond the fields of a particular answer. */
+/** The protocol headers that are always exposed. */
 const exposedHeaders = [
   "grpc-status",
   "grpc-message",
@@ -11,13 +11,13 @@ const exposedHeaders = [
   "connect-content-encoding",
   "content-encoding",
 ];
-/** Seconds that a browser keeps an answer to OPTIONS: Chromium's most. */
+/** Seconds for which a browser caches a preflight response. This is Chromium's maximum. */
 const MAX_AGE = "7200";
 
-/** What a preflight of a call is told: any header may be metadata. */
+/** The preflight response's headers. Every request header is allowed, because any may be metadata. */
 export function callPreflightHeaders(request: readonly string[]): string[] {
-  const asked = fieldOf(request, "access-control-request-headers");
-  const headers = asked === undefined ? [] : ["access-control-allow-headers", asked];
+  const requested = fieldOf(request, "access-control-request-headers");
+  const headers = requested === undefined ? [] : ["access-control-allow-headers", requested];
   return ["access-control-allow-methods", "GET, POST", "access-control-max-age", MAX_AGE, ...headers];
 }
 
@@ -37,21 +37,21 @@ export class Cors {
     this.#origins = new Set(origins);
   }
 
-  /** The fields of every answer to a request of an origin that may call. */
+  /** The CORS headers for a request, or undefined if its origin is not allowed. */
   #allow(fields: readonly string[]): string[] | undefined {
     const origin = fieldOf(fields, "origin");
     if (origin === undefined || !(this.#any || this.#origins.has(origin))) return undefined;
     return ["access-control-allow-origin", this.#any ? "*" : origin, "vary", "origin"];
   }
 
-  /** The head of the answer to an OPTIONS request, where it is a preflight of an origin that may call. */
+  /** The response to an OPTIONS request, if it is a preflight from an allowed origin. */
   preflight(fields: readonly string[]): string[] | undefined {
     const allow = this.#allow(fields);
     if (!allow || fieldOf(fields, "access-control-request-method") === undefined) return undefined;
     return [":status", "204", ...allow, ...callPreflightHeaders(fields)];
   }
 
-  /** The exchange, whose answer the page may read. */
+  /** Adds CORS headers to the response if the origin is allowed. */
   wrap(exchange: Exchange, fields: readonly string[]): Exchange {
     const allow = this.#allow(fields);
     return allow ? addingHeaders(exchange, (head) => [...allow, ...callHeaders(head)]) : exchange;

@@ -20,16 +20,16 @@ export class GrpcWebCall extends WebCall {
   /** Both bodies are base64. */
   readonly #text: boolean;
   readonly #deframer: Deframer;
-  /** Of the text, less than the four characters that three bytes take. */
+  /** An incomplete base64 group, carried over to the next chunk. */
   #rest = "";
   #sentHead = false;
-  readonly #takesGzip: boolean;
+  readonly #acceptsGzip: boolean;
 
   constructor(exchange: Exchange, fields: readonly string[], bound: BoundMethod, peer: Peer, options: WebOptions) {
     super(exchange, fields, bound, binaryCodec, peer, options);
     this.#contentType = fieldOf(fields, "content-type")!;
     this.#text = this.#contentType.startsWith("application/grpc-web-text");
-    this.#takesGzip = options.compressFrom < Number.POSITIVE_INFINITY && listsGzip(fieldOf(fields, "grpc-accept-encoding"));
+    this.#acceptsGzip = options.compressFrom < Number.POSITIVE_INFINITY && listsGzip(fieldOf(fields, "grpc-accept-encoding"));
     const encoding = fieldOf(fields, "grpc-encoding");
     const frame = (flags: number, data: Uint8Array, cost: number) =>
       this.call.message(flags & 1 ? decompress(data, encoding, options.maxReceiveSize) : data, this.#text ? 0 : cost);
@@ -42,15 +42,15 @@ export class GrpcWebCall extends WebCall {
 
   protected body(chunk: Uint8Array): void {
     if (!this.#text) {
-      const loose = this.#deframer.push(chunk);
-      if (loose > 0) this.exchange.consume(loose);
+      const buffered = this.#deframer.push(chunk);
+      if (buffered > 0) this.exchange.consume(buffered);
       return;
     }
     this.exchange.consume(chunk.length);
     const text = this.#rest + Buffer.from(chunk).toString("latin1");
     const whole = text.length - (text.length % 4);
     this.#rest = text.slice(whole);
-    // Each flush of the client may end with padding of its own.
+    // The client may pad each flush separately.
     for (const part of text.slice(0, whole).match(/[^=]*={0,2}/g) ?? []) {
       if (part) this.#deframer.push(new Uint8Array(Buffer.from(part, "base64")));
     }
@@ -63,7 +63,7 @@ export class GrpcWebCall extends WebCall {
 
   send(message: RawMessage): boolean {
     this.#head();
-    const { flags, data } = this.frameOf(message, this.#takesGzip);
+    const { flags, data } = this.frameOf(message, this.#acceptsGzip);
     return this.#frame(flags, data, false);
   }
 
@@ -81,7 +81,7 @@ export class GrpcWebCall extends WebCall {
     if (this.#sentHead) return;
     this.#sentHead = true;
     const fields = [":status", "200", "content-type", this.#contentType];
-    if (this.#takesGzip) fields.push("grpc-encoding", "gzip");
+    if (this.#acceptsGzip) fields.push("grpc-encoding", "gzip");
     if (this.call.headersSet) appendHeaders(fields, this.call.headersSet);
     this.exchange.sendHeaders(fields);
   }

@@ -1,4 +1,4 @@
-// The corners of Connect and gRPC-Web: GET, error details, compression, versions, other origins.
+// Edge cases of Connect and gRPC-Web: GET, error details, compression, versions and CORS.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { create, createFileRegistry, type DescService, fromBinary, toBinary } from "@bufbuild/protobuf";
@@ -24,7 +24,7 @@ const health: DescService = (() => {
 })();
 
 const detail = { type: "google.protobuf.StringValue", value: toBinary(StringValueSchema, create(StringValueSchema, { value: "why" })) };
-const asked: string[] = [];
+const recorded: string[] = [];
 let listener: RpcListener;
 let base: string;
 beforeAll(async () => {
@@ -36,7 +36,7 @@ beforeAll(async () => {
         desc: health,
         impl: {
           check({ service: name }: { service: string }) {
-            asked.push(name);
+            recorded.push(name);
             return { status: name.length };
           },
         },
@@ -70,7 +70,7 @@ describe("Connect by GET", () => {
       const transport = createConnectTransport({ baseUrl: base, useBinaryFormat, useHttpGet: true, fetch: spy });
       const client = createConnectClient(health, transport) as unknown as Record<string, (m: object) => Promise<{ status: number }>>;
       expect((await client.check!({ service: "é" })).status).toBe(1);
-      expect([methods, asked.at(-1)]).toEqual([["GET"], "é"]);
+      expect([methods, recorded.at(-1)]).toEqual([["GET"], "é"]);
     });
   }
 
@@ -94,8 +94,8 @@ describe("Connect by GET", () => {
     const other = await get("encoding=json&message=%7B%7D", "/etcdserverpb.KV/Range");
     expect([other.status, other.headers.get("allow")]).toEqual([405, "POST"]);
     expect((await get("encoding=xml&message=")).status).toBe(415);
-    const wrong = await get("encoding=json&message=%7B");
-    expect([wrong.status, (await wrong.json()).code]).toEqual([400, "invalid_argument"]);
+    const malformed = await get("encoding=json&message=%7B");
+    expect([malformed.status, (await malformed.json()).code]).toEqual([400, "invalid_argument"]);
   });
 });
 
@@ -140,7 +140,7 @@ describe("compression", () => {
   const post = (path: string, headers: Record<string, string>, body: Uint8Array | string) =>
     fetch(`${base}${path}`, { method: "POST", headers, body, decompress: false } as RequestInit);
 
-  test("of Connect's unary calls goes both ways, where the client asks", async () => {
+  test("works both ways in Connect's unary calls, if the client requests it", async () => {
     const request = toBinary(RangeRequestSchema, create(RangeRequestSchema, { limit: 50_000n }));
     const type = { "content-type": "application/proto" };
     const response = await post(
@@ -149,15 +149,15 @@ describe("compression", () => {
       gzipSync(request),
     );
     expect(response.headers.get("content-encoding")).toBe("gzip");
-    const answer = fromBinary(RangeResponseSchema, gunzipSync(await response.bytes()));
-    expect(answer.kvs[0]!.value.length).toBe(50_000);
+    const decoded = fromBinary(RangeResponseSchema, gunzipSync(await response.bytes()));
+    expect(decoded.kvs[0]!.value.length).toBe(50_000);
     const plain = await post("/etcdserverpb.KV/Range", { ...type, "accept-encoding": "identity" }, request);
     expect([plain.headers.get("content-encoding"), (await plain.bytes()).length > 50_000]).toEqual([null, true]);
     const unknown = await post("/etcdserverpb.KV/Range", { ...type, "content-encoding": "br" }, request);
     expect([unknown.status, (await unknown.json()).code]).toEqual([501, "unimplemented"]);
   });
 
-  test("of streams is of each message", async () => {
+  test("applies to each message of a stream", async () => {
     const streams = [
       ["application/connect+proto", "connect-accept-encoding", "connect-content-encoding"],
       ["application/grpc-web+proto", "grpc-accept-encoding", "grpc-encoding"],
@@ -172,7 +172,7 @@ describe("compression", () => {
   });
 });
 
-describe("a request of Connect", () => {
+describe("a Connect request", () => {
   const call = async (headers: Record<string, string>, body = "{}") => {
     const response = await fetch(`${base}/etcdserverpb.KV/Range`, {
       method: "POST",
@@ -182,7 +182,7 @@ describe("a request of Connect", () => {
     return [response.status, ((await response.json()) as { code?: string }).code];
   };
 
-  test("of another version, a wrong timeout or no JSON is an invalid argument", async () => {
+  test("with an unknown version, an invalid timeout or malformed JSON is InvalidArgument", async () => {
     expect(await call({ "connect-protocol-version": "1", "connect-timeout-ms": "5000" })).toEqual([200, undefined]);
     expect(await call({ "connect-protocol-version": "2" })).toEqual([400, "invalid_argument"]);
     expect(await call({ "connect-timeout-ms": "soon" })).toEqual([400, "invalid_argument"]);
@@ -210,7 +210,7 @@ describe("a page of another origin", () => {
       ]).stdout,
     ).text();
 
-  test("may call, and read what comes, if its origin is listed", async () => {
+  test("may call and read the response if its origin is listed", async () => {
     for (const flag of ["--http1.1", "--http2-prior-knowledge"]) {
       const head = await preflight("https://page.example", flag);
       expect(head).toMatch(/^HTTP\/\S+ 204/);

@@ -6,7 +6,7 @@ import type { WebOptions } from "./base.ts";
 import { ConnectStreamCall, ConnectUnaryCall } from "./connect.ts";
 import { GrpcWebCall } from "./grpc-web.ts";
 
-/** Which of the protocols a content-type means. */
+/** The protocols by content type. */
 const protocols = [
   { matches: /^application\/grpc-web(-text)?(\+proto)?$/, unaryOnly: undefined, Call: GrpcWebCall },
   { matches: /^application\/connect\+(proto|json)$/, unaryOnly: false, Call: ConnectStreamCall },
@@ -15,7 +15,7 @@ const protocols = [
 
 export const isWeb = (contentType: string): boolean => protocols.some(({ matches }) => matches.test(contentType));
 
-/** Answers a call of gRPC-Web or Connect; undefined where the method does not go with the content-type. */
+/** Serves a gRPC-Web or Connect call. Returns undefined if the content type does not suit the method's kind. */
 export function serveWeb(
   exchange: Exchange,
   fields: readonly string[],

@@ -46,13 +46,13 @@ const transports: [string, () => Transport][] = [
 
 for (const [name, transport] of transports) {
   describe(`connect-web over ${name}`, () => {
-    test("a unary call gets its answer, head and trailers", async () => {
-      const [heads, tails]: (string | null)[][] = [[], []];
-      const answer = await createConnectClient(KV, transport()).range(
+    test("a unary call gets its response, headers and trailers", async () => {
+      const [heads, trailers]: (string | null)[][] = [[], []];
+      const response = await createConnectClient(KV, transport()).range(
         { key: bytes("k"), limit: 100_000n },
-        { headers: { "x-ask": "me" }, onHeader: (h) => heads!.push(h.get("x-head")), onTrailer: (t) => tails!.push(t.get("x-tail")) },
+        { headers: { "x-ask": "me" }, onHeader: (h) => heads!.push(h.get("x-head")), onTrailer: (t) => trailers!.push(t.get("x-tail")) },
       );
-      expect([answer.kvs[0]!.value.length, heads, tails]).toEqual([100_000, ["me"], ["end"]]);
+      expect([response.kvs[0]!.value.length, heads, trailers]).toEqual([100_000, ["me"], ["end"]]);
     });
 
     test("an error keeps code, message and metadata", async () => {
@@ -68,7 +68,7 @@ for (const [name, transport] of transports) {
       ]);
     });
 
-    test("a stream comes whole, and with its error at the end", async () => {
+    test("a stream delivers all messages, and then its error", async () => {
       const client = createConnectClient(Maintenance, transport());
       let size = 0;
       for await (const { blob } of client.snapshot({})) size += blob.length;
@@ -99,7 +99,7 @@ test("gRPC-Web as text is base64 both ways", async () => {
   const headers = { "content-type": "application/grpc-web-text" };
   const response = await fetch(`${base}/etcdserverpb.KV/Range`, { method: "POST", headers, body });
   expect(response.headers.get("content-type")).toBe("application/grpc-web-text");
-  // The two frames are encoded each by itself.
+  // The two frames are encoded separately.
   const parts = (await response.text()).match(/[^=]+={0,2}/g)!;
   const all = Buffer.concat(parts.map((part) => Buffer.from(part, "base64"))).toString("latin1");
   expect(all).toContain("grpc-status: 0\r\n");
@@ -127,7 +127,7 @@ test("native gRPC, HTTP/2 and HTTP/1.1 share the port", async () => {
   }
 });
 
-test("what is no call goes to fetch, and the rest is refused", async () => {
+test("requests that are not RPCs go to fetch, and invalid RPCs are rejected", async () => {
   expect(await (await fetch(`${base}/health`)).json()).toEqual({ health: "true" });
   expect((await fetch(`${base}/other`)).status).toBe(404);
   expect((await fetch(`${base}/etcdserverpb.KV/Range`, { method: "POST", body: "x" })).status).toBe(415);
@@ -136,8 +136,8 @@ test("what is no call goes to fetch, and the rest is refused", async () => {
   ).toBe(404);
 });
 
-test("requests of HTTP/1.1 follow each other on a connection, in chunks too, and broken ones end it", async () => {
-  const talk = async (text: string) => {
+test("HTTP/1.1 requests can be pipelined and chunked, and a malformed one closes the connection", async () => {
+  const sendRaw = async (text: string) => {
     const socket = dial({ host: "127.0.0.1", port: Number(new URL(base).port) });
     let got = "";
     for (const piece of text.match(/[\s\S]{1,7}/g)!) socket.write(piece);
@@ -149,7 +149,7 @@ test("requests of HTTP/1.1 follow each other on a connection, in chunks too, and
     return got;
   };
   const head = "POST /etcdserverpb.KV/Range HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
-  const two = await talk(
+  const two = await sendRaw(
     `${head}Content-Length: 2\r\n\r\n{}${head}Transfer-Encoding: chunked\r\n\r\n5;x=y\r\n{"lim\r\n6\r\nit":2}\r\n0\r\n\r\nGET /health HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n`,
   );
   expect(two.match(/HTTP\/1\.1 200 OK/g)?.length).toBe(3);
@@ -164,16 +164,16 @@ test("requests of HTTP/1.1 follow each other on a connection, in chunks too, and
     `${head}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n`,
     `${head}bad field\r\n\r\n`,
   ]) {
-    expect(await talk(broken)).toStartWith("HTTP/1.1 400 ");
+    expect(await sendRaw(broken)).toStartWith("HTTP/1.1 400 ");
   }
 });
 
-test("requests of HTTP/1.1 that come far ahead of their answers are read when those are through", async () => {
-  // The first answer is still to come when the rest is there.
+test("deeply pipelined HTTP/1.1 requests are read once the earlier ones are answered", async () => {
+  // Hold the first response until the other requests have been sent.
   const { promise, resolve } = Promise.withResolvers<void>();
-  let asked = 0;
+  let handled = 0;
   const fetch = async () => {
-    asked++;
+    handled++;
     await promise;
     return new Response("late");
   };
@@ -182,20 +182,20 @@ test("requests of HTTP/1.1 that come far ahead of their answers are read when th
   const one = Buffer.from("GET /health HTTP/1.1\r\nhost: a\r\n\r\n");
   const all = 20_000;
   const { promise: answered, resolve: done, reject } = Promise.withResolvers<void>();
-  let answers = 0;
+  let responses = 0;
   let rest = "";
-  socket.on("error", reject).on("close", () => reject(new Error(`closed after ${answers} answers`)));
+  socket.on("error", reject).on("close", () => reject(new Error(`closed after ${responses} answers`)));
   socket.on("data", (chunk) => {
     const parts = (rest + chunk).split("HTTP/1.1 200 ");
-    answers += parts.length - 1;
+    responses += parts.length - 1;
     rest = parts.at(-1)!.slice(-20);
-    if (answers === all) done();
+    if (responses === all) done();
   });
   socket.write(Buffer.concat(new Array(all).fill(one)));
-  while (asked === 0) await Bun.sleep(1);
+  while (handled === 0) await Bun.sleep(1);
   resolve();
   await answered;
-  expect(asked).toBe(all);
+  expect(handled).toBe(all);
   socket.removeAllListeners("close").destroy();
   await slow.close();
 });

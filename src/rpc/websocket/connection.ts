@@ -6,11 +6,11 @@ import { CloseCode, encodeFrame, FrameParser, Opcode, WebSocketError } from "./f
 export interface WebSocketEvents {
   message(data: Uint8Array, text: boolean): void;
   drain(): void;
-  /** Called once. `code` is 1006 where the connection broke off. */
+  /** Called once. `code` is 1006 if the connection was lost. */
   closed(code: number, reason: string): void;
 }
 
-/** A WebSocket on a channel, after the handshake. Answers pings and the close by itself. */
+/** A WebSocket on a channel, after the handshake. It answers Ping and Close frames automatically. */
 export class WebSocketConnection {
   readonly #channel: ByteChannel;
   readonly #client: boolean;
@@ -52,12 +52,12 @@ export class WebSocketConnection {
     });
   }
 
-  /** Returns false when more than enough is queued: wait for `drain`. */
+  /** Returns false under backpressure: wait for `drain`. */
   send(data: Uint8Array, text = false): boolean {
     return this.#send(text ? Opcode.TEXT : Opcode.BINARY, data);
   }
 
-  /** Says goodbye and ends the connection after all that was sent. */
+  /** Sends a Close frame, and closes the channel after flushing it. */
   close(code: number = CloseCode.NORMAL, reason = ""): void {
     if (this.#sentClose || this.#closed) return;
     const text = new TextEncoder().encode(reason).subarray(0, 120);
@@ -95,7 +95,7 @@ export class WebSocketConnection {
   }
 }
 
-/** What a request asks for, in its order; empty where it asks for no WebSocket at all or for no protocol. */
+/** The subprotocols that the client offers, in its order. */
 export function requestedProtocols(request: Pick<IncomingMessage, "headers">): string[] {
   return (request.headers["sec-websocket-protocol"] ?? "")
     .split(",")
@@ -105,7 +105,7 @@ export function requestedProtocols(request: Pick<IncomingMessage, "headers">): s
 
 export const isWebSocket = (request: Pick<IncomingMessage, "headers">): boolean => request.headers.upgrade?.toLowerCase() === "websocket";
 
-/** The answer to a request for a WebSocket (RFC 6455, section 4.2.2); undefined where its key or version is wrong. */
+/** Returns the handshake response (RFC 6455, section 4.2.2), or undefined if the key or version is invalid. */
 export function handshake(request: Pick<IncomingMessage, "headers">, protocol: string | undefined): string | undefined {
   const key = request.headers["sec-websocket-key"];
   if (!key || request.headers["sec-websocket-version"] !== "13") return undefined;

@@ -32,11 +32,11 @@ test("messages and pings come out whole, masked or not, wherever the bytes are c
     fc.uint8Array({ minLength: 4, maxLength: 4 }),
   );
   fc.assert(
-    fc.property(fc.array(message, { maxLength: 6 }), fc.array(fc.nat(), { maxLength: 20 }), fc.boolean(), (messages, places, masked) => {
+    fc.property(fc.array(message, { maxLength: 6 }), fc.array(fc.nat(), { maxLength: 20 }), fc.boolean(), (messages, cutPoints, masked) => {
       const sent = messages.map(([opcode, data, mask]) => [opcode, opcode === Opcode.PING ? data.slice(0, 125) : data, mask] as const);
       const wire = Buffer.concat(sent.map(([opcode, data, mask]) => encodeFrame(opcode, data, masked ? mask : undefined)));
       const want = sent.map(([opcode, data]): Event => [opcode === Opcode.PING ? "ping" : `message ${opcode}`, data]);
-      expect(parse(cut(new Uint8Array(wire), places), masked)).toEqual(want);
+      expect(parse(cut(new Uint8Array(wire), cutPoints), masked)).toEqual(want);
     }),
     { numRuns: rounds(60) },
   );
@@ -49,7 +49,7 @@ test("fragments are joined, with a ping between them", () => {
   expect(new TextDecoder().decode(events[1]![1] as Uint8Array)).toBe("abcdef");
 });
 
-test("what breaks the protocol is refused", () => {
+test("protocol violations are rejected", () => {
   const refused: [string, Uint8Array][] = [
     ["wrong mask bit", Uint8Array.of(0x82, 0x80, 0, 0, 0, 0)],
     ["a reserved bit", Uint8Array.of(0xc2, 0)],

@@ -14,7 +14,7 @@ export class WebSocketError extends Error {
   }
 }
 
-/** A frame as bytes; a client gives the mask, which it has to use. */
+/** Encodes a frame. Clients must pass a mask. */
 export function encodeFrame(opcode: number, payload: Uint8Array, mask?: Uint8Array): Uint8Array {
   const { length } = payload;
   const extended = length < 126 ? 0 : length < 65536 ? 2 : 8;
@@ -52,24 +52,24 @@ function appended(buffer: Uint8Array, used: number, chunk: Uint8Array): Uint8Arr
   return target;
 }
 
-/** Cuts a byte stream, however it comes in pieces, into messages. */
+/** Splits a byte stream into messages, regardless of chunk boundaries. */
 export class FrameParser {
   readonly #events: FrameEvents;
   readonly #masked: boolean;
   readonly #maxSize: number;
-  /** What is not parsed yet: the first #have bytes. */
+  /** The first #restLength bytes are unparsed input. */
   #rest: Uint8Array = new Uint8Array(0);
-  #have = 0;
+  #restLength = 0;
   #need = 2;
-  /** The fragments of a message, joined: the first #partsSize bytes. A list of them would grow with empty ones. */
+  /** The first #partsSize bytes are the joined fragments of a message. A list could be grown without limit by empty fragments. */
   #parts: Uint8Array = new Uint8Array(0);
   #partsSize = 0;
-  /** Of the message whose fragments are arriving. */
+  /** The opcode of the fragmented message in progress. */
   #opcode: number | undefined;
 
   /**
-   * @param masked whether frames have to be masked: true for those of a client
-   * @param maxSize most bytes of a message
+   * @param masked whether frames must be masked, as a client's are
+   * @param maxSize the maximum size of a message, in bytes
    */
   constructor(events: FrameEvents, masked: boolean, maxSize = 32 * 1024 * 1024) {
     this.#events = events;
@@ -79,7 +79,7 @@ export class FrameParser {
 
   /** Throws WebSocketError where the peer breaks the protocol. */
   push(chunk: Uint8Array): void {
-    const bytes = this.#have > 0 ? this.#append(chunk) : chunk;
+    const bytes = this.#restLength > 0 ? this.#append(chunk) : chunk;
     if (bytes.length < this.#need) {
       if (bytes === chunk) this.#keep(chunk);
       return;
@@ -96,16 +96,16 @@ export class FrameParser {
 
   #keep(bytes: Uint8Array): void {
     this.#rest = bytes.slice();
-    this.#have = bytes.length;
+    this.#restLength = bytes.length;
   }
 
   #append(chunk: Uint8Array): Uint8Array {
-    this.#rest = appended(this.#rest, this.#have, chunk);
-    this.#have += chunk.length;
-    return this.#rest.subarray(0, this.#have);
+    this.#rest = appended(this.#rest, this.#restLength, chunk);
+    this.#restLength += chunk.length;
+    return this.#rest.subarray(0, this.#restLength);
   }
 
-  /** Returns how many bytes it used, or 0 with #need set to where the frame ends, from the start of `b`. */
+  /** Returns the number of bytes consumed. If that is 0, #need is the length that `b` must reach. */
   #frame(b: Uint8Array, at: number): number {
     this.#need = at + 2;
     if (b.length < this.#need) return 0;

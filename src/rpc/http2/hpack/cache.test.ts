@@ -1,5 +1,4 @@
-// Decoded blocks are kept by their bytes: a kept one may come again only while
-// the dynamic table is as it was.
+// Decoded blocks are cached by their bytes. A cached block is valid only while the dynamic table is unchanged.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { HpackDecoder } from "./decoder.ts";
@@ -19,8 +18,8 @@ function integer(pattern: number, prefix: number, value: number): number[] {
 const text = (s: string) => [...integer(0, 7, s.length), ...Buffer.from(s, "latin1")];
 const sizeUpdate = (size: number) => integer(0x20, 5, size);
 const insert = (name: string, value: string) => [0x40, ...text(name), ...text(value)];
-/** The entry of the dynamic table that came so many before the last. */
-const back = (entries: number) => integer(0x80, 7, staticTable.length + entries);
+/** Encodes a reference to the dynamic table; 0 is the newest entry. */
+const dynamicIndex = (entries: number) => integer(0x80, 7, staticTable.length + entries);
 
 type Field = readonly [name: string, value: string];
 
@@ -35,7 +34,7 @@ class GreedyEncoder {
     this.#evict();
     for (const field of fields) {
       const at = this.#table.findIndex(([name, value]) => name === field[0] && value === field[1]);
-      bytes.push(...(at < 0 ? insert(...field) : back(at)));
+      bytes.push(...(at < 0 ? insert(...field) : dynamicIndex(at)));
       if (at < 0) this.#table.unshift(field);
       this.#evict();
     }
@@ -64,54 +63,54 @@ test.each<[what: string, change: number[], then: Field]>([
 ])("an index means another entry after %s", (_, change, then) => {
   const decoder = new HpackDecoder(SIZE);
   decode(decoder, insert(":path", "/a"));
-  expect(decode(decoder, back(0)).fields).toEqual([":path", "/a"]);
+  expect(decode(decoder, dynamicIndex(0)).fields).toEqual([":path", "/a"]);
   decode(decoder, change);
-  expect(decode(decoder, back(0)).fields).toEqual([...then]);
+  expect(decode(decoder, dynamicIndex(0)).fields).toEqual([...then]);
 });
 
 test.each([
   ["a short block", sizeUpdate(0)],
   ["a long block", [...sizeUpdate(0), 0, ...text("x"), ...text(long)]],
   ["an entry larger than the table", insert("x", "x".repeat(SIZE))],
-])("an index means nothing after %s that empties the table", (_, change) => {
+])("an index is invalid after %s that empties the table", (_, change) => {
   const decoder = new HpackDecoder(SIZE);
   decode(decoder, insert(":path", "/a"));
-  expect(decode(decoder, back(0)).fields).toEqual([":path", "/a"]);
+  expect(decode(decoder, dynamicIndex(0)).fields).toEqual([":path", "/a"]);
   decode(decoder, change);
-  expect(() => decode(decoder, back(0))).toThrow("index 62 of a table of 61");
+  expect(() => decode(decoder, dynamicIndex(0))).toThrow("index 62 of a table of 61");
 });
 
 test("a block that fails has changed the table too", () => {
   const decoder = new HpackDecoder(SIZE);
   decode(decoder, insert(":path", "/a"));
-  decode(decoder, back(0));
+  decode(decoder, dynamicIndex(0));
   expect(() => decode(decoder, [...insert(":path", "/b"), 0x80])).toThrow("index 0");
-  expect(decode(decoder, back(0)).fields).toEqual([":path", "/b"]);
+  expect(decode(decoder, dynamicIndex(0)).fields).toEqual([":path", "/b"]);
 });
 
-test(`blocks mean the same as to a decoder that keeps none`, () => {
+test(`blocks decode the same with and without the cache`, () => {
   const name = fc.constantFrom("grpc-status", "grpc-message", "x-a");
   const value = fc.constantFrom("0", "14", "", long);
   const fresh = fc.record({
     fields: fc.array(fc.tuple(name, value), { maxLength: 3 }),
     size: fc.oneof({ weight: 20, arbitrary: fc.constant(undefined) }, fc.constantFrom(0, 64, 300, 900, SIZE)),
   });
-  // The bytes of an earlier block, whatever its indexes mean by now.
+  // Repeats the bytes of an earlier block, whose indexes may now refer to other entries.
   const again = fc.record({ again: fc.nat(30) });
   fc.assert(
     fc.property(fc.array(fc.oneof(fresh, again), { maxLength: 60, size: "max" }), (steps) => {
       const encoder = new GreedyEncoder();
-      const keeping = new HpackDecoder(SIZE);
-      const plain = new HpackDecoder(SIZE);
+      const cached = new HpackDecoder(SIZE);
+      const uncached = new HpackDecoder(SIZE);
       const blocks: { bytes: number[]; size: number | undefined }[] = [];
       let size = SIZE;
       for (const step of steps) {
         if ("fields" in step) blocks.unshift({ bytes: encoder.encode(step.fields, step.size), size: step.size });
         const block = "fields" in step ? blocks[0] : blocks[step.again % blocks.length];
         if (!block) continue;
-        // No block with a size update is kept, also where the size is the same.
-        const expected = attempt(() => decode(plain, [...sizeUpdate(size), ...block.bytes]));
-        expect(attempt(() => decode(keeping, block.bytes))).toEqual(expected);
+        // A size update bypasses the cache, even if the size is unchanged.
+        const expected = attempt(() => decode(uncached, [...sizeUpdate(size), ...block.bytes]));
+        expect(attempt(() => decode(cached, block.bytes))).toEqual(expected);
         if (typeof expected === "string") return;
         size = block.size ?? size;
       }

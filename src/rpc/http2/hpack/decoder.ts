@@ -1,35 +1,35 @@
-// HPACK decoding (RFC 7541). Strings come out as Latin-1, one character a byte.
+// HPACK decoding (RFC 7541). Strings are decoded as Latin-1.
 import { Buffer } from "node:buffer";
 import { ErrorCode, Http2Error } from "../../model/http2-errors.ts";
-import { keep } from "../../model/kept.ts";
+import { intern } from "../../model/interned.ts";
 import { decode as huffmanDecode } from "./huffman.ts";
 import { ENTRY_OVERHEAD, entrySize, staticTable } from "./static.ts";
 
-/** The same object comes again for the same bytes, as long as the table is the same. */
+/** Blocks are cached: the same bytes may return the same object while the dynamic table is unchanged. */
 export interface DecodedBlock {
-  /** Names and values in turn; empty when the list is over the limit. */
+  /** Alternating names and values; empty if the list exceeds the limit. */
   readonly fields: readonly string[];
-  /** The list is larger than the limit; the table is right all the same. */
+  /** The list exceeds the limit. The dynamic table was still updated. */
   readonly tooLarge: boolean;
-  /** A name or value holds what it may not (RFC 9113, section 8.2.1). */
+  /** A name or value has a forbidden character (RFC 9113, section 8.2.1). */
   readonly malformed: boolean;
-  /** What the reader has found out about it as a request; see checkRequest. */
+  /** The cached result of checkRequest. */
   request?: number;
 }
 
-/** Blocks of at most so many bytes are kept when decoded, and so many of them. */
-const CACHED_SIZE = 256;
-const CACHED = 64;
-/** Longer strings are decoded in memory of their own. */
-const KEPT_SCRATCH = 16 * 1024;
+/** The maximum size of a cached block, in bytes. */
+const MAX_CACHED_SIZE = 256;
+const MAX_CACHED_BLOCKS = 64;
+/** Longer strings are decoded in a temporary buffer. */
+const MAX_SCRATCH = 16 * 1024;
 
-const text = new Uint8Array(128);
-for (const c of "!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz") text[c.charCodeAt(0)] = 1;
+const nameChars = new Uint8Array(128);
+for (const c of "!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz") nameChars[c.charCodeAt(0)] = 1;
 
 function validName(name: string): boolean {
   const start = name.charCodeAt(0) === 58 ? 1 : 0;
   if (name.length === start) return false;
-  for (let i = start; i < name.length; i++) if (text[name.charCodeAt(i)] !== 1) return false;
+  for (let i = start; i < name.length; i++) if (nameChars[name.charCodeAt(i)] !== 1) return false;
   return true;
 }
 
@@ -41,15 +41,15 @@ function validValue(value: string): boolean {
   return true;
 }
 
-const corrupt = (what: string) => new Http2Error(ErrorCode.COMPRESSION_ERROR, `header block: ${what}`);
+const corrupt = (reason: string) => new Http2Error(ErrorCode.COMPRESSION_ERROR, `header block: ${reason}`);
 
 export class HpackDecoder {
   readonly #limit: number;
   readonly #listLimit: number;
-  /** A ring of entries; the newest stands at #newest. */
+  /** The dynamic table, as a ring buffer whose newest entry is at #newest. */
   readonly #names: string[];
   readonly #values: string[];
-  readonly #wrong: Uint8Array;
+  readonly #invalid: Uint8Array;
   readonly #cache = new Map<string, DecodedBlock>();
   #newest = 0;
   #count = 0;
@@ -64,8 +64,8 @@ export class HpackDecoder {
   #changed = false;
 
   /**
-   * @param limit most bytes of the dynamic table, as announced in SETTINGS_HEADER_TABLE_SIZE
-   * @param listLimit most bytes of a decoded list, as RFC 9113 counts them (section 6.5.2)
+   * @param limit the maximum size of the dynamic table, as announced in SETTINGS_HEADER_TABLE_SIZE
+   * @param listLimit the maximum size of a decoded header list (RFC 9113, section 6.5.2)
    */
   constructor(limit = 4096, listLimit = 65536) {
     this.#limit = limit;
@@ -74,19 +74,19 @@ export class HpackDecoder {
     const capacity = Math.floor(limit / ENTRY_OVERHEAD) + 1;
     this.#names = new Array(capacity).fill("");
     this.#values = new Array(capacity).fill("");
-    this.#wrong = new Uint8Array(capacity);
+    this.#invalid = new Uint8Array(capacity);
   }
 
   /** Decodes one whole header block, [start, end) of `bytes`. Throws Http2Error with COMPRESSION_ERROR. */
   decode(bytes: Uint8Array, start = 0, end = bytes.length): DecodedBlock {
-    if (end - start > CACHED_SIZE) return this.#decode(bytes, start, end);
+    if (end - start > MAX_CACHED_SIZE) return this.#decode(bytes, start, end);
     // Clients send most of their requests with the same few blocks.
     const key = latin1(bytes, start, end);
-    const known = this.#cache.get(key);
-    if (known) return known;
+    const cached = this.#cache.get(key);
+    if (cached) return cached;
     const block = this.#decode(bytes, start, end);
-    if (!this.#changed && this.#cache.size < CACHED) {
-      keep(block.fields);
+    if (!this.#changed && this.#cache.size < MAX_CACHED_BLOCKS) {
+      intern(block.fields);
       this.#cache.set(key, block);
     }
     return block;
@@ -116,7 +116,7 @@ export class HpackDecoder {
           const slot = this.#slot(index);
           name = this.#names[slot]!;
           value = this.#values[slot]!;
-          if (this.#wrong[slot]) this.#malformed = true;
+          if (this.#invalid[slot]) this.#malformed = true;
         }
       } else if ((first & 0xe0) === 0x20) {
         if (!mayResize) throw corrupt("table size update after a field");
@@ -127,9 +127,9 @@ export class HpackDecoder {
         const index = this.#integer(indexed ? 6 : 4);
         name = index === 0 ? this.#string() : index < staticTable.length ? staticTable[index]![0] : this.#names[this.#slot(index)]!;
         value = this.#string();
-        const wrong = (index === 0 || index >= staticTable.length ? !validName(name) : false) || !validValue(value);
-        if (wrong) this.#malformed = true;
-        if (indexed) this.#insert(name, value, wrong);
+        const invalid = (index === 0 || index >= staticTable.length ? !validName(name) : false) || !validValue(value);
+        if (invalid) this.#malformed = true;
+        if (indexed) this.#insert(name, value, invalid);
       }
       mayResize = false;
       size += name.length + value.length + ENTRY_OVERHEAD;
@@ -148,28 +148,28 @@ export class HpackDecoder {
     return slot < 0 ? slot + this.#names.length : slot;
   }
 
-  /** Called before each change: an index may mean another entry from now on, also in the blocks that are kept. */
-  #change(): void {
+  /** Call before each change to the table: the indexes in cached blocks become stale. */
+  #invalidateCache(): void {
     if (this.#changed) return;
     this.#changed = true;
     this.#cache.clear();
   }
 
-  #insert(name: string, value: string, wrong: boolean): void {
+  #insert(name: string, value: string, invalid: boolean): void {
     const size = entrySize(name, value);
-    this.#change();
+    this.#invalidateCache();
     this.#evict(this.#maxSize - size);
     if (size > this.#maxSize) return;
     this.#newest = (this.#newest + 1) % this.#names.length;
     this.#names[this.#newest] = name;
     this.#values[this.#newest] = value;
-    this.#wrong[this.#newest] = wrong ? 1 : 0;
+    this.#invalid[this.#newest] = invalid ? 1 : 0;
     this.#count++;
     this.#size += size;
   }
 
-  #evict(room: number): void {
-    while (this.#count > 0 && this.#size > room) {
+  #evict(maxSize: number): void {
+    while (this.#count > 0 && this.#size > maxSize) {
       let slot = this.#newest - this.#count + 1;
       if (slot < 0) slot += this.#names.length;
       this.#size -= entrySize(this.#names[slot]!, this.#values[slot]!);
@@ -181,7 +181,7 @@ export class HpackDecoder {
   #resize(size: number): void {
     if (size > this.#limit) throw corrupt(`table size ${size} over the limit of ${this.#limit}`);
     this.#maxSize = size;
-    this.#change();
+    this.#invalidateCache();
     this.#evict(size);
   }
 
@@ -209,13 +209,13 @@ export class HpackDecoder {
     this.#at = end;
     if (!huffman) return latin1(this.#bytes, start, end);
     // One long string must not hold its memory for the life of the connection.
-    const scratch = length > KEPT_SCRATCH ? new Uint8Array(length * 2) : this.#room(length * 2);
+    const scratch = length > MAX_SCRATCH ? new Uint8Array(length * 2) : this.#scratchOf(length * 2);
     const decoded = huffmanDecode(this.#bytes, start, end, scratch);
     if (decoded < 0) throw corrupt("Huffman code");
     return latin1(scratch, 0, decoded);
   }
 
-  #room(length: number): Uint8Array {
+  #scratchOf(length: number): Uint8Array {
     if (this.#scratch.length < length) this.#scratch = new Uint8Array(Math.max(256, length));
     return this.#scratch;
   }

@@ -1,14 +1,14 @@
 // HPACK encoding (RFC 7541). Characters over 0xff lose their high bits: fields
 // are Latin-1, and gRPC percent-encodes or base64-encodes the rest.
 
-import { isKept } from "../../model/kept.ts";
+import { isInterned } from "../../model/interned.ts";
 import type { Output } from "../../model/output.ts";
 import { encodedLength, encode as huffmanEncode } from "./huffman.ts";
 import { entrySize, staticTable } from "./static.ts";
 
-/** Fields whose values seldom come twice: in the table they would only push out others. */
+/** Fields whose values rarely repeat. Indexing them would only evict useful entries. */
 const volatileNames = new Set(["content-length", "date", "etag", "grpc-message", "grpc-status-details-bin", "grpc-timeout", "traceparent"]);
-/** Never in a table, here or at any hop (RFC 7541, section 7.1.3). */
+/** Never-indexed fields (RFC 7541, section 7.1.3). */
 const secretNames = new Set(["authorization", "cookie", "proxy-authorization", "set-cookie"]);
 
 const staticNames = new Map<string, number>();
@@ -21,8 +21,7 @@ for (let i = staticTable.length - 1; i > 0; i--) {
   staticFields.set(name, values.set(value, i));
 }
 
-/** Most lists whose blocks are kept. */
-const CACHED = 32;
+const MAX_CACHED_BLOCKS = 32;
 
 interface Entry {
   name: string;
@@ -30,21 +29,21 @@ interface Entry {
 }
 
 export class HpackEncoder {
-  /** Entries from the oldest; #dropped of them have left before. */
+  /** The dynamic table, oldest first. #dropped counts the evicted entries. */
   #entries: Entry[] = [];
   #dropped = 0;
   #size = 0;
   #maxSize: number;
   readonly #limit: number;
-  /** Smallest and last size to announce before the next block; -1 for none. */
+  /** The smallest table size since the last block, which the next block must announce; -1 if unchanged. */
   #smallest = -1;
-  /** name → value → number of the entry since the start. */
+  /** name → value → the entry's insertion number. */
   readonly #fields = new Map<string, Map<string, number>>();
-  /** Blocks of kept lists, which stay as they are while the table does. */
+  /** The encoded blocks of interned field lists, valid while the table is unchanged. */
   readonly #cache = new Map<readonly string[], Uint8Array>();
   #changed = false;
 
-  /** @param limit most bytes of the dynamic table, whatever the peer allows */
+  /** @param limit the maximum size of the dynamic table, even if the peer allows more */
   constructor(limit = 4096) {
     this.#limit = limit;
     this.#maxSize = Math.min(limit, 4096);
@@ -60,15 +59,16 @@ export class HpackEncoder {
     this.#evict(size);
   }
 
-  /** Appends a header block for `fields`, names and values in turn. The blocks of lists that are kept are kept too. */
+  /** Appends a header block for `fields`, which alternate names and values. */
   encode(fields: readonly string[], out: Output): void {
-    const known = this.#cache.get(fields);
-    if (known) return out.append(known);
+    const cached = this.#cache.get(fields);
+    if (cached) return out.append(cached);
     const length = out.length;
     this.#changed = this.#smallest >= 0;
     this.#encode(fields, out);
     if (this.#changed) this.#cache.clear();
-    else if (this.#cache.size < CACHED && isKept(fields)) this.#cache.set(fields, out.bytes.slice(out.start + length, out.end));
+    else if (this.#cache.size < MAX_CACHED_BLOCKS && isInterned(fields))
+      this.#cache.set(fields, out.bytes.slice(out.start + length, out.end));
   }
 
   #encode(fields: readonly string[], out: Output): void {
@@ -98,8 +98,8 @@ export class HpackEncoder {
     if (!indexed) return;
     this.#changed = true;
     this.#evict(this.#maxSize - size);
-    const kept = this.#fields.get(name) ?? new Map<string, number>();
-    this.#fields.set(name, kept.set(value, this.#dropped + this.#entries.length));
+    const byValue = this.#fields.get(name) ?? new Map<string, number>();
+    this.#fields.set(name, byValue.set(value, this.#dropped + this.#entries.length));
     this.#entries.push({ name, value });
     this.#size += size;
   }
@@ -108,8 +108,8 @@ export class HpackEncoder {
     return staticTable.length + this.#entries.length - 1 - (number - this.#dropped);
   }
 
-  #evict(room: number): void {
-    while (this.#entries.length > 0 && this.#size > room) {
+  #evict(maxSize: number): void {
+    while (this.#entries.length > 0 && this.#size > maxSize) {
       const { name, value } = this.#entries.shift()!;
       this.#dropped++;
       this.#size -= entrySize(name, value);

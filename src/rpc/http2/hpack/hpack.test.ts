@@ -16,7 +16,7 @@ function encodeBlock(encoder: HpackEncoder, fields: string[]): Uint8Array {
 }
 
 describe("Huffman", () => {
-  test("text comes back as it was", () => {
+  test("text round-trips", () => {
     fc.assert(
       fc.property(latin1, (text) => {
         const bytes = new Uint8Array(huffman.encodedLength(text));
@@ -28,7 +28,7 @@ describe("Huffman", () => {
     );
   });
 
-  test("padding that is no prefix of EOS, or a byte of it, is refused", () => {
+  test("padding is rejected if it is not a prefix of EOS, or a whole byte long", () => {
     const out = new Uint8Array(16);
     expect(huffman.decode(hex("00"), 0, 1, out)).toBe(-1);
     expect(huffman.decode(hex("1fff"), 0, 2, out)).toBe(-1);
@@ -126,7 +126,7 @@ describe("encoder and decoder", () => {
     );
   });
 
-  test("a list over the limit is dropped, and the table is right behind it", () => {
+  test("a list over the limit is dropped, but still updates the table", () => {
     const encoder = new HpackEncoder();
     const decoder = new HpackDecoder(4096, 200);
     expect(decoder.decode(encodeBlock(encoder, ["x-a", "1", "x-b", "y".repeat(180)]))).toEqual({

@@ -1,7 +1,6 @@
-// The Huffman code of HPACK (RFC 7541, appendix B). It is canonical: symbols
-// of one length are numbered in order, so the lengths alone say everything.
+// The Huffman code of HPACK (RFC 7541, appendix B). It is canonical, so the code lengths determine the codes.
 
-/** Bits of each symbol 0 to 255 and of EOS, a digit of base 36 each. */
+/** The code length of symbols 0 to 255 and EOS, as one base-36 digit each. */
 const LENGTHS =
   "dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca" +
   "d67777777777777777777777878djde6f56565666577666567655677777fbeds" +
@@ -28,7 +27,7 @@ let accepting: Uint8Array | undefined;
   }
 }
 
-/** Builds the decoder, four bits a step: no symbol is shorter than five, so a step ends at most one. */
+/** Builds the decoder's table, with four bits per step. No code is shorter than five bits, so a step emits at most one symbol. */
 function build(): Uint32Array {
   const children: number[] = [0, 0];
   const LEAF = 0x10000;
@@ -71,7 +70,7 @@ function build(): Uint32Array {
   return table;
 }
 
-/** Bytes that `text` takes when coded; each character counts as a byte. */
+/** The encoded size of Latin-1 text, in bytes. */
 export function encodedLength(text: string): number {
   let bits = 0;
   for (let i = 0; i < text.length; i++) bits += lengths[text.charCodeAt(i) & 0xff]!;

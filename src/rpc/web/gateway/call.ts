@@ -1,6 +1,5 @@
-// Calls as grpc-gateway's first version serves them: a POST whose body is the
-// request in JSON, a body in JSON that is the answer. A stream is one value after
-// the other, each answer an object with "result" on a line of its own.
+// Serves calls like grpc-gateway v1: a POST with the request in JSON, and a JSON response. A stream is a sequence of
+// values, with one {"result": …} line per response.
 
 import { tooLarge } from "../../grpc/framing.ts";
 import { parseTimeout } from "../../grpc/protocol.ts";
@@ -56,12 +55,12 @@ export function serveGateway(
   options: WebOptions,
 ): StreamListener {
   const refusal = gateway.refusal?.(peer);
-  if (refusal !== undefined) return say(exchange, 400, `${refusal}\n`);
+  if (refusal !== undefined) return sendText(exchange, 400, `${refusal}\n`);
   const method = gateway.route(request.path.split("?", 1)[0]!);
   const bound = method && methods.get(method);
-  if (!bound) return say(exchange, 404, "Not Found\n");
-  if (request.method !== "POST") return say(exchange, 405, "Method Not Allowed\n");
-  // A token alone says who calls: behind a gateway, the certificate is that of the gateway.
+  if (!bound) return sendText(exchange, 404, "Not Found\n");
+  if (request.method !== "POST") return sendText(exchange, 405, "Method Not Allowed\n");
+  // Only a token identifies the caller: behind a real gateway, the server sees the gateway's certificate.
   const caller: Peer = { address: peer.address, certificate: undefined, certificateError: undefined };
   const streams = bound.method.methodKind === "client_streaming" || bound.method.methodKind === "bidi_streaming";
   const call = new GatewayCall(exchange, metadataOf(fields), bound, caller, options, streams);
@@ -69,14 +68,14 @@ export function serveGateway(
   return call;
 }
 
-function say(exchange: Exchange, status: number, text: string): StreamListener {
+function sendText(exchange: Exchange, status: number, text: string): StreamListener {
   const body = encode(text);
   exchange.sendHeaders([":status", String(status), ...textType, "content-length", String(body.length)]);
   exchange.sendData(body, true);
   return { headers() {}, data: (chunk) => exchange.consume(chunk.length), failed() {} };
 }
 
-/** What the handler is told of the fields of the request. */
+/** Extracts gRPC metadata from the HTTP headers. */
 function metadataOf(fields: readonly string[]): string[] {
   const metadata: string[] = [];
   for (let i = 0; i < fields.length; i += 2) {
@@ -89,18 +88,18 @@ function metadataOf(fields: readonly string[]): string[] {
 
 class GatewayCall extends WebCall {
   readonly #bound: BoundMethod;
-  /** The body is any number of requests. */
+  /** The method is client-streaming. */
   readonly #manyRequests: boolean;
   readonly #unary: boolean;
   readonly #utf8 = new TextDecoder();
   #text = "";
   #size = 0;
   #requests = 0;
-  /** What follows in the body is not read any more. */
-  #deaf = false;
-  /** The request could not be read, so that there was no stream. */
-  #unread = false;
-  #answer: string | undefined;
+  /** The rest of the body is ignored. */
+  #discarding = false;
+  /** The request was malformed, so the error is sent in unary form. */
+  #malformed = false;
+  #response: string | undefined;
   #sentHead = false;
 
   constructor(exchange: Exchange, metadata: readonly string[], bound: BoundMethod, peer: Peer, options: WebOptions, manyRequests: boolean) {
@@ -113,45 +112,45 @@ class GatewayCall extends WebCall {
   begin(timeout: string | undefined, end: boolean): void {
     const limit = timeout === undefined ? undefined : parseTimeout(timeout);
     if (timeout === undefined || limit !== undefined) return this.start(limit, end);
-    this.#unread = true;
+    this.#malformed = true;
     this.call.finish(new RpcError(Code.InvalidArgument, `invalid grpc-timeout: ${timeout}`));
   }
 
   protected body(chunk: Uint8Array): void {
     this.exchange.consume(chunk.length);
-    if (this.#deaf) return;
+    if (this.#discarding) return;
     this.#size += chunk.length;
-    // What is bytes there takes a third more in base64.
-    const most = 2 * this.options.maxReceiveSize;
-    if (this.#size > most) throw tooLarge(this.#size, most);
+    // Allow for base64, which is a third larger.
+    const max = 2 * this.options.maxReceiveSize;
+    if (this.#size > max) throw tooLarge(this.#size, max);
     this.#text += this.#utf8.decode(chunk, { stream: true });
     if (this.#manyRequests && chunk.includes(CLOSE_BRACE)) this.#read(false);
   }
 
   protected bodyEnd(): void {
     this.#text += this.#utf8.decode();
-    if (!this.#deaf) this.#read(true);
+    if (!this.#discarding) this.#read(true);
     if (!this.call.finished) this.call.requestsEnd();
   }
 
-  /** Hands on the requests that the text has. */
-  #read(whole: boolean): void {
+  /** Delivers the complete requests in the buffered text. */
+  #read(atEof: boolean): void {
     const reader = new JsonReader(this.#text);
     let read = 0;
     try {
       while (!reader.atEnd && !this.call.finished) {
-        this.#request(reader.value(whole));
+        this.#request(reader.value(atEof));
         read = reader.at;
-        // As there, what follows the one request is not looked at.
+        // Like grpc-gateway, ignore anything after a single request.
         if (!this.#manyRequests) break;
       }
-      if (whole && !this.#manyRequests && this.#requests === 0) this.#request(null);
+      if (atEof && !this.#manyRequests && this.#requests === 0) this.#request(null);
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
-      if (whole || !(error instanceof JsonIncomplete)) this.#refuse(error);
+      if (atEof || !(error instanceof JsonIncomplete)) this.#refuse(error);
     }
     this.#text = this.#text.slice(read);
-    // A request may be so large, and not all of them together.
+    // The size limit applies to each request.
     this.#size = this.#text.length;
   }
 
@@ -165,10 +164,10 @@ class GatewayCall extends WebCall {
   }
 
   #refuse(error: JsonError): void {
-    this.#deaf = true;
-    // Within a stream that runs, it is as if the body had ended.
+    this.#discarding = true;
+    // In a running stream, malformed input counts as EOF.
     if (this.#requests > 0) return this.call.requestsEnd();
-    this.#unread = true;
+    this.#malformed = true;
     this.call.finish(this.#manyRequests ? new RpcError(Code.Unknown, error.message, { cause: error }) : invalid(error));
   }
 
@@ -176,7 +175,7 @@ class GatewayCall extends WebCall {
     const { output } = this.#bound.method;
     const json = jsonOf(output, binaryCodec.decode(output, message instanceof PreparedMessage ? message.bytes : message));
     if (this.#unary) {
-      this.#answer = json;
+      this.#response = json;
       return true;
     }
     this.#head(200);
@@ -184,19 +183,19 @@ class GatewayCall extends WebCall {
   }
 
   finish(error: RpcError | undefined): void {
-    if (this.#unary || this.#unread) return this.#whole(error);
+    if (this.#unary || this.#malformed) return this.#finishUnary(error);
     if (!error) {
       this.#head(200);
       return this.exchange.end();
     }
     const [status, text] = statusOf[error.code];
     this.#head(status);
-    const told = { grpc_code: error.code, http_code: status, message: error.message, http_status: text };
-    this.exchange.sendData(encode(JSON.stringify({ error: told })), true);
+    const streamError = { grpc_code: error.code, http_code: status, message: error.message, http_status: text };
+    this.exchange.sendData(encode(JSON.stringify({ error: streamError })), true);
   }
 
-  #whole(error: RpcError | undefined): void {
-    const text = error ? JSON.stringify({ error: error.message, message: error.message, code: error.code }) : this.#answer!;
+  #finishUnary(error: RpcError | undefined): void {
+    const text = error ? JSON.stringify({ error: error.message, message: error.message, code: error.code }) : this.#response!;
     const body = encode(text);
     this.#head(error ? statusOf[error.code][0] : 200, ["content-length", String(body.length)]);
     this.exchange.sendData(body, true);

@@ -1,4 +1,4 @@
-// What reads and writes the gateway's JSON, with random values.
+// Tests the gateway's JSON codec with random values.
 import { expect, test } from "bun:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { seeded } from "../../../testing/seed.ts";
@@ -6,7 +6,7 @@ import { TxnRequestSchema } from "../../gen/etcd/rpc_pb.ts";
 import { type Json, JsonError, JsonIncomplete, JsonNumber, JsonReader, readJson } from "./json.ts";
 import { jsonOf, messageOf } from "./message.ts";
 
-/** Whole numbers from 0 up to a bound. */
+/** Returns a generator of random integers below a bound. */
 function picker(): (below: number) => number {
   const random = seeded();
   return (below) => Math.floor(random() * below);
@@ -14,17 +14,19 @@ function picker(): (below: number) => number {
 
 const pieces = ["a", '"', "\\", "\n", "\u0007", "é", "😀", "\u2028", " ", "/", "}"];
 
-function anything(pick: (below: number) => number, depth = 0): unknown {
+function randomValue(pick: (below: number) => number, depth = 0): unknown {
   const kind = pick(depth > 3 ? 5 : 7);
   if (kind === 0) return null;
   if (kind === 1) return pick(2) === 1;
   if (kind === 2) return (pick(2) ? -1 : 1) * pick(1000) * 10 ** (pick(40) - 20);
   if (kind < 5) return Array.from({ length: pick(6) }, () => pieces[pick(pieces.length)]).join("");
-  if (kind === 5) return Array.from({ length: pick(4) }, () => anything(pick, depth + 1));
-  return Object.fromEntries(Array.from({ length: pick(4) }, (_, i) => [`${i}${pieces[pick(pieces.length)]}`, anything(pick, depth + 1)]));
+  if (kind === 5) return Array.from({ length: pick(4) }, () => randomValue(pick, depth + 1));
+  return Object.fromEntries(
+    Array.from({ length: pick(4) }, (_, i) => [`${i}${pieces[pick(pieces.length)]}`, randomValue(pick, depth + 1)]),
+  );
 }
 
-/** As JSON.parse would have it. */
+/** Converts to the value that JSON.parse would return. */
 function plain(json: Json): unknown {
   if (json instanceof JsonNumber) return Number(json.text);
   if (json instanceof Map) return Object.fromEntries([...json].map(([name, value]) => [name, plain(value)]));
@@ -40,10 +42,10 @@ const thrown = (run: () => unknown) => {
   return undefined;
 };
 
-test(`any JSON is read as JSON.parse reads it, and a part of one as incomplete`, () => {
+test(`any JSON is read as JSON.parse reads it, and a prefix as incomplete`, () => {
   const pick = picker();
   for (let i = 0; i < 300; i++) {
-    const text = JSON.stringify(anything(pick), undefined, pick(3));
+    const text = JSON.stringify(randomValue(pick), undefined, pick(3));
     const reader = new JsonReader(`${text} next`);
     expect(plain(reader.value(false))).toEqual(JSON.parse(text));
     expect(reader.at).toBe(text.length);
@@ -53,24 +55,24 @@ test(`any JSON is read as JSON.parse reads it, and a part of one as incomplete`,
   }
 });
 
-test(`what JSON.parse refuses is refused, and nothing else`, () => {
+test(`the reader rejects exactly what JSON.parse rejects`, () => {
   const pick = picker();
   let refused = 0;
   for (let i = 0; i < 2000; i++) {
-    const text = JSON.stringify(anything(pick));
+    const text = JSON.stringify(randomValue(pick));
     const at = pick(text.length);
     const other = '{}[]",:0e.-\\tn u'[pick(16)]!;
-    const harmed = text.slice(0, at) + other + text.slice(at + pick(2));
-    const expected = thrown(() => JSON.parse(harmed));
-    const got = thrown(() => readJson(harmed));
+    const corrupted = text.slice(0, at) + other + text.slice(at + pick(2));
+    const expected = thrown(() => JSON.parse(corrupted));
+    const got = thrown(() => readJson(corrupted));
     if (got !== undefined) expect(got).toBeInstanceOf(JsonError);
-    expect([harmed, got !== undefined]).toEqual([harmed, expected !== undefined]);
+    expect([corrupted, got !== undefined]).toEqual([corrupted, expected !== undefined]);
     if (expected) refused++;
   }
   expect(refused).toBeGreaterThan(100);
 });
 
-test("values that lie too deep in each other are refused", () => {
+test("deeply nested values are rejected", () => {
   expect(() => readJson("[".repeat(100_000))).toThrow("exceeded max depth");
 });
 
@@ -92,11 +94,11 @@ function txn(pick: (below: number) => number, depth = 0): object {
   return { compare: some(compare), success: some(op), failure: some(op) };
 }
 
-test(`a message comes back from its JSON as it was`, () => {
+test(`a message round-trips through JSON`, () => {
   const pick = picker();
   for (let i = 0; i < 200; i++) {
     const message = create(TxnRequestSchema, txn(pick));
-    const back = messageOf(TxnRequestSchema, readJson(jsonOf(TxnRequestSchema, message)));
-    expect(Buffer.from(toBinary(TxnRequestSchema, back as typeof message))).toEqual(Buffer.from(toBinary(TxnRequestSchema, message)));
+    const decoded = messageOf(TxnRequestSchema, readJson(jsonOf(TxnRequestSchema, message)));
+    expect(Buffer.from(toBinary(TxnRequestSchema, decoded as typeof message))).toEqual(Buffer.from(toBinary(TxnRequestSchema, message)));
   }
 });

@@ -1,6 +1,5 @@
-// Reads JSON (RFC 8259) value by value. Numbers keep their text, for 64 bits
-// don't fit into a double; what is wrong is said in the words of Go's
-// encoding/json, which clients of grpc-gateway know.
+// An incremental JSON reader (RFC 8259). Numbers keep their text, because 64-bit integers do not fit a double. Errors
+// use the wording of Go's encoding/json, as in grpc-gateway.
 
 /** A number as it is written. */
 export class JsonNumber {
@@ -12,26 +11,25 @@ export class JsonNumber {
 
 export type Json = null | boolean | string | JsonNumber | readonly Json[] | ReadonlyMap<string, Json>;
 
-/** The text is no JSON, or no JSON of the message it should be. */
+/** The text is not JSON, or does not match the message's schema. */
 export class JsonError extends Error {}
 
 /** The text ends within a value: there may be more. */
 export class JsonIncomplete extends JsonError {}
 
 const SPACE = /[ \t\r\n]*/y;
-/** What a string holds without escapes. */
+/** A run of unescaped string characters. */
 const PLAIN = /[ !#-[\]-\uffff]*/y;
 const DIGITS = /[0-9]*/y;
 const escapes: Record<string, string> = { '"': '"', "\\": "\\", "/": "/", b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
 const literals: Record<string, readonly [string, Json]> = { t: ["true", true], f: ["false", false], n: ["null", null] };
-/** How deep arrays and objects may lie in each other. */
-const MOST_DEPTH = 1000;
+const MAX_DEPTH = 1000;
 
-/** A character in Go's quotes. */
+/** Quotes a character as Go does. */
 function quoted(char: string): string {
   if (char === "'") return "'\\''";
   if (char === '"') return `'"'`;
-  // Go names the byte.
+  // Go reports the first byte of the character.
   return `'${JSON.stringify(String.fromCharCode(Buffer.from(char)[0]!)).slice(1, -1)}'`;
 }
 
@@ -56,25 +54,25 @@ export class JsonReader {
   }
 
   /**
-   * The next value.
+   * Reads the next value.
    *
-   * @param whole nothing follows the text, so that a number may end with it
+   * @param atEof no more text follows, so a trailing number is complete
    * @throws JsonIncomplete, JsonError
    */
-  value(whole: boolean): Json {
+  value(atEof: boolean): Json {
     const value = this.#value(0);
-    if (value instanceof JsonNumber && !whole && this.#at === this.#text.length) throw incomplete();
+    if (value instanceof JsonNumber && !atEof && this.#at === this.#text.length) throw incomplete();
     return value;
   }
 
-  #skip(what: RegExp): string {
-    what.lastIndex = this.#at;
-    const [found] = what.exec(this.#text)!;
+  #skip(pattern: RegExp): string {
+    pattern.lastIndex = this.#at;
+    const [found] = pattern.exec(this.#text)!;
     this.#at += found.length;
     return found;
   }
 
-  /** The next character, which stays; throws where there is none. */
+  /** Returns the next character without consuming it. Throws at the end of the text. */
   #peek(): string {
     const char = this.#text[this.#at];
     if (char === undefined) throw incomplete();
@@ -86,21 +84,21 @@ export class JsonReader {
     return this.#peek();
   }
 
-  #wrong(where: string): JsonError {
-    return new JsonError(`invalid character ${quoted(String.fromCodePoint(this.#text.codePointAt(this.#at)!))} ${where}`);
+  #syntaxError(context: string): JsonError {
+    return new JsonError(`invalid character ${quoted(String.fromCodePoint(this.#text.codePointAt(this.#at)!))} ${context}`);
   }
 
   #value(depth: number): Json {
     const char = this.#next();
-    if (depth > MOST_DEPTH) throw new JsonError("exceeded max depth");
+    if (depth > MAX_DEPTH) throw new JsonError("exceeded max depth");
     if (char === "{") return this.#object(depth);
     if (char === "[") return this.#array(depth);
     if (char === '"') return this.#string();
     if (char === "-" || (char >= "0" && char <= "9")) return this.#number();
     const literal = literals[char];
-    if (!literal) throw this.#wrong("looking for beginning of value");
+    if (!literal) throw this.#syntaxError("looking for beginning of value");
     for (const expected of literal[0]) {
-      if (this.#peek() !== expected) throw this.#wrong(`in literal ${literal[0]} (expecting '${expected}')`);
+      if (this.#peek() !== expected) throw this.#syntaxError(`in literal ${literal[0]} (expecting '${expected}')`);
       this.#at++;
     }
     return literal[1];
@@ -111,13 +109,13 @@ export class JsonReader {
     this.#at++;
     if (this.#next() === "}") return this.#close(fields);
     for (;;) {
-      if (this.#next() !== '"') throw this.#wrong("looking for beginning of object key string");
+      if (this.#next() !== '"') throw this.#syntaxError("looking for beginning of object key string");
       const name = this.#string();
-      if (this.#next() !== ":") throw this.#wrong("after object key");
+      if (this.#next() !== ":") throw this.#syntaxError("after object key");
       this.#at++;
       fields.set(name, this.#value(depth + 1));
       if (this.#next() === "}") return this.#close(fields);
-      if (this.#peek() !== ",") throw this.#wrong("after object key:value pair");
+      if (this.#peek() !== ",") throw this.#syntaxError("after object key:value pair");
       this.#at++;
     }
   }
@@ -129,7 +127,7 @@ export class JsonReader {
     for (;;) {
       items.push(this.#value(depth + 1));
       if (this.#next() === "]") return this.#close(items);
-      if (this.#peek() !== ",") throw this.#wrong("after array element");
+      if (this.#peek() !== ",") throw this.#syntaxError("after array element");
       this.#at++;
     }
   }
@@ -146,11 +144,11 @@ export class JsonReader {
       text += this.#skip(PLAIN);
       const char = this.#peek();
       if (char === '"') return this.#close(text);
-      if (char !== "\\") throw this.#wrong("in string literal");
+      if (char !== "\\") throw this.#syntaxError("in string literal");
       this.#at++;
       const letter = this.#peek();
       const plain = escapes[letter];
-      if (plain === undefined && letter !== "u") throw this.#wrong("in string escape code");
+      if (plain === undefined && letter !== "u") throw this.#syntaxError("in string escape code");
       this.#at++;
       text += plain ?? this.#hex();
     }
@@ -159,7 +157,7 @@ export class JsonReader {
   #hex(): string {
     const from = this.#at;
     while (this.#at < from + 4) {
-      if (!/[0-9a-fA-F]/.test(this.#peek())) throw this.#wrong("in \\u hexadecimal character escape");
+      if (!/[0-9a-fA-F]/.test(this.#peek())) throw this.#syntaxError("in \\u hexadecimal character escape");
       this.#at++;
     }
     return String.fromCharCode(Number.parseInt(this.#text.slice(from, this.#at), 16));
@@ -182,17 +180,17 @@ export class JsonReader {
     return new JsonNumber(this.#text.slice(from, this.#at));
   }
 
-  #digits(where: string): void {
+  #digits(context: string): void {
     const found = this.#skip(DIGITS);
     if (found !== "") return;
     this.#peek();
-    throw this.#wrong(where);
+    throw this.#syntaxError(context);
   }
 }
 
 const incomplete = () => new JsonIncomplete("unexpected EOF");
 
-/** A text that is one value. @throws JsonError */
+/** Parses exactly one value. Throws JsonError. */
 export function readJson(text: string): Json {
   const reader = new JsonReader(text);
   try {

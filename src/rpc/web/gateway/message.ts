@@ -1,13 +1,11 @@
-// JSON as messages, by the rules of protobuf's JSON mapping as golang/protobuf's
-// jsonpb has them, which etcd's gateway reads with: fields by either of their
-// names, 64-bit integers as numbers or strings, bytes in base64, enums by name or
-// number, null for what is not set; fields that are not known are passed over.
-// What is wrong is said in its words. Maps and well-known types are not mapped.
+// Converts JSON to messages with the rules and error messages of golang/protobuf's jsonpb, which etcd's gateway uses.
+// It accepts both field names, 64-bit integers as numbers or strings, base64 bytes, enums by name or number, and null
+// for unset fields. Unknown fields are ignored. Maps and well-known types are not supported.
 import type { DescEnum, DescField, DescMessage, Message } from "@bufbuild/protobuf";
 import { create, protobufEs } from "../../model/protobuf.ts";
 import { type Json, JsonError, JsonNumber, readJson } from "./json.ts";
 
-/** google.protobuf.FieldDescriptorProto.Type, of the scalars. */
+/** The scalar values of google.protobuf.FieldDescriptorProto.Type. */
 enum Scalar {
   DOUBLE = 1,
   FLOAT = 2,
@@ -27,7 +25,7 @@ enum Scalar {
 }
 
 interface Integer {
-  /** As Go calls it. */
+  /** The Go type name. */
   readonly type: string;
   readonly min: bigint;
   readonly max: bigint;
@@ -60,14 +58,14 @@ function kindOf(json: Json): string {
   return typeof json === "boolean" ? "bool" : "string";
 }
 
-const mismatch = (what: string, type: string) => new JsonError(`json: cannot unmarshal ${what} into Go value of type ${type}`);
+const mismatch = (kind: string, type: string) => new JsonError(`json: cannot unmarshal ${kind} into Go value of type ${type}`);
 
-/** The message that a value is. @throws JsonError */
+/** Converts a JSON value to a message. Throws JsonError. */
 export function messageOf(desc: DescMessage, json: Json): Message {
   const message = create(desc) as Message & Record<string, unknown>;
   if (json === null) return message;
   if (!(json instanceof Map)) throw mismatch(kindOf(json), "map[string]json.RawMessage");
-  // Those of a oneof come last, as there.
+  // Like jsonpb, read oneof fields last.
   for (const oneof of [false, true]) {
     for (const field of desc.fields) {
       if ((field.oneof !== undefined) !== oneof) continue;
@@ -156,23 +154,23 @@ function bytesOf(json: Json): Uint8Array {
   if (Array.isArray(json)) return Uint8Array.from(json, (item) => Number(integerOf(uint8, item)));
   if (typeof json !== "string") throw mismatch(kindOf(json), "[]uint8");
   const text = json.replace(/[\r\n]/g, "");
-  const wrong = corruptAt(text);
-  if (wrong !== undefined) throw new JsonError(`illegal base64 data at input byte ${wrong}`);
+  const offset = corruptAt(text);
+  if (offset !== undefined) throw new JsonError(`illegal base64 data at input byte ${offset}`);
   return new Uint8Array(Buffer.from(text, "base64"));
 }
 
-/** Where a text is no standard base64 with its padding, by Go's count; undefined if it is. */
+/** The offset that Go reports for invalid padded base64, or undefined if the text is valid. */
 function corruptAt(text: string): number | undefined {
   const plain = /^[A-Za-z0-9+/]*/.exec(text)![0].length;
-  const begun = plain % 4;
-  if (plain === text.length) return begun === 0 ? undefined : plain - begun;
-  // A character that is none, or padding where none may be.
-  if (text[plain] !== "=" || begun < 2) return plain;
-  const padding = 4 - begun;
+  const remainder = plain % 4;
+  if (plain === text.length) return remainder === 0 ? undefined : plain - remainder;
+  // An invalid character or misplaced padding.
+  if (text[plain] !== "=" || remainder < 2) return plain;
+  const padding = 4 - remainder;
   if (padding === 2 && text[plain + 1] !== "=") return plain + 1 === text.length ? text.length : plain;
   return text.length > plain + padding ? plain + padding : undefined;
 }
 
-/** A message as JSON: fields by the names of the .proto, those with their defaults left out. */
+/** Encodes a message as JSON with the .proto field names, omitting default values. */
 export const jsonOf = (desc: DescMessage, message: Message): string =>
   protobufEs().toJsonString(desc, message, { useProtoFieldName: true });

@@ -1,11 +1,11 @@
 import type { Peer } from "../../model/peer.ts";
 
-/** JSON over plain POSTs, at paths of their own. */
+/** The routes of a JSON gateway. */
 export interface Gateway {
-  /** Whether a path is the gateway's: asked for every request that is no gRPC. */
+  /** Whether the gateway handles a path. Called for every request that is not native gRPC. */
   owns(path: string): boolean;
-  /** The "/package.Service/Method" that answers a path, without its query; undefined where nothing does. */
+  /** Maps a path without its query to "/package.Service/Method", or to undefined if it is unknown. */
   route(path: string): string | undefined;
-  /** Why this client may not ask here at all, whatever the path; undefined where it may. */
+  /** Returns the reason if this client may not use the gateway at all. */
   refusal?(peer: Peer): string | undefined;
 }

@@ -1,5 +1,4 @@
-// When connections write: what one turn of the event loop produced goes out
-// when it ends, in one write each.
+// Batches socket writes: each connection is flushed once, at the end of the event loop turn.
 
 type Flush = () => void;
 
@@ -29,10 +28,7 @@ export function writeOutLarge(bytes: number): void {
   if (bytes >= LARGE_READ) writeOut();
 }
 
-/**
- * Writes what all connections have, now: for whoever has just answered many
- * calls, or is about to hold the event loop up. Peers get on with it meanwhile.
- */
+/** Flushes all connections now. Call it after sending many responses or before blocking the event loop, so that peers can proceed. */
 export function writeOut(): void {
   while (waiting.length > 0) {
     const flushes = waiting;

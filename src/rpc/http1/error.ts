@@ -1,5 +1,5 @@
-/** What a request of HTTP/1.1 gets instead of an answer, and its connection with it. */
-export class Refusal extends Error {
+/** A malformed or unsupported HTTP/1.1 message. A server responds with `status` and closes the connection. */
+export class Http1Error extends Error {
   readonly status: number;
   /** @param status 400 or larger */
   constructor(status: number, message: string) {

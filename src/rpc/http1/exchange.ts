@@ -3,65 +3,65 @@ import type { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { StreamListener } from "../model/stream.ts";
 import type { Head } from "./head.ts";
 
-/** What a turn asks of its connection. */
-export interface TurnOwner {
-  /** Returns false when something is left in the queue. */
+/** The connection, as an exchange uses it. */
+export interface ExchangeOwner {
+  /** Returns false if data had to be queued. */
   write(data: Uint8Array): boolean;
-  /** Whether another request can be read behind this one, whose answer begins now. */
+  /** Whether the connection can be reused after the response that is starting. */
   readonly reusable: boolean;
-  /** The answer is whole. */
-  done(turn: Turn, keep: boolean): void;
-  /** The answer breaks off, and what of it waits is dropped. */
+  /** The response is complete. */
+  done(exchange: Http1Exchange, keepAlive: boolean): void;
+  /** Aborts the response and drops its queued data. */
   abandon(): void;
-  consumed(turn: Turn, bytes: number): void;
+  consumed(exchange: Http1Exchange, bytes: number): void;
 }
 
-/** One request and its answer. */
-export class Turn implements Exchange {
+/** One HTTP/1.1 request and its response. */
+export class Http1Exchange implements Exchange {
   listener: StreamListener | undefined;
-  readonly #owner: TurnOwner;
+  readonly #owner: ExchangeOwner;
   readonly #minor: 0 | 1;
-  readonly #head: boolean;
-  #keep: boolean;
+  readonly #isHead: boolean;
+  #keepAlive: boolean;
   /** The client waits for 100 (Continue). */
-  #expects: boolean;
-  #begun = false;
-  /** How the end of the body shows; undefined for one without a body. */
+  #expectsContinue: boolean;
+  #headersSent = false;
+  /** How the response body is delimited; undefined if there is no body. */
   #framing: "length" | "chunks" | "close" | undefined;
   #ended = false;
   #full = false;
 
-  constructor(owner: TurnOwner, { minor, method, keep, expects }: Head) {
+  constructor(owner: ExchangeOwner, { minor, method, keepAlive, expectsContinue }: Head) {
     this.#owner = owner;
     this.#minor = minor;
-    this.#head = method === "HEAD";
-    this.#keep = keep;
-    this.#expects = expects;
+    this.#isHead = method === "HEAD";
+    this.#keepAlive = keepAlive;
+    this.#expectsContinue = expectsContinue;
   }
 
-  /** The head of the answer is on its way. */
-  get begun(): boolean {
-    return this.#begun;
+  /** Whether the response head has been written. */
+  get headersSent(): boolean {
+    return this.#headersSent;
   }
 
-  /** The body of the answer is under way, and nothing says how long it gets. */
-  get endless(): boolean {
+  /** Whether a response body of unknown length has started. */
+  get unbounded(): boolean {
     return this.#framing === "chunks" || this.#framing === "close";
   }
 
   get withheld(): boolean {
-    return this.#expects;
+    return this.#expectsContinue;
   }
 
   proceed(): void {
-    if (!this.#expects || this.#ended || this.#begun) return;
-    this.#expects = false;
+    if (!this.#expectsContinue || this.#ended || this.#headersSent) return;
+    this.#expectsContinue = false;
     this.#owner.write(continueHead);
   }
 
   sendHeaders(fields: readonly string[], end = false): void {
-    if (this.#ended || this.#begun) return;
-    this.#begun = true;
+    if (this.#ended || this.#headersSent) return;
+    this.#headersSent = true;
     const status = fields[1]!;
     let text = `HTTP/1.1 ${status} ${reasons[status] ?? "Status"}\r\n`;
     let sized = false;
@@ -69,7 +69,7 @@ export class Turn implements Exchange {
       if (fields[i] === "content-length") sized = true;
       text += `${fields[i]}: ${fields[i + 1]}\r\n`;
     }
-    const bodiless = this.#head || status === "204" || status === "304";
+    const bodiless = this.#isHead || status === "204" || status === "304";
     if (sized) this.#framing = "length";
     else if (end) {
       if (!bodiless) text += "content-length: 0\r\n";
@@ -78,34 +78,34 @@ export class Turn implements Exchange {
       text += "transfer-encoding: chunked\r\n";
     } else {
       this.#framing = "close";
-      this.#keep = false;
+      this.#keepAlive = false;
     }
     if (bodiless) this.#framing = undefined;
-    // Who was not told to send the body may send it all the same, or another request.
-    if (this.#expects || !this.#owner.reusable) this.#keep = false;
-    if (!this.#keep) text += "connection: close\r\n";
+    // A client that got no 100 (Continue) may or may not send its body, so the next bytes are ambiguous.
+    if (this.#expectsContinue || !this.#owner.reusable) this.#keepAlive = false;
+    if (!this.#keepAlive) text += "connection: close\r\n";
     else if (this.#minor === 0) text += "connection: keep-alive\r\n";
     this.#owner.write(Buffer.from(`${text}\r\n`, "latin1"));
     if (end) this.#finish();
   }
 
   sendData(data: Uint8Array, end = false, prefix?: Uint8Array): boolean {
-    if (this.#ended || !this.#begun) return true;
+    if (this.#ended || !this.#headersSent) return true;
     const length = data.length + (prefix?.length ?? 0);
-    let room = true;
+    let writable = true;
     if (length > 0 && this.#framing) {
       const chunked = this.#framing === "chunks";
       if (chunked) this.#owner.write(Buffer.from(`${length.toString(16)}\r\n`, "latin1"));
       if (prefix) this.#owner.write(prefix);
-      room = this.#owner.write(data);
-      if (chunked) room = this.#owner.write(crlf) && room;
+      writable = this.#owner.write(data);
+      if (chunked) writable = this.#owner.write(crlf) && writable;
     }
     if (end) {
       if (this.#framing === "chunks") this.#owner.write(lastChunk);
       this.#finish();
     }
-    this.#full = !room;
-    return room;
+    this.#full = !writable;
+    return writable;
   }
 
   end(): void {
@@ -122,7 +122,7 @@ export class Turn implements Exchange {
     this.#owner.abandon();
   }
 
-  /** What was written has gone. */
+  /** Called when the output has been flushed. */
   drained(): void {
     if (!this.#full) return;
     this.#full = false;
@@ -137,7 +137,7 @@ export class Turn implements Exchange {
 
   #finish(): void {
     this.#ended = true;
-    this.#owner.done(this, this.#keep);
+    this.#owner.done(this, this.#keepAlive);
   }
 }
 

@@ -1,0 +1,2 @@
+// For the bundled build: calling `require` on the package itself would bundle a second, CommonJS copy.
+export * from "@bufbuild/protobuf";
