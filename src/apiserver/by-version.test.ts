@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { constants, gunzipSync } from "node:zlib";
 import { MemoryStore } from "../store/memory.ts";
-import { type Answered, startApiServer, type TestApiServer } from "../testing/api-server.ts";
+import { type ApiResponse, startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { decodeFamilies, PROTOBUF_ACCEPT } from "../testing/prometheus.ts";
 import { until } from "../testing/until.ts";
 
@@ -24,7 +24,7 @@ afterAll(() => Promise.all(servers.map((s) => s[Symbol.asyncDispose]())));
 const each = <T>(run: (s: TestApiServer, i: number) => Promise<T>): Promise<T[]> => Promise.all(servers.map(run));
 const get = (s: TestApiServer, path: string, headers: Record<string, string> = {}, more: BunFetchRequestInit = {}) =>
   fetch(s.server + path, { headers, tls: { ca: s.ca, ...(!headers.authorization && s.admin) }, ...more });
-const warning = ({ headers }: Answered) => headers.get("warning") ?? "";
+const warning = ({ headers }: ApiResponse) => headers.get("warning") ?? "";
 const has = (text: string): string => expect.stringContaining(text);
 
 const CORE = "/api/v1/namespaces/default";
@@ -36,7 +36,7 @@ const pod = (name: string, spec: object = {}) => ({
   spec: { containers: [{ name: "a", image: "a" }], ...spec },
 });
 
-function define(s: TestApiServer, plural: string, schema: object): Promise<Answered> {
+function define(s: TestApiServer, plural: string, schema: object): Promise<ApiResponse> {
   const served = { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object", ...schema } } };
   return s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
     metadata: { name: `${plural}.example.com` },

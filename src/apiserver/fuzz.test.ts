@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { kindOf } from "../api/kinds/mod.ts";
-import { type Answered, startApiServer } from "../testing/api-server.ts";
+import { type ApiResponse, startApiServer } from "../testing/api-server.ts";
 import { rounds, seed, seeded } from "../testing/seed.ts";
 
 type Json = Record<string, unknown>;
@@ -82,7 +82,7 @@ test("an object in which something is wrong is taken or refused, whatever it is"
   await make("limitranges", { kind: "LimitRange", metadata: { name: "limits" }, spec: { limits } });
   await make("resourcequotas", { kind: "ResourceQuota", metadata: { name: "quota" }, spec: { hard: { "requests.cpu": "1000" } } });
   const codes = new Map<number, number>();
-  const check = ({ code, body }: Answered, how: string, sent: unknown) => {
+  const check = ({ code, body }: ApiResponse, how: string, sent: unknown) => {
     codes.set(code, (codes.get(code) ?? 0) + 1);
     // Upstream has this code for an apply or a strategic patch whose lists lack their keys.
     if (code < 500 || /^failed to create typed patch object|^map: .* does not contain declared merge key/s.test(body.message)) return;

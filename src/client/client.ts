@@ -11,15 +11,16 @@ export interface ConnectOptions extends KubeconfigOptions {
 }
 
 export interface ApplyOptions {
-  /** Becomes the object's controller: when it is deleted, the object goes too. Both are in one namespace, or the owner is in none. */
+  /** Becomes the object's controller, so that deleting it deletes the object. It must be in the same namespace or cluster-scoped. */
   owner?: KubeObject;
-  /** "status" or another part of the object that is written by itself. */
+  /** A subresource to apply to, such as "status". */
   subresource?: string;
 }
 
+/** A connection to a cluster. Create one with `Client.connect`. */
 export class Client implements Disposable {
   readonly transport: ApiTransport;
-  /** Who writes: the field manager, and the User-Agent. */
+  /** The field manager and User-Agent. */
   readonly name: string;
   /** The namespace of the pod or of the kubeconfig's context. */
   readonly namespace: string;
@@ -33,9 +34,9 @@ export class Client implements Disposable {
   }
 
   /**
-   * Reads how to reach the cluster; the first request connects.
-   * @param name What the program is called: "website-operator".
-   * @throws Error when there is no configuration, or it lacks something.
+   * Loads the cluster's configuration. The first request connects.
+   * @param name the program's name, such as "website-operator"
+   * @throws Error if the configuration is missing or incomplete
    */
   static async connect(name: string, options: ConnectOptions = {}): Promise<Client> {
     const config = await defaultConfig(options.kubeconfig, options);
@@ -43,26 +44,26 @@ export class Client implements Disposable {
     return new Client(transport, name, config.namespace, () => transport.close());
   }
 
-  /** The verbs on one collection: `client.in(pods, "default").list()`. Without a namespace, on all of them. */
+  /** The verbs of one collection: `client.in(pods, "default").list()`. Without a namespace, they cover all namespaces. */
   in<T extends KubeObject>(of: GroupVersionResource & { item?: T }, namespace?: string): Resource<T> {
     return new Resource<T>(this.transport, of, namespace);
   }
 
   /**
-   * Makes the object as given, or changes what is given of it (server-side apply).
-   * What this program applied before and leaves out now is taken away; what others set stays.
-   * @throws StatusError when the server refuses.
+   * Creates or updates the object with server-side apply. Fields that this client applied earlier and now omits are
+   * removed. Other managers' fields are kept.
+   * @throws StatusError if the API server rejects the request
    */
   apply<T extends KubeObject>(of: Collection<T>, object: T, { owner, subresource }: ApplyOptions = {}): Promise<T> {
     const { name, namespace } = object.metadata;
     if (!name) throw new TypeError(`a ${of.kind} without metadata.name can't be applied`);
     const metadata = owner ? { ...object.metadata, ownerReferences: [ownerReference(owner)] } : object.metadata;
     const target = { group: of.group, version: of.version, resource: of.resource, name, namespace, subresource };
-    const whole = { ...object, apiVersion: apiVersion(of), kind: of.kind, metadata };
-    return this.transport.patch<T>(target, "apply", whole, { fieldManager: this.name, force: true });
+    const manifest = { ...object, apiVersion: apiVersion(of), kind: of.kind, metadata };
+    return this.transport.patch<T>(target, "apply", manifest, { fieldManager: this.name, force: true });
   }
 
-  /** Ends what is under way. */
+  /** Aborts all requests in flight. */
   [Symbol.dispose](): void {
     this.#close();
   }

@@ -17,7 +17,7 @@ export interface User {
 
 export type Access = Pick<authorizationV1.SubjectAccessReviewSpec, "resourceAttributes" | "nonResourceAttributes">;
 
-/** Tokens have no cache, so that one that was revoked fails at once. */
+/** Token reviews are not cached, so that a revoked token fails immediately. */
 export const decisionCacheOptions = {
   authorizationWebhookCacheAuthorizedTtl: lenient(duration(300_000, "how long to cache that the API server allowed a request")),
   authorizationWebhookCacheUnauthorizedTtl: lenient(duration(30_000, "how long to cache that the API server denied a request")),

@@ -1,5 +1,4 @@
-// The members of a store as one: calls go to one of them, and on to the next
-// when it can't be reached.
+// Failover between etcd members: calls go to one endpoint, and move to the next when it is unreachable.
 
 import { Backoff } from "../platform/backoff.ts";
 import { type Channel, connect } from "../rpc/client.ts";
@@ -7,28 +6,28 @@ import { type Address, Code, RpcError, type TlsClientOptions } from "../rpc/mode
 import { StoreError } from "./etcd.ts";
 import { Login, type StoreUser } from "./etcd-grpc-login.ts";
 
-/** An endpoint as etcd's clients write it: host:port, or a URL of http, https or unix. */
+/** Parses an etcd endpoint: host:port, or an http, https or unix URL. */
 export function parseEndpoint(text: string): { address: Address; secure: boolean } {
   const unix = /^(unixs?):\/\/(.+)$/.exec(text);
   if (unix) return { address: { unix: unix[2]! }, secure: unix[1] === "unixs" };
-  const whole = text.includes("://") ? text : `http://${text}`;
-  const url = /^https?:/.test(whole) && URL.canParse(whole) ? new URL(whole) : undefined;
+  const withScheme = text.includes("://") ? text : `http://${text}`;
+  const url = /^https?:/.test(withScheme) && URL.canParse(withScheme) ? new URL(withScheme) : undefined;
   const port = url?.port || (/:(\d+)\/?$/.exec(text)?.[1] ?? "2379");
   if (!url?.hostname) throw new StoreError("invalid", `${JSON.stringify(text)} is not an etcd endpoint`);
   return { address: { host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(port) }, secure: url.protocol === "https:" };
 }
 
-/** Whether a call failed for the connection's sake, and may be answered by another member. */
+/** Whether a call failed because of its connection, so that another member may succeed. */
 export const isUnreachable = (error: unknown) =>
   error instanceof RpcError &&
   error.code !== Code.Canceled &&
   (error.code === Code.Unavailable || error.cause !== undefined) &&
   error.code !== Code.DeadlineExceeded;
 
-/** Metadata that has a member end a stream when it has lost touch with the others, as what it tells may be old by then. */
+/** etcd's WithRequireLeader: a member that loses its leader ends the stream, instead of serving stale data. */
 export const requireLeader = { hasleader: "true" };
 
-/** Whether it failed before the server can have seen it. */
+/** Whether the call failed before it reached the server. */
 const neverSent = (error: RpcError) => error.code === Code.Unavailable && /^connection to /.test(error.message);
 
 export class Endpoints {
@@ -45,19 +44,19 @@ export class Endpoints {
       return connect(address, {
         tls: secure ? (tls ?? {}) : undefined,
         connectTimeout,
-        // A store that was started at the same moment listens within milliseconds.
+        // An etcd that starts at the same time is listening within milliseconds.
         backoff: { initial: 5, max: 5000 },
         headers: this.#login?.headers,
-        // A list of everything may be large; the store bounds what a request may be.
+        // A range response can be very large. etcd limits only requests.
         maxReceiveSize: 2 ** 31 - 1,
-        // A member that is gone without a word is noticed before leases of the cluster run out.
+        // Detect a dead member before the cluster's leases expire.
         keepalive: { interval: 5000, timeout: 5000 },
       });
     };
     this.#channels = endpoints.map(this.#connect);
   }
 
-  /** A connection of its own to a member that the others name; whoever asks for it ends it. */
+  /** Opens a separate channel to a member. The caller closes it. */
   to(endpoint: string): Channel {
     return this.#connect(endpoint);
   }
@@ -66,41 +65,39 @@ export class Endpoints {
     return this.#channels[this.#current]!;
   }
 
-  /** Turns to the next, unless another call has already. */
+  /** Moves to the next endpoint, unless another call already has. */
   next(failed: Channel): void {
     if (this.channel === failed) this.#current = (this.#current + 1) % this.#channels.length;
   }
 
   /**
-   * Makes a call at one endpoint, and at the next where that can't be reached or
-   * stays silent, until `timeout` milliseconds are over.
+   * Makes a call, failing over from unreachable or unresponsive endpoints for up to `timeout` milliseconds.
    *
-   * @param again whether the call may be made again although a server may have
-   *   carried it out; one that never left is made again in any case
-   * @param call gets the milliseconds that its attempt may take
+   * @param idempotent whether to retry a call that a server may have executed. A call that was never sent is always retried
+   * @param call gets the attempt's timeout
    */
-  async call<T>(again: boolean, timeout: number, call: (channel: Channel, timeout: number) => Promise<T>): Promise<T> {
+  async call<T>(idempotent: boolean, timeout: number, call: (channel: Channel, timeout: number) => Promise<T>): Promise<T> {
     const backoff = new Backoff({ initial: 5, max: 500, factor: 1.5, jitter: 0.5 });
     const end = performance.now() + timeout;
-    // A member that stays silent leaves time for the others.
-    const longest = again && this.#channels.length > 1 ? timeout / 3 : timeout;
+    // Leave time for other members if this one does not respond.
+    const attemptTimeout = idempotent && this.#channels.length > 1 ? timeout / 3 : timeout;
     let renewed = false;
     for (let attempt = 1; ; attempt++) {
       const { channel } = this;
-      const left = () => Math.min(longest, Math.max(1, end - performance.now()));
+      const left = () => Math.min(attemptTimeout, Math.max(1, end - performance.now()));
       try {
-        if (this.#login?.isDue) await this.#login.renew(channel, left());
+        if (this.#login?.needsFirstToken) await this.#login.renew(channel, left());
         return await call(channel, left());
       } catch (error) {
-        if (this.#login && !renewed && Login.isWanted(error)) {
+        if (this.#login && !renewed && Login.isTokenError(error)) {
           renewed = true;
           await this.#login.renew(channel, left());
           continue;
         }
-        const silent = error instanceof RpcError && error.code === Code.DeadlineExceeded;
-        if (!silent && !isUnreachable(error)) throw error;
+        const timedOut = error instanceof RpcError && error.code === Code.DeadlineExceeded;
+        if (!timedOut && !isUnreachable(error)) throw error;
         this.next(channel);
-        if (!again && (silent || !neverSent(error as RpcError))) throw error;
+        if (!idempotent && (timedOut || !neverSent(error as RpcError))) throw error;
         const pause = attempt % this.#channels.length === 0 ? backoff.next() : 0;
         if (performance.now() + pause >= end) throw error;
         if (pause > 0) await new Promise((resolve) => setTimeout(resolve, pause));

@@ -1,6 +1,5 @@
-// Name and password at a store whose users are told apart. The token that they
-// give goes with every call, from the first one on: a store that sees none may
-// take the client for who its certificate names.
+// Password authentication with etcd. The token is sent from the first call on, because without one etcd may identify
+// the client by its certificate instead.
 import { type Channel, createClient } from "../rpc/client.ts";
 import { Auth } from "../rpc/gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../rpc/model/types.ts";
@@ -10,47 +9,47 @@ export interface StoreUser {
   password: string;
 }
 
-/** What a call fails with that has no token, one that has run out, or one from before users were changed. */
-const WANTS_TOKEN = /user name is empty|invalid auth token|revision of auth store is old/;
+/** The errors for a missing, expired or outdated token. */
+const TOKEN_ERROR = /user name is empty|invalid auth token|revision of auth store is old/;
 
 export class Login {
   /** Metadata for every call of every channel. Changes with the token. */
   readonly headers: Record<string, string> = {};
   readonly #user: StoreUser;
-  #asking: Promise<void> | undefined;
-  #asked = false;
+  #renewal: Promise<void> | undefined;
+  #authenticated = false;
 
   constructor(user: StoreUser) {
     this.#user = user;
   }
 
-  /** Whether a call failed for want of a good token, and can be made again with a new one. */
-  static isWanted(error: unknown): boolean {
-    return error instanceof RpcError && WANTS_TOKEN.test(error.message);
+  /** Whether a call can be retried with a new token. */
+  static isTokenError(error: unknown): boolean {
+    return error instanceof RpcError && TOKEN_ERROR.test(error.message);
   }
 
-  /** Whether no token was asked for yet. */
-  get isDue(): boolean {
-    return !this.#asked;
+  /** Whether no token has been requested yet. */
+  get needsFirstToken(): boolean {
+    return !this.#authenticated;
   }
 
-  /** Gets a new token; calls at the same time share it. Throws RpcError for a name or password that are wrong. */
+  /** Gets a new token. Concurrent calls share one request. Throws RpcError if the credentials are wrong. */
   renew(channel: Channel, timeout: number): Promise<void> {
-    this.#asking ??= this.#ask(channel, timeout).finally(() => {
-      this.#asking = undefined;
+    this.#renewal ??= this.#authenticate(channel, timeout).finally(() => {
+      this.#renewal = undefined;
     });
-    return this.#asking;
+    return this.#renewal;
   }
 
-  async #ask(channel: Channel, timeout: number): Promise<void> {
+  async #authenticate(channel: Channel, timeout: number): Promise<void> {
     try {
       const { token } = await createClient(Auth, channel).authenticate(this.#user, { timeout });
       this.headers.token = token;
     } catch (error) {
-      // Everybody may do everything there, until somebody changes that.
+      // With authentication disabled, calls need no token.
       if (!(error instanceof RpcError && error.code === Code.FailedPrecondition && /not enabled/.test(error.message))) throw error;
       delete this.headers.token;
     }
-    this.#asked = true;
+    this.#authenticated = true;
   }
 }

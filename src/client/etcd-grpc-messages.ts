@@ -1,4 +1,4 @@
-// Between the store's types and the messages of etcd's protocol, client side.
+// Converts between StoreClient's types and etcd's protobuf messages.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Event_EventType, type Event as EventMessage, type KeyValue as KeyValueMessage } from "../rpc/gen/etcd/kv_pb.ts";
 import {

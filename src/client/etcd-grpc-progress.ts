@@ -1,6 +1,5 @@
-// How far a watch has come, on members that can't be asked: before 3.4.25 and
-// 3.5.8 etcd answers a progress request ahead of events that it has still to
-// send (etcd issue 15220).
+// Emulates watch progress requests. Before 3.4.25 and 3.5.8, etcd may send a progress notification ahead of pending
+// events (etcd issue 15220).
 import { logger } from "../platform/log.ts";
 import { type Channel, createClient } from "../rpc/client.ts";
 import { KV, Maintenance } from "../rpc/gen/etcd/rpc_pb.ts";
@@ -8,9 +7,9 @@ import type { Watch, WatchEvent, WatchHandler } from "./etcd.ts";
 import { storeError } from "./etcd-errors.ts";
 import type { Endpoints } from "./etcd-grpc-endpoints.ts";
 
-const ASK_TIMEOUT = 5000;
+const REQUEST_TIMEOUT = 5000;
 
-/** Whether a version of etcd sends what it owes before it says how far it is. */
+/** Whether an etcd version sends pending events before a progress notification. */
 export function progressInOrder(version: string): boolean {
   const [major = 0, minor = 0, patch = 0] = version.split(/[.-]/).map(Number);
   if (major !== 3) return major > 3;
@@ -18,62 +17,60 @@ export function progressInOrder(version: string): boolean {
   return minor === 5 ? patch >= 8 : minor > 5;
 }
 
-/** As the member says itself; false where it does not say. */
-export async function tellsProgressInOrder(channel: Channel): Promise<boolean> {
+/** Checks the member's version. Returns false if that fails. */
+export async function supportsProgressRequests(channel: Channel): Promise<boolean> {
   try {
-    return progressInOrder((await createClient(Maintenance, channel).status({}, { timeout: ASK_TIMEOUT })).version);
+    return progressInOrder((await createClient(Maintenance, channel).status({}, { timeout: REQUEST_TIMEOUT })).version);
   } catch (error) {
     logger("etcd-client").info("Failed to get the version of an etcd member", { err: error as Error }, 2);
     return false;
   }
 }
 
-/** The store's revision now, by a read that takes a quorum. Throws StoreError. */
-export async function ask(endpoints: Endpoints): Promise<number> {
+/** Gets the current revision with a linearizable read. Throws StoreError. */
+export async function currentRevision(endpoints: Endpoints): Promise<number> {
   const request = { key: Uint8Array.of(0), keysOnly: true };
   try {
-    const r = await endpoints.call(true, ASK_TIMEOUT, (channel, timeout) => createClient(KV, channel).range(request, { timeout }));
+    const r = await endpoints.call(true, REQUEST_TIMEOUT, (channel, timeout) => createClient(KV, channel).range(request, { timeout }));
     return Number(r.header?.revision ?? 0n);
   } catch (error) {
     throw storeError(error);
   }
 }
 
-/** A watch, as it is seen from here. */
-export interface Follower {
+/** The watch whose progress is emulated. */
+export interface TrackedWatch {
   readonly key: Uint8Array;
   readonly options: { end?: Uint8Array };
-  /** First revision that its handler has not had; 0 before it stands. */
+  /** The first revision not yet delivered; 0 until the watch is created. */
   readonly next: number;
   revision(): Promise<number>;
   /** Watches every key of the store from `next` on. */
   watchAll(handler: WatchHandler): Watch;
-  told(revision: number): void;
+  progressed(revision: number): void;
   lost(reason: { error: Error; compacted?: number }): void;
 }
 
-const inRange = ({ key, options }: Follower, candidate: Uint8Array) =>
+const inRange = ({ key, options }: TrackedWatch, candidate: Uint8Array) =>
   options.end ? Buffer.compare(candidate, key) >= 0 && Buffer.compare(candidate, options.end) < 0 : Buffer.compare(candidate, key) === 0;
 
 /**
- * Every revision has an event of some key. So a second watch, of all keys, is
- * sure to come to the revision that the store is at, and has then told which of
- * the events before it are the first watch's own: with those delivered nothing
- * before that revision is still to come.
+ * Every revision has an event for some key, so a second watch on all keys is certain to reach the current revision. It
+ * reveals the last event in the first watch's range. Once that event is delivered, the first watch is up to date.
  */
-export class OwnProgress {
-  readonly #watch: Follower;
+export class ProgressEmulator {
+  readonly #watch: TrackedWatch;
   #running = false;
   #again = false;
-  /** What the watch has to have delivered, and what is then known. */
-  #due: { own: number; revision: number; done: () => void } | undefined;
+  /** Progress to `revision` is reported once the watch has delivered `lastEvent`. */
+  #pending: { lastEvent: number; revision: number; done: () => void } | undefined;
 
-  constructor(watch: Follower) {
+  constructor(watch: TrackedWatch) {
     this.#watch = watch;
   }
 
-  /** Tells the watch, once it is so, that all up to the store's revision of now has been delivered. */
-  find(): void {
+  /** Reports progress to the watch once all events up to the current revision have been delivered. */
+  request(): void {
     if (this.#running) {
       this.#again = true;
       return;
@@ -85,43 +82,43 @@ export class OwnProgress {
         this.#running = false;
         if (!this.#again) return;
         this.#again = false;
-        this.find();
+        this.request();
       });
   }
 
-  /** The watch has delivered something. */
+  /** Call after the watch has delivered events. */
   delivered(): void {
-    const due = this.#due;
-    if (!due || this.#watch.next <= due.own) return;
-    this.#due = undefined;
-    this.#watch.told(Math.max(due.revision, this.#watch.next - 1));
-    due.done();
+    const pending = this.#pending;
+    if (!pending || this.#watch.next <= pending.lastEvent) return;
+    this.#pending = undefined;
+    this.#watch.progressed(Math.max(pending.revision, this.#watch.next - 1));
+    pending.done();
   }
 
   async #find(): Promise<void> {
     const revision = await this.#watch.revision();
-    const own = this.#watch.next > revision ? 0 : await this.#lastOwn(revision);
+    const lastEvent = this.#watch.next > revision ? 0 : await this.#lastEventRevision(revision);
     await new Promise<void>((done) => {
-      this.#due = { own, revision, done };
+      this.#pending = { lastEvent, revision, done };
       this.delivered();
     });
   }
 
-  /** The last revision up to `until` that the watch has to report and may not have; 0 for none. */
-  #lastOwn(until: number): Promise<number> {
+  /** The last revision up to `until` with a possibly undelivered event in the watch's range; 0 if there is none. */
+  #lastEventRevision(until: number): Promise<number> {
     const { promise, resolve, reject } = Promise.withResolvers<number>();
-    let own = 0;
+    let lastEvent = 0;
     const all = this.#watch.watchAll({
       events: (events: WatchEvent[], revision) => {
         for (const { kv } of events)
-          if (kv.modRevision <= until && kv.modRevision > own && inRange(this.#watch, kv.key)) own = kv.modRevision;
+          if (kv.modRevision <= until && kv.modRevision > lastEvent && inRange(this.#watch, kv.key)) lastEvent = kv.modRevision;
         if (revision < until) return;
         all.cancel();
-        resolve(own);
+        resolve(lastEvent);
       },
       closed: (reason) => {
         const error = reason.error ?? new Error("the watch of all keys ended");
-        // The events in between are gone, so only a new start shows what they made.
+        // The events in between were compacted, so the caller must list again.
         if (reason.compacted !== undefined) this.#watch.lost({ error, compacted: reason.compacted });
         reject(error);
       },

@@ -1,5 +1,4 @@
-// All watches of a client on one stream, which is opened again when it breaks:
-// each watch then goes on with the revision after the last it has seen.
+// Multiplexes a client's watches on one stream. If the stream breaks, it is reopened and each watch resumes after its last revision.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Backoff } from "../platform/backoff.ts";
 import { logger } from "../platform/log.ts";
@@ -10,36 +9,36 @@ import { StoreError, type Watch, type WatchEvent, type WatchHandler, type WatchO
 import { storeError } from "./etcd-errors.ts";
 import { type Endpoints, isUnreachable, Requests, requireLeader } from "./etcd-grpc-endpoints.ts";
 import { watchEvent } from "./etcd-grpc-messages.ts";
-import { ask, type Follower, OwnProgress, tellsProgressInOrder } from "./etcd-grpc-progress.ts";
+import { currentRevision, ProgressEmulator, supportsProgressRequests, type TrackedWatch } from "./etcd-grpc-progress.ts";
 import { decodeEvents, type WatchEvents } from "./etcd-grpc-wire.ts";
 
 type Request = MessageInitShape<typeof WatchRequestSchema>;
 
 const read = (bytes: Uint8Array): WatchEvents | WatchResponse => decodeEvents(bytes) ?? fromBinary(WatchResponseSchema, bytes);
 
-const isEvents = (answer: WatchEvents | WatchResponse): answer is WatchEvents => typeof answer.watchId === "number";
+const isEvents = (response: WatchEvents | WatchResponse): response is WatchEvents => typeof response.watchId === "number";
 
-/** As a key and an end, all keys (etcd's WithFromKey). */
+/** Selects all keys when used as both key and range end (etcd's WithFromKey). */
 const everything = Uint8Array.of(0);
 
-/** The id of a progress answer to the whole stream. */
+/** The watch ID of a progress notification for the whole stream. */
 const NO_WATCH = -1n;
 
-class RemoteWatch implements Watch, Follower {
+class RemoteWatch implements Watch, TrackedWatch {
   readonly key: Uint8Array;
   readonly options: WatchOptions;
   readonly handler: WatchHandler;
   readonly #mux: WatchMux;
-  /** On the stream that is open now. */
+  /** The watch ID on the current stream. */
   id: bigint;
-  /** First revision that the handler has not had; 0 until the store has said what "now" is. */
+  /** The first revision not yet delivered; 0 until etcd has reported its current revision. */
   next: number;
   created = false;
-  /** Of a message that comes in fragments. */
-  part: WatchEvent[] = [];
+  /** The events of a fragmented response so far. */
+  fragments: WatchEvent[] = [];
   wantsProgress = false;
-  /** Finds out by itself where the store does not tell. */
-  own: OwnProgress | undefined;
+  /** Set if the member does not support progress requests. */
+  emulator: ProgressEmulator | undefined;
 
   constructor(mux: WatchMux, id: bigint, key: Uint8Array, options: WatchOptions, handler: WatchHandler) {
     this.#mux = mux;
@@ -67,8 +66,8 @@ class RemoteWatch implements Watch, Follower {
     return this.#mux.revision();
   }
 
-  told(revision: number): void {
-    this.#mux.told(this, revision);
+  progressed(revision: number): void {
+    this.#mux.progressed(this, revision);
   }
 
   lost(reason: { error: Error; compacted?: number }): void {
@@ -85,9 +84,9 @@ export class WatchMux {
   readonly #watches = new Map<bigint, RemoteWatch>();
   #nextId = 1n;
   #requests: Requests<Request> | undefined;
-  /** Whether the member that the stream goes to can be asked how far it is. */
+  /** Whether the stream's member supports progress requests. */
   #inOrder: Promise<boolean> | undefined;
-  /** The same, once it is known. */
+  /** The resolved value of #inOrder. */
   progressAtOnce = true;
   #running = false;
   #closed = false;
@@ -120,18 +119,18 @@ export class WatchMux {
   requestProgress(watch: RemoteWatch): void {
     const requests = this.#requests;
     if (!requests) return;
-    void this.#tellsProgress(requests).then((inOrder) => {
+    void this.#supportsProgress(requests).then((inOrder) => {
       if (this.#requests !== requests || !watch.wantsProgress) return;
       if (inOrder) requests.push({ requestUnion: { case: "progressRequest", value: {} } });
       else if (watch.next > 0) {
-        watch.own ??= new OwnProgress(watch);
-        watch.own.find();
+        watch.emulator ??= new ProgressEmulator(watch);
+        watch.emulator.request();
       }
     });
   }
 
-  #tellsProgress(requests: Requests<Request>): Promise<boolean> {
-    this.#inOrder ??= tellsProgressInOrder(this.#endpoints.channel).then((inOrder) => {
+  #supportsProgress(requests: Requests<Request>): Promise<boolean> {
+    this.#inOrder ??= supportsProgressRequests(this.#endpoints.channel).then((inOrder) => {
       if (this.#requests === requests) this.progressAtOnce = inOrder;
       return inOrder;
     });
@@ -140,15 +139,15 @@ export class WatchMux {
 
   /** The store's revision now. Throws StoreError. */
   revision(): Promise<number> {
-    return ask(this.#endpoints);
+    return currentRevision(this.#endpoints);
   }
 
-  /** All up to the revision is known to have been delivered. */
-  told(watch: RemoteWatch, revision: number): void {
+  /** Reports that all events up to the revision have been delivered. */
+  progressed(watch: RemoteWatch, revision: number): void {
     if (this.#watches.get(watch.id) === watch) this.#progress(watch, revision);
   }
 
-  /** What the watch has not seen yet can't be found out any more. */
+  /** Ends a watch whose missing events were compacted. */
   lost(watch: RemoteWatch, reason: { error: Error; compacted?: number }): void {
     if (this.#watches.get(watch.id) !== watch) return;
     this.#requests?.push({ requestUnion: { case: "cancelRequest", value: { watchId: watch.id } } });
@@ -180,22 +179,22 @@ export class WatchMux {
       for (const watch of this.#watches.values()) this.#create(watch);
       try {
         const options = { signal: this.#stop.signal, headers: requireLeader };
-        for await (const answer of streamWith(channel, WatchService.method.watch, requests, options, read)) {
+        for await (const response of streamWith(channel, WatchService.method.watch, requests, options, read)) {
           backoff.reset();
-          if (isEvents(answer)) this.#events(answer);
-          else this.#take(answer);
+          if (isEvents(response)) this.#events(response);
+          else this.#handle(response);
         }
       } catch (error) {
         if (this.#requests === requests) {
           logger("etcd-client").info("etcd watch stream failed; reconnecting", { err: error as Error, watches: this.#watches.size }, 1);
-          if (!isUnreachable(error)) this.#refuse(error);
+          if (!isUnreachable(error)) this.#failAll(error);
           this.#endpoints.next(channel);
         }
       }
       requests.end();
       if (this.#requests === requests) this.#requests = undefined;
       if (this.#watches.size === 0 || this.#closed) break;
-      // Ids of the broken stream mean nothing to the next one.
+      // Watch IDs are valid only within one stream.
       this.#renumber();
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, backoff.next());
@@ -224,8 +223,8 @@ export class WatchMux {
         },
       },
     });
-    // Known before it matters.
-    if (progressNotify && this.#requests) void this.#tellsProgress(this.#requests);
+    // Check the version now, so that the first progress request need not wait.
+    if (progressNotify && this.#requests) void this.#supportsProgress(this.#requests);
     if (watch.wantsProgress) this.requestProgress(watch);
   }
 
@@ -234,17 +233,17 @@ export class WatchMux {
     this.#watches.clear();
     for (const watch of watches) {
       watch.id = this.#nextId++;
-      watch.part = [];
+      watch.fragments = [];
       this.#watches.set(watch.id, watch);
     }
   }
 
-  /** The server does not take the stream at all. */
-  #refuse(error: unknown): void {
+  /** Fails all watches, because the server rejected the stream. */
+  #failAll(error: unknown): void {
     for (const watch of [...this.#watches.values()]) this.#end(watch, { error: storeError(error) });
   }
 
-  #take(r: WatchResponse): void {
+  #handle(r: WatchResponse): void {
     const revision = Number(r.header?.revision ?? 0n);
     if (r.watchId === NO_WATCH && !r.created) {
       for (const watch of this.#watches.values()) if (watch.wantsProgress) this.#progress(watch, revision);
@@ -260,25 +259,25 @@ export class WatchMux {
       return this.#end(watch, compacted ? { compacted, error } : { error });
     }
     if (r.created) return this.#created(watch, revision);
-    if (r.events.length === 0 && !r.fragment && watch.part.length === 0) return this.#progress(watch, revision);
-    this.#told(watch, r.events.map(watchEvent), r.fragment);
+    if (r.events.length === 0 && !r.fragment && watch.fragments.length === 0) return this.#progress(watch, revision);
+    this.#deliver(watch, r.events.map(watchEvent), r.fragment);
   }
 
   #events({ watchId, events, fragment }: WatchEvents): void {
     const watch = this.#watches.get(BigInt(watchId));
-    if (watch) this.#told(watch, events, fragment);
+    if (watch) this.#deliver(watch, events, fragment);
   }
 
-  /** @param more whether the rest of the same message is still to come */
-  #told(watch: RemoteWatch, found: WatchEvent[], more: boolean): void {
-    const events = watch.part.length > 0 ? watch.part.concat(found) : found;
-    watch.part = more ? events : [];
+  /** @param more whether further fragments follow */
+  #deliver(watch: RemoteWatch, found: WatchEvent[], more: boolean): void {
+    const events = watch.fragments.length > 0 ? watch.fragments.concat(found) : found;
+    watch.fragments = more ? events : [];
     if (more) return;
-    // The header tells how far the store is, which may be ahead of what it has sent.
+    // Do not use the header's revision, which may be ahead of the events sent.
     const last = events.at(-1)!.kv.modRevision;
     watch.next = last + 1;
     this.#call(watch, () => watch.handler.events(events, last));
-    watch.own?.delivered();
+    watch.emulator?.delivered();
   }
 
   #created(watch: RemoteWatch, revision: number): void {
@@ -308,7 +307,7 @@ export class WatchMux {
     if (this.#watches.size === 0) this.#endStream();
   }
 
-  /** A handler that throws loses its watch, and nobody else's. */
+  /** A handler that throws loses only its own watch. */
   #call(watch: RemoteWatch, run: () => void): void {
     try {
       run();

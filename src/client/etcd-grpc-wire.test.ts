@@ -32,15 +32,17 @@ const op = fc.oneof(
   fc.record({ type: fc.constant("range"), key: bytes, countOnly: fc.boolean() }),
 ) as fc.Arbitrary<Op>;
 
-test("a transaction says in bytes what it says as a message", () => {
+test("a transaction encodes to the same message as with protobuf-es", () => {
   check(fc.tuple(fc.array(compare), fc.array(op), fc.array(op)), ([conditions, success, failure]) => {
     const message = create(TxnRequestSchema, {
       compare: conditions.map(compareMessage),
       success: success.map(requestOp),
       failure: failure.map(requestOp),
     });
-    const said = toBinary(TxnRequestSchema, fromBinary(TxnRequestSchema, encodeTxn(conditions, success, failure)!));
-    expect(Buffer.compare(said, toBinary(TxnRequestSchema, fromBinary(TxnRequestSchema, toBinary(TxnRequestSchema, message))))).toBe(0);
+    const reencoded = toBinary(TxnRequestSchema, fromBinary(TxnRequestSchema, encodeTxn(conditions, success, failure)!));
+    expect(Buffer.compare(reencoded, toBinary(TxnRequestSchema, fromBinary(TxnRequestSchema, toBinary(TxnRequestSchema, message))))).toBe(
+      0,
+    );
   });
 });
 
@@ -58,7 +60,7 @@ const header = fc.record({
   raftTerm: fc.constant(7n),
 });
 
-test("the answer to puts is read as protobuf-es reads it, and others are left to it", () => {
+test("a response to puts decodes as with protobuf-es, and other responses fall back to it", () => {
   const put = fc.record({ header: fc.option(header, { nil: undefined }), prevKv: fc.option(kv, { nil: undefined }) });
   check(fc.record({ header, succeeded: fc.boolean(), puts: fc.array(put) }), ({ header, succeeded, puts }) => {
     const responses = puts.map((value) => ({ response: { case: "responsePut" as const, value } }));
@@ -70,7 +72,7 @@ test("the answer to puts is read as protobuf-es reads it, and others are left to
   expect(decodeTxn(toBinary(TxnResponseSchema, deleted))).toBeUndefined();
 });
 
-test("events are read as protobuf-es reads them, and other news of a watch are left to it", () => {
+test("events decode as with protobuf-es, and other watch responses fall back to it", () => {
   const type = fc.constantFrom(Event_EventType.PUT, Event_EventType.DELETE);
   const events = fc.array(fc.record({ type, kv, prevKv: fc.option(kv, { nil: undefined }) }), { minLength: 1 });
   check(fc.record({ header, watchId: fc.nat().map(BigInt), fragment: fc.boolean(), events }), (given) => {

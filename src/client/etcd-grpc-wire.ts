@@ -1,6 +1,5 @@
-// The messages of every write and every change as bytes, without protobuf-es:
-// transactions as an apiserver sends them, their answers, and events. What holds
-// anything else is left to protobuf-es.
+// A hand-written protobuf codec for the API server's transactions, their responses, and watch events. All other
+// messages fall back to protobuf-es.
 import { leaveFastPath, type Reader, readCommon } from "../api/codec/wire.ts";
 import type { Compare, KeyValue, Op, OpResult, TxnResult, WatchEvent } from "./etcd.ts";
 
@@ -10,7 +9,7 @@ const BYTES = 2;
 const tag = (field: number, type: number) => (field << 3) | type;
 
 /** Writes from the end to the beginning, so that lengths are known when they are written. */
-class Backwards {
+class ReverseWriter {
   readonly bytes: Uint8Array;
   at: number;
 
@@ -43,19 +42,19 @@ class Backwards {
     this.bytes[--this.at] = tag(field, BYTES);
   }
 
-  /** What was written since `end` is a message. */
+  /** Wraps the bytes written since `end` as a nested message. */
   message(field: number, end: number): void {
     this.varint(end - this.at);
     this.bytes[--this.at] = tag(field, BYTES);
   }
 }
 
-/** Of tags, lengths and numbers of an operation or a condition. */
+/** An upper bound on the bytes for tags, lengths and numbers in one operation or comparison. */
 const OVERHEAD = 64;
 const targets = { version: 0, createRevision: 1, modRevision: 2 } as const;
 const signs = { "=": 0, ">": 1, "<": 2, "!=": 3 } as const;
 
-/** A transaction; undefined where it holds what is seldom asked for. */
+/** Returns undefined if the transaction uses an option that this fast path lacks. */
 export function encodeTxn(compare: readonly Compare[], success: readonly Op[], failure: readonly Op[]): Uint8Array | undefined {
   let size = 0;
   for (const c of compare) {
@@ -68,7 +67,7 @@ export function encodeTxn(compare: readonly Compare[], success: readonly Op[], f
     if (op.type === "range" && (op.keysOnly || op.serializable)) return undefined;
     size += op.key.length + OVERHEAD + (op.type === "put" ? op.value.length : 0);
   }
-  const out = new Backwards(size);
+  const out = new ReverseWriter(size);
   for (let i = failure.length - 1; i >= 0; i--) operation(out, 3, failure[i]!);
   for (let i = success.length - 1; i >= 0; i--) operation(out, 2, success[i]!);
   for (let i = compare.length - 1; i >= 0; i--) {
@@ -84,7 +83,7 @@ export function encodeTxn(compare: readonly Compare[], success: readonly Op[], f
   return out.bytes.subarray(out.at);
 }
 
-function operation(out: Backwards, field: number, op: Op): void {
+function operation(out: ReverseWriter, field: number, op: Op): void {
   const end = out.at;
   if (op.type === "range") {
     if (op.countOnly) out.number(9, 1);
@@ -121,7 +120,7 @@ function readKeyValue(r: Reader): KeyValue {
   return kv;
 }
 
-/** The answer to a transaction that only puts; undefined for others. */
+/** Decodes the response to a transaction that has only puts. Returns undefined for others. */
 export const decodeTxn = (bytes: Uint8Array): TxnResult | undefined => readCommon(bytes, 0, readTxn);
 
 function readTxn(r: Reader): TxnResult {
@@ -151,12 +150,12 @@ function readPutResult(op: Reader): OpResult {
 export interface WatchEvents {
   readonly watchId: number;
   readonly revision: number;
-  /** More of the same message comes. */
+  /** Further fragments follow. */
   readonly fragment: boolean;
   readonly events: WatchEvent[];
 }
 
-/** What a watch tells of changes; undefined where an answer tells of something else. */
+/** Decodes a watch response with events. Returns undefined for others. */
 export const decodeEvents = (bytes: Uint8Array): WatchEvents | undefined => readCommon(bytes, 0, readEvents);
 
 function readEvents(r: Reader): WatchEvents | undefined {

@@ -1,5 +1,4 @@
-// The client of a store over gRPC where things go wrong, against a real etcd
-// and against members that misbehave.
+// Failure handling of the etcd client, against a real etcd and against misbehaving members.
 import { afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer as createTcpServer, type Server } from "node:net";
@@ -35,7 +34,7 @@ async function store(): Promise<{ endpoint: string; stop(): Promise<void> }> {
   return { endpoint: store.urls[0]!, stop: () => store.stop() };
 }
 
-/** A port that takes connections and never says a word. */
+/** A port that accepts connections and never responds. */
 async function silent(): Promise<string> {
   const sockets = new Set<{ destroy(): void }>();
   const server: Server = createTcpServer((socket) => {
@@ -56,7 +55,7 @@ function client(endpoints: string[], options: Omit<EtcdClientOptions, "endpoints
   return c;
 }
 
-test("versions that tell progress ahead of their events are known", () => {
+test("versions that send progress ahead of events are recognized", () => {
   for (const v of ["3.4.23", "3.4.24", "3.5.0", "3.5.7", "3.3.10"]) expect([v, progressInOrder(v)]).toEqual([v, false]);
   for (const v of ["3.4.25", "3.5.8", "3.5.21", "3.6.0", "3.6.0-alpha.0", "4.0.0"]) expect([v, progressInOrder(v)]).toEqual([v, true]);
 });
@@ -88,7 +87,7 @@ test.skipIf(lacks("etcd"))(
   30_000,
 );
 
-test.skipIf(lacks("etcd"))("a watch that can't be told what it missed, as that was compacted, ends with that reason", async () => {
+test.skipIf(lacks("etcd"))("a watch whose missed events were compacted ends with that reason", async () => {
   await using etcd = await startEtcd();
   const c = etcd.client();
   const seen = new Collector();
@@ -103,14 +102,14 @@ test.skipIf(lacks("etcd"))("a watch that can't be told what it missed, as that w
   expect(seen.end).toMatchObject({ compacted: last, error: { reason: "compacted" } });
 });
 
-test("reads and writes go on to the next endpoint when one is not there", async () => {
+test("reads and writes fail over when an endpoint is down", async () => {
   const { endpoint } = await store();
   const c = client(["http://127.0.0.1:1", endpoint]);
   expect(await put(c, "a")).toBeGreaterThan(1);
   expect((await c.range(bytes("a"))).count).toBe(1);
 });
 
-test("a member that stays silent costs a read a part of its time, and the next call none", async () => {
+test("an unresponsive member uses up part of one read's timeout, and none of the next call's", async () => {
   const { endpoint } = await store();
   const c = client([await silent(), endpoint], { requestTimeout: 9000 });
   expect((await c.range(bytes("a"))).count).toBe(0);
@@ -119,18 +118,18 @@ test("a member that stays silent costs a read a part of its time, and the next c
   expect(performance.now() - started).toBeLessThan(2500);
 }, 20_000);
 
-test("a write that a silent member may have carried out is not made again", async () => {
+test("a write that an unresponsive member may have executed is not retried", async () => {
   const { endpoint } = await store();
   const c = client([await silent(), endpoint], { requestTimeout: 600 });
   const error = await put(c, "a").catch((e: unknown) => e);
   expect(error).toBeInstanceOf(StoreError);
-  // Either it never left, as no connection came to be, or its end is not known.
+  // Either the write was never sent, or its outcome is unknown.
   expect(["deadline", "unavailable"]).toContain((error as StoreError).reason);
-  // Asked without a limit of time as short as that.
+  // Use a client with the default timeout.
   expect((await client([endpoint]).range(bytes("a"))).count).toBe(0);
 }, 20_000);
 
-test("a store that is not there is waited for, up to the request's time", async () => {
+test("a request waits for an etcd that is down, until its timeout", async () => {
   const started = performance.now();
   const error = await client(["http://127.0.0.1:1"], { requestTimeout: 700 })
     .range(bytes("a"))
@@ -141,26 +140,26 @@ test("a store that is not there is waited for, up to the request's time", async 
 });
 
 test.skipIf(lacks("etcd"))(
-  "a watch goes on at another member, without a gap and without a repetition",
+  "a watch resumes on another member without gaps or duplicates",
   async () => {
     await using etcd = await startEtcd();
-    // Two ways to one store, of which the first is cut.
+    // Two endpoints lead to one etcd. The first is a proxy, which the test closes.
     const { createServer, connect } = await import("node:net");
     const [host, port] = etcd.endpoint.split(":") as [string, string];
     const pairs = new Set<() => void>();
-    const way = createServer((socket) => {
-      const onward = connect(Number(port), host);
+    const proxy = createServer((socket) => {
+      const upstream = connect(Number(port), host);
       const cut = () => {
         socket.destroy();
-        onward.destroy();
+        upstream.destroy();
       };
       pairs.add(cut);
-      for (const s of [socket, onward]) s.on("error", cut).on("close", cut);
-      socket.pipe(onward).pipe(socket);
+      for (const s of [socket, upstream]) s.on("error", cut).on("close", cut);
+      socket.pipe(upstream).pipe(socket);
     });
-    await new Promise<void>((done) => way.listen(0, "127.0.0.1", done));
-    open.push(() => way.close());
-    const c = client([`http://127.0.0.1:${(way.address() as { port: number }).port}`, `http://${etcd.endpoint}`]);
+    await new Promise<void>((done) => proxy.listen(0, "127.0.0.1", done));
+    open.push(() => proxy.close());
+    const c = client([`http://127.0.0.1:${(proxy.address() as { port: number }).port}`, `http://${etcd.endpoint}`]);
     const writer = etcd.client();
     const seen = new Collector();
     const w = c.watch(bytes("/k/"), { end: bytes("/k0") }, seen);
@@ -168,7 +167,7 @@ test.skipIf(lacks("etcd"))(
     for (let i = 0; i < 30; i++) {
       await put(writer, "/k/a", String(i));
       if (i === 10) {
-        way.close();
+        proxy.close();
         for (const cut of pairs) cut();
       }
     }
@@ -185,13 +184,13 @@ async function enableAuth(endpoint: string): Promise<void> {
   using channel = connect({ host: hostname, port: Number(port) });
   const auth = createClient(Auth, channel);
   await auth.userAdd({ name: "root", password: "secret" });
-  await auth.roleAdd({ name: "root" }).catch(() => {}); // There already in newer releases.
+  await auth.roleAdd({ name: "root" }).catch(() => {}); // Newer releases already have this role.
   await auth.userGrantRole({ user: "root", role: "root" });
   await auth.authEnable({});
 }
 
 for (const kind of ["our store", "a real etcd"]) {
-  test.skipIf(kind === "a real etcd" && lacks("etcd"))(`a user is known to ${kind} by name and password`, async () => {
+  test.skipIf(kind === "a real etcd" && lacks("etcd"))(`a user authenticates to ${kind} with a password`, async () => {
     const endpoint = kind === "our store" ? (await store()).endpoint : await realEndpoint();
     await enableAuth(endpoint);
     const known = client([endpoint], { user: { name: "root", password: "secret" } });

@@ -1,4 +1,4 @@
-// A store behind etcd's gRPC API: kubun's own, or an etcd from 3.4 on.
+// A StoreClient over etcd's gRPC API, for kubun's etcd or upstream's from 3.4 on.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type Channel, callWith, createClient } from "../rpc/client.ts";
 import {
@@ -32,15 +32,15 @@ import { compareMessage, opResult, rangeRequest, rangeResult, requestOp } from "
 import { WatchMux } from "./etcd-grpc-watch.ts";
 import { decodeTxn, encodeTxn } from "./etcd-grpc-wire.ts";
 
-/** Milliseconds that a member has to tell how it is. */
-const STATUS_PATIENCE = 2000;
+/** Milliseconds. */
+const STATUS_TIMEOUT = 2000;
 
 export interface EtcdClientOptions {
   /** host:port, or URLs of http, https or unix. */
   endpoints: readonly string[];
   /** For https endpoints. */
   tls?: TlsClientOptions;
-  /** Where the store has users, and tells them by name and password. */
+  /** For an etcd with password authentication. */
   user?: StoreUser;
   /** Milliseconds until an attempt to connect fails. Default 2 000. */
   connectTimeout?: number;
@@ -54,7 +54,7 @@ export class EtcdClient implements StoreClient {
   readonly #watches: WatchMux;
   readonly #keepAlives: KeepAlives;
 
-  /** Throws StoreError "invalid" for an endpoint that is none. Connects when it is first used. */
+  /** Throws StoreError "invalid" for a malformed endpoint. Connects on first use. */
   constructor(options: EtcdClientOptions) {
     this.#endpoints = new Endpoints(options.endpoints, options.tls, options.connectTimeout ?? 2000, options.user);
     this.#timeout = options.requestTimeout ?? 10_000;
@@ -87,7 +87,7 @@ export class EtcdClient implements StoreClient {
   }
 
   async leaseGrant(ttl: number, id?: bigint): Promise<{ id: bigint; ttl: number }> {
-    // Made twice, one the store chose the id of just expires.
+    // A retry is safe if etcd chooses the ID, because a duplicate lease simply expires.
     const r = await this.#lease(!id, (lease, o) => lease.leaseGrant({ TTL: BigInt(ttl), ID: id ?? 0n }, o));
     return { id: r.ID, ttl: Number(r.TTL) };
   }
@@ -111,13 +111,13 @@ export class EtcdClient implements StoreClient {
     return { revision: revisionOf(r), dbSize: Number(r.dbSize), version: r.version, errors: r.errors };
   }
 
-  /** Asks each member by itself, as `etcdctl endpoint status --cluster` does. */
+  /** Queries each member directly, like `etcdctl endpoint status --cluster`. */
   async members(): Promise<StoreMember[]> {
     const { members } = await this.#call(true, (channel, timeout) => createClient(Cluster, channel).memberList({}, { timeout }));
-    const answers = await Promise.all(members.map(({ clientURLs }) => this.#statusAt(clientURLs[0])));
-    const leader = answers.find(({ leader: told }) => told)?.leader;
+    const responses = await Promise.all(members.map(({ clientURLs }) => this.#statusAt(clientURLs[0])));
+    const leader = responses.find(({ leader: id }) => id)?.leader;
     return members.map(({ ID, name, clientURLs: urls, isLearner }, i) => {
-      const { latency, problem } = answers[i]!;
+      const { latency, problem } = responses[i]!;
       const role = ID === leader ? "leader" : isLearner ? "learner" : "follower";
       return { id: ID.toString(16), name, role, urls, ...(problem === undefined ? { latency } : { problem }) };
     });
@@ -128,10 +128,10 @@ export class EtcdClient implements StoreClient {
     using channel = this.#endpoints.to(url);
     const { status } = createClient(Maintenance, channel);
     try {
-      // The first one also connects.
-      await status({}, { timeout: STATUS_PATIENCE });
+      // The first call includes connecting, so only the second is timed.
+      await status({}, { timeout: STATUS_TIMEOUT });
       const start = performance.now();
-      const { leader } = await status({}, { timeout: STATUS_PATIENCE });
+      const { leader } = await status({}, { timeout: STATUS_TIMEOUT });
       return { leader, latency: performance.now() - start };
     } catch (error) {
       return { problem: (error as Error).message };
@@ -144,17 +144,17 @@ export class EtcdClient implements StoreClient {
     this.#endpoints.close();
   }
 
-  #kv<T>(again: boolean, call: (kv: Client<typeof KV>, options: { timeout: number }) => Promise<T>): Promise<T> {
-    return this.#call(again, (channel, timeout) => call(createClient(KV, channel), { timeout }));
+  #kv<T>(idempotent: boolean, call: (kv: Client<typeof KV>, options: { timeout: number }) => Promise<T>): Promise<T> {
+    return this.#call(idempotent, (channel, timeout) => call(createClient(KV, channel), { timeout }));
   }
 
-  #lease<T>(again: boolean, call: (lease: Client<typeof Lease>, options: { timeout: number }) => Promise<T>): Promise<T> {
-    return this.#call(again, (channel, timeout) => call(createClient(Lease, channel), { timeout }));
+  #lease<T>(idempotent: boolean, call: (lease: Client<typeof Lease>, options: { timeout: number }) => Promise<T>): Promise<T> {
+    return this.#call(idempotent, (channel, timeout) => call(createClient(Lease, channel), { timeout }));
   }
 
-  async #call<T>(again: boolean, call: (channel: Channel, timeout: number) => Promise<T>): Promise<T> {
+  async #call<T>(idempotent: boolean, call: (channel: Channel, timeout: number) => Promise<T>): Promise<T> {
     try {
-      return await this.#endpoints.call(again, this.#timeout, call);
+      return await this.#endpoints.call(idempotent, this.#timeout, call);
     } catch (error) {
       throw storeError(error);
     }
@@ -162,8 +162,8 @@ export class EtcdClient implements StoreClient {
 }
 
 function txnResult(bytes: Uint8Array): TxnResult {
-  const known = decodeTxn(bytes);
-  if (known) return known;
+  const decoded = decodeTxn(bytes);
+  if (decoded) return decoded;
   const r = fromBinary(TxnResponseSchema, bytes);
   const revision = revisionOf(r);
   return { revision, succeeded: r.succeeded, results: r.responses.map((op) => opResult(op, revision)) };
@@ -178,7 +178,7 @@ interface Waiting {
   reject(error: Error): void;
 }
 
-/** Keep-alives share one stream, which lasts as long as it works. */
+/** Multiplexes lease keep-alives on one stream. */
 class KeepAlives {
   readonly #endpoints: Endpoints;
   #requests: Requests<KeepAliveRequest> | undefined;

@@ -1,9 +1,8 @@
-// What the apiserver asks of its store: the etcd v3 data model, free of any
-// wire. src/store implements it in the same process; src/client/etcd-grpc.ts
-// over gRPC, for kubun's own store or a real etcd in a process of its own.
+// The API server's interface to its datastore: the etcd v3 data model. src/store implements it in-process, and
+// etcd-grpc.ts over gRPC.
 //
-// Keys and values are bytes and must not be changed after they are handed over
-// or received: both sides may keep them. Revisions are safe integers.
+// Keys and values must not be modified after they are passed or received, because both sides may retain them. Revisions
+// are safe integers.
 
 export interface KeyValue {
   key: Uint8Array;
@@ -14,7 +13,7 @@ export interface KeyValue {
   version: number;
   /** 0n without a lease. */
   lease: bigint;
-  /** Set by a store that decrypts, on a value that it returns as it is stored. */
+  /** Set if decryption failed. `value` then holds the stored bytes. */
   decryptionError?: string;
 }
 
@@ -24,9 +23,9 @@ export function withValue({ key, createRevision, modRevision, version, lease }: 
 }
 
 export interface RangeOptions {
-  /** End of the range, exclusive. Absent: the one key. */
+  /** The exclusive end of the range. If absent, only the key itself is read. */
   end?: Uint8Array;
-  /** Most pairs to return; 0 or absent is no limit. */
+  /** The maximum number of pairs; 0 or absent is no limit. */
   limit?: number;
   /** Read as of this revision; 0 or absent is now. Throws Compacted or FutureRevision. */
   revision?: number;
@@ -36,12 +35,12 @@ export interface RangeOptions {
   skipCount?: boolean;
   /** Allow a member's own, possibly stale, state. */
   serializable?: boolean;
-  /** Leave out pairs that were last changed before this revision; `count` has them all the same. */
+  /** Omit pairs last modified before this revision. `count` still includes them. */
   minModRevision?: number;
 }
 
 export interface RangeResult {
-  /** Store revision the answer was read at, or later. */
+  /** The store's revision, at least as new as the read. */
   revision: number;
   kvs: KeyValue[];
   /** Pairs in the range, whatever the limit. */
@@ -73,7 +72,7 @@ export interface TxnResult {
 
 export interface WatchEvent {
   type: "put" | "delete";
-  /** On delete only key and modRevision hold. */
+  /** For a delete, only key and modRevision are valid. */
   kv: KeyValue;
   prevKv?: KeyValue;
 }
@@ -83,30 +82,30 @@ export interface WatchOptions {
   /** First revision to report; absent or 0: after now. */
   startRevision?: number;
   prevKv?: boolean;
-  /** Ask for a progress answer when the watch is idle. */
+  /** Request progress notifications while the watch is idle. */
   progressNotify?: boolean;
 }
 
 export interface WatchHandler {
-  /** The watch stands; events after this revision follow. */
+  /** The watch is established. Events after this revision follow. */
   created?(revision: number): void;
   /** All events of one or more whole revisions, in order. */
   events(events: WatchEvent[], revision: number): void;
-  /** Nothing before or at this revision is still to come. */
+  /** All events up to this revision have been delivered. */
   progress?(revision: number): void;
-  /** No more events come. `compacted` is the oldest revision left, when that is why. */
+  /** The watch has ended. If that is due to compaction, `compacted` is the oldest available revision. */
   closed(reason: { error?: Error; compacted?: number }): void;
 }
 
 export interface Watch {
   /** Asks for a progress call soon, whether idle or not. */
   requestProgress(): void;
-  /** Whether that is answered at once. A store that has to find out takes up to 100 ms, and more of its time. */
+  /** Whether progress requests are answered immediately. Emulating one takes up to 100 ms and adds load. */
   readonly progressAtOnce: boolean;
   cancel(): void;
 }
 
-/** Errors keep etcd's texts, so that both sides of a swap read the same. */
+/** Errors use etcd's messages, whichever implementation throws them. */
 export class StoreError extends Error {
   readonly reason:
     | "compacted"
@@ -115,11 +114,11 @@ export class StoreError extends Error {
     | "lease-not-found"
     | "unavailable"
     | "invalid"
-    /** A member gave up on it; a write may be carried out all the same. */
+    /** The request timed out in the member. A write may still be applied. */
     | "timeout"
-    /** No answer came in time; a write may be carried out all the same. */
+    /** No response arrived in time. A write may still be applied. */
     | "deadline"
-    /** Refused for now: it was not carried out. */
+    /** The request was rejected because of load, and was not applied. */
     | "busy";
   constructor(reason: StoreError["reason"], message: string, options?: ErrorOptions) {
     super(message, options);
@@ -128,18 +127,18 @@ export class StoreError extends Error {
   }
 }
 
-/** A member of a store, as the one that is asked sees it. */
+/** An etcd member, as the queried member sees it. */
 export interface StoreMember {
-  /** In hexadecimal, as etcdctl has it. */
+  /** In hexadecimal, as etcdctl shows it. */
   readonly id: string;
   /** Empty until it has started. */
   readonly name: string;
   readonly role: "leader" | "follower" | "learner";
-  /** Where clients reach it. */
+  /** The client URLs. */
   readonly urls: readonly string[];
-  /** Milliseconds in which it answered last; the one that is asked does not tell its own. */
+  /** The latest round-trip time in milliseconds; may be absent for the queried member itself. */
   readonly latency?: number;
-  /** Why it does not answer. */
+  /** Why the member is unreachable. */
   readonly problem?: string;
 }
 
@@ -153,14 +152,14 @@ export interface StoreClient {
   leaseKeepAlive(id: bigint): Promise<{ ttl: number }>;
   leaseRevoke(id: bigint): Promise<void>;
   compact(revision: number, options?: { physical?: boolean }): Promise<void>;
-  /** Current revision, bytes of the database, and what the store says of its health. */
+  /** The current revision, database size in bytes, version and health errors. */
   status(): Promise<{ revision: number; dbSize: number; version: string; errors: string[] }>;
-  /** Absent, or nobody, where the store has no members. */
+  /** Absent or empty for a store without members. */
   members?(): Promise<StoreMember[]>;
   close(): Promise<void>;
 }
 
-/** A store that may hold values otherwise than it writes new ones, such as under an old key. */
+/** A store whose values may be in an outdated form, such as encrypted with an old key. */
 export interface RenewingStore extends StoreClient {
   isOutdated(key: Uint8Array): Promise<boolean>;
   /** Tries again on pairs that have a `decryptionError`. */

@@ -9,7 +9,7 @@ import type { Target } from "./transport.ts";
 
 const pod = { kind: "Pod", namespace: "default", name: "web", uid: "u1", apiVersion: "v1" };
 
-test("what repeats is counted, and what differs is an event of its own", async () => {
+test("repeated events are counted, and different ones are separate", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
   const r = new EventRecorder(api, { component: "kubelet", host: "node-1", clock });
@@ -39,7 +39,7 @@ test("many different messages of one reason become one event, and one object can
   expect(all.at(-1)).toMatchObject({ message: "(combined from similar events): to 24", count: 15 });
 });
 
-test("an event that was deleted is written anew", async () => {
+test("a deleted event is recreated", async () => {
   const api = new MemoryApi();
   const r = new EventRecorder(api, { component: "c" });
   r.event(pod, "Normal", "A", "a");
@@ -51,7 +51,7 @@ test("an event that was deleted is written anew", async () => {
   expect((await list()).items.map((e) => e.count)).toEqual([1]);
 });
 
-test("a recorder that stops waits for no server that is away, and leaves no timer", async () => {
+test("stopping does not wait for an unreachable server, and leaves no timer", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
   let tried = 0;

@@ -32,13 +32,13 @@ export interface EventSink {
 export interface RecorderOptions {
   /** The component that reports: "deployment-controller", "kubelet". */
   component: string;
-  /** The node, for the kubelet's; the instance in events.k8s.io/v1. */
+  /** The source host, or the reporting instance in events.k8s.io/v1. */
   host?: string;
   clock?: Clock;
   log?: Logger;
 }
 
-/** A reference to an object whose kind is known, as lists leave it out. */
+/** Builds an ObjectReference. Pass `kind` for list items, which may lack it. */
 export function referenceTo(object: KubeObject, kind?: GroupVersionKind, fieldPath?: string): coreV1.ObjectReference {
   const m = object.metadata;
   return {
@@ -53,10 +53,10 @@ export function referenceTo(object: KubeObject, kind?: GroupVersionKind, fieldPa
 }
 
 const MAX_TRIES = 12;
-/** Milliseconds until the next try at most. */
-const RETRY = 10_000;
-/** Milliseconds that the event under way has once the recorder stops. */
-const LAST_WORDS = 500;
+/** The maximum delay before a retry, in milliseconds. */
+const MAX_RETRY_DELAY = 10_000;
+/** Milliseconds for writes in flight to finish when the recorder stops. */
+const STOP_GRACE = 500;
 const MAX_QUEUED = 1000;
 
 /** Events that are written at the same time. */
@@ -67,7 +67,7 @@ interface Lane {
   busy: Promise<void> | undefined;
 }
 
-/** Writes those of one object one after the other, so that a count never overtakes its event. */
+/** Writes the events of one object in order, so that a count's patch never precedes its create. */
 abstract class Writer {
   protected readonly transport: ApiTransport;
   protected readonly options: RecorderOptions;
@@ -105,16 +105,16 @@ abstract class Writer {
           await next();
           break;
         } catch (error) {
-          // What the server refuses it refuses again; only a server that is away is worth another try.
+          // Only connection errors are retried: the server would reject the event again.
           if (error instanceof StatusError || attempt >= MAX_TRIES || this.#end.signal.aborted) {
             const err = error instanceof Error ? error.message : String(error);
-            // Events of a namespace that is being deleted, or is gone, have nowhere to go.
+            // This is expected if the namespace is terminating or deleted.
             if (isNotFound(error) || (error instanceof StatusError && error.code === 403))
               this.#log.info("Server rejected event (will not retry!)", { err }, 4);
             else this.#log.warn("Unable to write event", { err });
             break;
           }
-          await wait(this.clock, RETRY * Math.random(), this.#end.signal);
+          await wait(this.clock, MAX_RETRY_DELAY * Math.random(), this.#end.signal);
         }
       }
     }
@@ -139,7 +139,7 @@ abstract class Writer {
     if (this.#lanes.every(({ busy }) => !busy)) return;
     const written = new AbortController();
     void this.#allWritten().finally(() => written.abort());
-    await wait(realClock, LAST_WORDS, written.signal);
+    await wait(realClock, STOP_GRACE, written.signal);
   }
 }
 
@@ -153,7 +153,7 @@ function laneOf(id: string): number {
 const AGGREGATE_AFTER = 10;
 const AGGREGATE_INTERVAL = 600_000;
 const CACHE_SIZE = 4096;
-/** Milliseconds that the apiserver keeps an event which nothing changes. */
+/** The API server's default event TTL, in milliseconds. */
 const EVENT_LIFETIME = 3_600_000;
 
 interface Written {
@@ -173,12 +173,14 @@ export class EventRecorder extends Writer implements EventSink {
   event(regarding: coreV1.ObjectReference, type: EventType, reason: string, message: string, details: EventDetails = {}): void {
     const now = this.clock.now();
     const { component, host } = this.options;
-    const about = [component, host, regarding.kind, regarding.namespace, regarding.name, regarding.uid, regarding.apiVersion].join("\0");
+    const sourceKey = [component, host, regarding.kind, regarding.namespace, regarding.name, regarding.uid, regarding.apiVersion].join(
+      "\0",
+    );
 
     // After two hours a bucket is nearly full again, and can be dropped.
-    const bucket = this.#spam.set(about, this.#spam.get(about) ?? new TokenBucket(1 / 300, 25), 2 * 3_600_000);
+    const bucket = this.#spam.set(sourceKey, this.#spam.get(sourceKey) ?? new TokenBucket(1 / 300, 25), 2 * 3_600_000);
 
-    const group = [about, type, reason].join("\0");
+    const group = [sourceKey, type, reason].join("\0");
     const messages = this.#groups.get(group) ?? new Set<string>();
     messages.add(message);
     this.#groups.set(group, messages, AGGREGATE_INTERVAL);
@@ -225,10 +227,10 @@ export class EventRecorder extends Writer implements EventSink {
   }
 }
 
-/** A series ends when its event has not come again for this long. */
+/** A series ends if its event does not recur for this long. */
 const SERIES_END = 360_000;
 
-/** Records events.k8s.io/v1 events; what repeats becomes a series. */
+/** Records events.k8s.io/v1 events. Repetitions become a series. */
 export class SeriesRecorder extends Writer implements EventSink {
   readonly #written = new LruCache<{ name: string; namespace: string; count: number; last: number }>(CACHE_SIZE, () => this.clock.now());
   #sequence = 0n;

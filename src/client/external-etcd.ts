@@ -1,4 +1,4 @@
-// The store of others, as the commands that use one see it.
+// Validates the flags for an external etcd, and waits for it.
 
 import { readFileSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
@@ -8,11 +8,11 @@ import { retry } from "../platform/wait.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
 import { type StoreClient, StoreError } from "./etcd.ts";
 
-/** Milliseconds that a store is waited for, and between two looks (upstream's etcdRetryLimit and etcdRetryInterval). */
-const PATIENCE = 60_000;
+/** Milliseconds, from upstream's etcdRetryLimit and etcdRetryInterval. */
+const TIMEOUT = 60_000;
 const INTERVAL = 1000;
 
-/** Throws UsageError for what is no address of a store. */
+/** Throws UsageError for an invalid etcd URL. */
 export function checkEndpoints(endpoints: readonly string[], flag = "etcd-servers"): void {
   for (const endpoint of endpoints) {
     const local = /^unixs?:\/\/.+$/.test(endpoint);
@@ -25,28 +25,28 @@ export function checkEndpoints(endpoints: readonly string[], flag = "etcd-server
   }
 }
 
-/** Whether the store gave no answer in time, itself or by way of an apiserver: a leader may have been missing. */
+/** Whether etcd timed out or was unavailable, as during an election. Also unwraps the API server's errors. */
 export function isUnanswered(error: unknown): boolean {
   const cause = error instanceof StatusError ? error.cause : error;
   return cause instanceof StoreError && ["timeout", "deadline", "unavailable"].includes(cause.reason);
 }
 
-/** One read, which takes a quorum. Throws StoreError. */
-export const askStore = (store: StoreClient) => store.range(Uint8Array.of(0), { limit: 1, keysOnly: true });
+/** Makes one linearizable read. Throws StoreError. */
+export const pingStore = (store: StoreClient) => store.range(Uint8Array.of(0), { limit: 1, keysOnly: true });
 
 /**
- * Waits for a store that is not there yet. False when `ended` came first.
- * @throws Error with the store's last words after a minute
+ * Waits until etcd responds. Returns false if `ended` resolves first.
+ * @throws Error with etcd's last error after a minute
  */
-export async function storeThere(store: StoreClient, ended: Promise<void>): Promise<boolean> {
+export async function waitForStore(store: StoreClient, ended: Promise<void>): Promise<boolean> {
   const stop = new AbortController();
   void ended.then(() => stop.abort());
   const read = () =>
-    askStore(store).catch((error: Error) => {
+    pingStore(store).catch((error: Error) => {
       logger("kube-apiserver").warn("Waiting for etcd connection", { err: error.message });
       throw new Error(`error waiting for etcd connection: ${error.message}`);
     });
-  await Promise.race([ended, retry(read, { interval: INTERVAL, timeout: PATIENCE, signal: stop.signal })]);
+  await Promise.race([ended, retry(read, { interval: INTERVAL, timeout: TIMEOUT, signal: stop.signal })]);
   return !stop.signal.aborted;
 }
 

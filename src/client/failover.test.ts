@@ -31,14 +31,14 @@ function clientOf(states: Record<string, State>) {
   };
   const pool = new ServerPool({ servers: Object.keys(states).map(urlOf), clock, fetch });
   const api = new HttpTransport({ server: pool.current }, { fetch: pool.fetch });
-  const pass = async (seconds: number) => {
+  const advance = async (seconds: number) => {
     for (let i = 0; i < seconds; i++) {
       await turn();
       clock.advance(1000);
     }
     await turn();
   };
-  return { pool, api, requests, probes, pass };
+  return { pool, api, requests, probes, pass: advance };
 }
 
 test("a read moves at once from a server that was killed to one that is ready", async () => {
@@ -56,56 +56,56 @@ test("a write that failed is not sent again, and the next one goes to another se
 
 test.each<State>(["hung", "no quorum"])("with a server that is %s, reads and watches move within 5 s", async (state) => {
   const states: Record<string, State> = { a: "ready", b: "ready" };
-  const { api, pool, requests, pass } = clientOf(states);
+  const { api, pool, requests, pass: advance } = clientOf(states);
   const watch = Array.fromAsync(api.watch(configMaps, {}, new AbortController().signal)).catch((error: Error) => error.message);
   await until("the watch to be open", () => requests.length === 1);
   states.a = state;
   const read = api.get<object>(target);
-  await pass(5);
+  await advance(5);
   expect(pool.current).toBe(urlOf("b"));
   expect(await read).toEqual({ from: "b" });
   expect(await watch).toStartWith("switched from the API server https://a:6443 to https://b:6443");
 });
 
 test("a write gets ten more seconds on a server that was left, and then fails", async () => {
-  const { api, pool, requests, pass } = clientOf({ a: "hung", b: "ready" });
+  const { api, pool, requests, pass: advance } = clientOf({ a: "hung", b: "ready" });
   let failure: string | undefined;
   api.update(target, {}).catch((error: Error) => {
     failure = error.message;
   });
-  await pass(14);
+  await advance(14);
   expect([pool.current, failure]).toEqual([urlOf("b"), undefined]);
-  await pass(1);
+  await advance(1);
   expect(failure).toContain("no response within 3 s");
   expect(requests).toEqual(["PUT a"]);
 });
 
 test("while no server is ready, the one in use is kept with its watches", async () => {
   const states: Record<string, State> = { a: "no quorum", b: "no quorum" };
-  const { api, pool, pass } = clientOf(states);
+  const { api, pool, pass: advance } = clientOf(states);
   let isOpen = true;
   const close = () => {
     isOpen = false;
   };
   Array.fromAsync(api.watch(configMaps, {}, new AbortController().signal)).then(close, close);
-  await pass(30);
+  await advance(30);
   expect([pool.current, isOpen]).toEqual([urlOf("a"), true]);
   states.b = "ready";
-  await pass(2);
+  await advance(2);
   expect([pool.current, isOpen]).toEqual([urlOf("b"), false]);
 });
 
 test("a single server is never probed, and is left once it is no longer a member", async () => {
   const states: Record<string, State> = { a: "ready" };
-  const { api, pool, probes, pass } = clientOf(states);
+  const { api, pool, probes, pass: advance } = clientOf(states);
   await api.get(target);
-  await pass(10);
+  await advance(10);
   expect(probes).toEqual([]);
   states.b = "ready";
   let changes = 0;
   pool.onChange(() => changes++);
   pool.setServers([urlOf("b")]);
   pool.setServers([urlOf("b")]);
-  await pass(2);
+  await advance(2);
   expect([pool.current, changes]).toEqual([urlOf("b"), 1]);
 });

@@ -23,36 +23,37 @@ export interface FaultRule {
   /** Plural names, with an optional group and subresource: "pods", "deployments.apps", "pods/status", "pods/*". */
   readonly resources?: readonly string[];
   readonly namespaces?: readonly string[];
-  /** Of objects. A create request has no name in its URL, and does not match. */
+  /** Object names. A create request has no name in its URL, so it does not match. */
   readonly names?: readonly string[];
-  /** For `error`: from 400 to 599; 500. */
+  /** For `error`: from 400 to 599. Default 500. */
   readonly code?: number;
   /** Replaces the message of the Status. */
   readonly message?: string;
-  /** For `throttle`; 1. */
+  /** For `throttle`. Default 1. */
   readonly retryAfterSeconds?: number;
   /** Milliseconds of real time before the request fails or goes on, or before the watch ends. */
   readonly delayMs?: number;
   /** The rule stops after this many hits. The watches that are open when it is added count as one hit. */
   readonly times?: number;
-  /** Hits only every Nth matching request; 1. */
+  /** Hits only every Nth matching request. Default 1. */
   readonly every?: number;
 }
 
+/** An active fault rule. */
 export interface InjectedFault {
   readonly id: number;
   readonly rule: FaultRule;
-  /** How many requests it has affected. */
+  /** How many requests the rule has affected. */
   readonly hits: number;
 }
 
 const MAX_NUMBER = 2 ** 31 - 1;
 const RESOURCE = /^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(\/([a-z]+|\*))?$/;
 
-/** The verbs that a type can apply to, where it is not all of them. */
+/** The verbs of the fault types that do not apply to all. */
 const verbsOf: Partial<Record<FaultType, readonly FaultVerb[]>> = { drop: ["watch"], expire: ["watch", "list"] };
 
-/** Throws a RangeError for a rule that is not valid, or could never do what it says. */
+/** Throws a RangeError for an invalid or ineffective rule. */
 export function checkFaultRule(rule: FaultRule): void {
   const { type, verbs = [], resources = [], code, retryAfterSeconds, delayMs } = rule;
   if (!faultTypes.includes(type)) throw new RangeError(`type must be one of ${faultTypes.join(", ")}: got ${JSON.stringify(type)}`);
@@ -73,13 +74,13 @@ export function checkFaultRule(rule: FaultRule): void {
   if (type === "latency" && !delayMs) throw new RangeError("the type latency needs a delay");
 }
 
-/** Without the fields that protobuf fills in with empty values. */
+/** Converts a protobuf rule, dropping fields that have default values. */
 export function ruleOfMessage(message: { readonly type: string }): FaultRule {
   const given = Object.entries(message).filter(([key, value]) => !key.startsWith("$") && (Array.isArray(value) ? value.length : value));
   return { type: message.type, ...Object.fromEntries(given) } as FaultRule;
 }
 
-/** As kubun.test.v1.Rule takes it. */
+/** Converts a rule to a kubun.test.v1.Rule. */
 export const messageOfRule = ({ users = [], verbs = [], resources = [], namespaces = [], names = [], ...rest }: FaultRule) => ({
   ...rest,
   users: [...users],

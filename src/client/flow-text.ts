@@ -1,4 +1,4 @@
-// Flows in words, for `kubun flows` and the console. In Connect's JSON, fields with default values are absent.
+// Formats flows for `kubun flows` and the console. In Connect's JSON, fields with default values are absent.
 
 interface End {
   ip?: string;

@@ -35,12 +35,12 @@ afterAll(() => {
 async function listen(kind: "https" | "http", handler: Handler): Promise<{ url: string; connections: () => number }> {
   const tls = { ...server, ca: pki.ca, requestCert: true, rejectUnauthorized: false };
   let connections = 0;
-  const made = kind === "http" ? createPlainServer(handler) : createSecureServer({ ...tls, allowHTTP1: true }, handler as never);
-  made.on(kind === "http" ? "connection" : "secureConnection", () => connections++);
-  await new Promise<void>((resolve) => made.listen(0, "127.0.0.1", resolve));
-  closers.push(() => made.close());
+  const created = kind === "http" ? createPlainServer(handler) : createSecureServer({ ...tls, allowHTTP1: true }, handler as never);
+  created.on(kind === "http" ? "connection" : "secureConnection", () => connections++);
+  await new Promise<void>((resolve) => created.listen(0, "127.0.0.1", resolve));
+  closers.push(() => created.close());
   return {
-    url: `${kind === "http" ? "http" : "https"}://127.0.0.1:${(made.address() as AddressInfo).port}`,
+    url: `${kind === "http" ? "http" : "https"}://127.0.0.1:${(created.address() as AddressInfo).port}`,
     connections: () => connections,
   };
 }
@@ -71,7 +71,7 @@ for (const http1 of [false, true]) {
       expect(((await clients[0]!.raw("/version")) as { version: string }).version).toBe(http1 ? "1.1" : "2.0");
     });
 
-    test("refuses a server whose authority it does not know", async () => {
+    test("rejects a server with an unknown CA", async () => {
       const s = await listen("https", (_, res) => send(res, 200, {}));
       expect(new HttpTransport({ server: s.url }, { http1 }).raw("/version")).rejects.toThrow(/certificate/);
     });
@@ -125,7 +125,7 @@ test("many watches and requests share one HTTP/2 connection", async () => {
   expect(s.connections()).toBe(1);
 });
 
-test("who wants no managers gets lists and watches without them", async () => {
+test("omitsManagers removes managedFields from lists and watches", async () => {
   const pod = { metadata: { name: "a", managedFields: [{ manager: "m" }] } };
   const { url } = await listen("http", (req, res) =>
     req.url!.includes("watch=true")
@@ -143,7 +143,7 @@ test("who wants no managers gets lists and watches without them", async () => {
   expect(await managersSeenBy(new HttpTransport({ server: url }, { omitsManagers: true }))).toEqual([undefined, undefined]);
 });
 
-test("a refusal is the Status that the server sent, or made from what a proxy said", async () => {
+test("an error is the server's Status, or is built from a proxy's response", async () => {
   const s = await listen("http", (req, res) => {
     if (req.url?.includes("pods")) return send(res, 404, { kind: "Status", reason: "NotFound", message: 'pods "x" not found', code: 404 });
     res.writeHead(502);
@@ -169,7 +169,7 @@ test("an expired watch throws the Status inside it", async () => {
   await drain(c);
 });
 
-test("a request that is told to wait is sent again", async () => {
+test("a request is retried after Retry-After", async () => {
   let n = 0;
   const s = await listen("http", (_, res) =>
     n++ < 2 ? send(res, 429, { kind: "Status", code: 429 }, { "retry-after": "0" }) : send(res, 200, { n }),
@@ -209,7 +209,7 @@ test("the query, body, content type and path of each verb are those of the REST 
   expect(JSON.parse(seen[3]!.body)).toMatchObject({ propagationPolicy: "Background" });
 });
 
-test("a kubeconfig's context gives server, authority, certificate and token; a plugin is refused by name", async () => {
+test("a kubeconfig's context gives the server, CA, certificate and token, and an exec plugin is rejected by name", async () => {
   const alice = pki.issue("alice");
   const s = await listen("https", (req, res) => send(res, 200, { cn: commonName(req), auth: req.headers.authorization }));
   writeFileSync(join(dir, "ca.crt"), pki.ca);
@@ -242,7 +242,7 @@ contexts:
   expect(parseKubeconfig(yaml, file, { context: "none" })).rejects.toThrow(/context "none" does not exist/);
 });
 
-test("lines are whole whatever the chunks", () => {
+test("watch lines are parsed regardless of chunk boundaries", () => {
   const bytes = Buffer.from('{"a":"é"}\n\n{"b":[1,2]}\n{"c":null}\n');
   for (let size = 1; size < bytes.length; size++) {
     const lines = new JsonLines();
@@ -252,13 +252,13 @@ test("lines are whole whatever the chunks", () => {
   }
 });
 
-test("proxies of the environment are for the outside: a server is asked directly, or by its kubeconfig's own proxy", async () => {
-  const asked: string[] = [];
-  const answer = (who: string) => (req: IncomingMessage, res: ServerResponse) => {
-    asked.push(`${who} ${req.url}`);
+test("proxy environment variables are ignored, and the kubeconfig's proxy is used", async () => {
+  const requests: string[] = [];
+  const respondAs = (who: string) => (req: IncomingMessage, res: ServerResponse) => {
+    requests.push(`${who} ${req.url}`);
     send(res, 200, { kind: "Pod" });
   };
-  const [direct, proxy] = await Promise.all([listen("http", answer("server")), listen("http", answer("proxy"))]);
+  const [direct, proxy] = await Promise.all([listen("http", respondAs("server")), listen("http", respondAs("proxy"))]);
   const names = ["HTTP_PROXY", "http_proxy", "ALL_PROXY"];
   const before = names.map((name) => process.env[name]);
   for (const name of names) process.env[name] = proxy.url;
@@ -268,7 +268,7 @@ test("proxies of the environment are for the outside: a server is asked directly
     const cluster = { server: direct.url.replace("127.0.0.1", "server.test"), "proxy-url": proxy.url };
     const config = await parseKubeconfig(JSON.stringify({ clusters: [{ name: "c", cluster }] }), "config");
     await new HttpTransport(config).get(target);
-    expect(asked).toEqual(["server /api/v1/namespaces/a/pods/b", `proxy ${cluster.server}/api/v1/namespaces/a/pods/b`]);
+    expect(requests).toEqual(["server /api/v1/namespaces/a/pods/b", `proxy ${cluster.server}/api/v1/namespaces/a/pods/b`]);
   } finally {
     names.forEach((name, i) => {
       if (before[i] === undefined) delete process.env[name];
@@ -277,7 +277,7 @@ test("proxies of the environment are for the outside: a server is asked directly
   }
 });
 
-test("somebody else's name, uid and group go with each request, and several groups are refused", async () => {
+test("impersonation headers go with each request, and several groups are rejected", async () => {
   const s = createPlainServer((req, res) => res.end(JSON.stringify(req.headers))).listen(0, "127.0.0.1");
   closers.push(() => s.close());
   await new Promise((resolve) => s.once("listening", resolve));
@@ -308,7 +308,7 @@ describe("more watches than Bun's fetch runs at a time", () => {
 
   test.each(["directly", "through a proxy"])(
     "%s: all get events, other requests go on, and all end",
-    async (way) => {
+    async (variant) => {
       let open = 0;
       const s = await listen("https", (req, res) => {
         if (!req.url!.includes("watch")) return send(res, 200, {});
@@ -316,7 +316,7 @@ describe("more watches than Bun's fetch runs at a time", () => {
         res.on("close", () => open--);
         res.write(`${JSON.stringify({ type: "ADDED", object: { user: commonName(req), version: req.httpVersion } })}\n`);
       });
-      const proxy = way === "directly" ? undefined : await listenAsProxy();
+      const proxy = variant === "directly" ? undefined : await listenAsProxy();
       const config = { server: s.url, ca: pki.ca, ...pki.issue("alice") };
       const api = new HttpTransport({ ...config, proxyUrl: proxy?.url });
       const firstEvent = async (transport: HttpTransport) =>

@@ -14,7 +14,7 @@ import { pathOf, queryOf } from "./path.ts";
 import type { ApiTransport, DeleteOptions, ListOptions, PatchType, Target, WatchEvent, WatchOptions, WriteOptions } from "./transport.ts";
 import { JsonLines } from "./watch-lines.ts";
 
-/** How to reach and convince one apiserver. PEM texts, not paths. */
+/** The address and credentials of an API server, like client-go's rest.Config. Certificates are PEM text, not paths. */
 export interface RestConfig {
   /** "https://127.0.0.1:6443", with a path prefix if the server has one. */
   server: string;
@@ -24,12 +24,12 @@ export interface RestConfig {
   token?: string;
   /** Read again every minute, as projected tokens are replaced. Wins over `token`. */
   tokenFile?: string;
-  /** Asked for a token when that of before has ended (`until`, in milliseconds since the epoch) or is refused. */
+  /** Called when the previous token has expired (`until`, in milliseconds since the epoch) or was rejected. */
   tokenOf?: () => Promise<{ value: string; until: number }>;
   username?: string;
   password?: string;
   insecureSkipTlsVerify?: boolean;
-  /** The only proxy that requests take: those of the environment are for the outside. */
+  /** The only proxy that is used. HTTP_PROXY and its relatives are ignored. */
   proxyUrl?: string;
   /** Name to expect in the server's certificate instead of the host's. */
   tlsServerName?: string;
@@ -40,15 +40,15 @@ export interface RestConfig {
 }
 
 export interface HttpTransportOptions {
-  /** Sent as the User-Agent; what stands before the slash becomes the field manager. */
+  /** The User-Agent. The part before the slash is the default field manager. */
   userAgent?: string;
   /** Milliseconds that a request other than a watch may take. */
   timeout?: number;
   /** Never ask for HTTP/2. */
   http1?: boolean;
   /**
-   * Objects of lists and watches come without metadata.managedFields, which can be most
-   * of their memory. A write of one leaves the stored ones as they are.
+   * Drops metadata.managedFields from listed and watched objects, to save memory. Updating such an object keeps the
+   * stored managedFields.
    */
   omitsManagers?: boolean;
   /** Sends requests in place of sockets. */
@@ -64,7 +64,7 @@ const patchTypes: Record<PatchType, string> = {
 
 const MAX_RETRIES = 10;
 const TOKEN_LIFETIME = 60_000;
-/** Past the server's own end of a watch, the connection counts as lost. */
+/** Milliseconds after a watch's timeoutSeconds at which its connection is considered lost. */
 const WATCH_GRACE = 30_000;
 
 type FetchOptions = RequestInit & {
@@ -84,7 +84,7 @@ export class HttpTransport implements ApiTransport {
   readonly #fetch: NonNullable<HttpTransportOptions["fetch"]>;
   #protocol: "http2" | undefined;
   #token: { value: string; until: number } | undefined;
-  #asked: Promise<{ value: string; until: number }> | undefined;
+  #tokenRequest: Promise<{ value: string; until: number }> | undefined;
   #closed = new AbortController();
 
   constructor(config: RestConfig, options: HttpTransportOptions = {}) {
@@ -101,7 +101,7 @@ export class HttpTransport implements ApiTransport {
       this.#headers.authorization = `Basic ${Buffer.from(`${config.username}:${config.password ?? ""}`).toString("base64")}`;
     if (config.impersonate) {
       const { user, uid, groups = [] } = config.impersonate;
-      // Fetch sends a header once, with all its values in it: to the server that is one group of a name that nobody has.
+      // fetch joins repeated headers, which the server would read as a single group name.
       if (groups.length > 1) throw new Error(`only one group can be impersonated, not ${groups.length}: ${groups.join(", ")}`);
       this.#headers["impersonate-user"] = user;
       if (uid) this.#headers["impersonate-uid"] = uid;
@@ -122,7 +122,7 @@ export class HttpTransport implements ApiTransport {
     return this.#config.server.replace(/^\w+:\/\/|\/.*/g, "");
   }
 
-  /** Requests from now on show another client certificate. PEM texts. */
+  /** Uses another client certificate, in PEM, for future requests. */
   useCertificate({ cert, key }: { cert: string; key: string }): void {
     this.#tls &&= { ...this.#tls, cert, key };
   }
@@ -133,7 +133,7 @@ export class HttpTransport implements ApiTransport {
 
   async list<T = KubeObject>(target: Target, options?: ListOptions): Promise<KubeList<T>> {
     const list = await this.#json<KubeList<T>>("GET", pathOf(target) + queryOf({ ...options }), undefined, undefined, false);
-    // Items of a list travel without the kind that the list already tells.
+    // List items have no kind or apiVersion on the wire.
     const kind = list.kind?.endsWith("List") ? list.kind.slice(0, -4) : undefined;
     list.items ??= [];
     if (kind !== undefined) {
@@ -209,12 +209,12 @@ export class HttpTransport implements ApiTransport {
     return response.headers.get("content-type")?.includes("json") ? deepFreeze(JSON.parse(text)) : text;
   }
 
-  /** Posts JSON to a path that is no resource's own, such as one below a proxy subresource. */
+  /** Posts JSON to an arbitrary path, such as one below a proxy subresource. */
   post(path: string, body: unknown): Promise<unknown> {
     return this.#json("POST", path, JSON.stringify(body), "application/json", false);
   }
 
-  /** Ends what is under way; the transport is of no use afterwards. */
+  /** Aborts requests in flight. The transport cannot be used afterwards. */
   close(): void {
     this.#closed.abort();
   }
@@ -226,7 +226,7 @@ export class HttpTransport implements ApiTransport {
     return freeze ? deepFreeze(value) : value;
   }
 
-  /** Sends, and again while the server says so or a read met a closed connection. Throws StatusError on any refusal. */
+  /** Sends a request. It is retried on Retry-After, and a GET also on a closed connection. Throws StatusError for an error response. */
   async #send(
     method: string,
     path: string,
@@ -264,7 +264,7 @@ export class HttpTransport implements ApiTransport {
         if (!signal.aborted) continue;
       }
       if (response.status === 401) this.#token = undefined;
-      throw await refusal(response);
+      throw await statusErrorOf(response);
     }
   }
 
@@ -273,11 +273,11 @@ export class HttpTransport implements ApiTransport {
     const now = Date.now();
     if (tokenOf) {
       if (this.#token && now < this.#token.until) return this.#token.value;
-      // Requests that begin together share one question.
-      this.#asked ??= tokenOf().finally(() => {
-        this.#asked = undefined;
+      // Concurrent requests share one token request.
+      this.#tokenRequest ??= tokenOf().finally(() => {
+        this.#tokenRequest = undefined;
       });
-      this.#token = await this.#asked;
+      this.#token = await this.#tokenRequest;
       return this.#token.value;
     }
     if (!tokenFile) return token;
@@ -285,7 +285,7 @@ export class HttpTransport implements ApiTransport {
       try {
         this.#token = { value: (await readFile(tokenFile, "utf8")).trim(), until: now + TOKEN_LIFETIME };
       } catch (error) {
-        // While a file is being replaced the token before still holds.
+        // Keep the previous token while the file is being replaced.
         if (!this.#token) throw new Error(`cannot read the bearer token file ${tokenFile}`, { cause: error });
       }
     }
@@ -302,11 +302,11 @@ function timeoutSignal(ms: number): AbortSignal {
 
 function omitManagers(object: unknown): void {
   const { metadata } = object as Partial<KubeObject>;
-  // What is not set takes less time than what is deleted, which leaves the object in a slower form.
+  // `delete` would be slower, and would deoptimize the object.
   if (metadata?.managedFields) (metadata as { managedFields?: unknown }).managedFields = undefined;
 }
 
-/** What Bun calls a kept connection that the server has closed in the meantime. */
+/** Bun's error codes for a pooled connection that the server has closed. */
 const closedConnection = new Set(["ECONNRESET", "ConnectionClosed", "HTTP2GoAway", "HTTP2RefusedStream"]);
 
 function writeQuery(options?: WriteOptions): string {
@@ -319,8 +319,8 @@ function deleteBody(options?: DeleteOptions): string {
   return JSON.stringify({ kind: "DeleteOptions", apiVersion: "v1", ...options });
 }
 
-/** The server's Status, or one made up from what a proxy in between said. */
-async function refusal(response: Response): Promise<StatusError> {
+/** Returns the server's Status, or builds one from a proxy's response. */
+async function statusErrorOf(response: Response): Promise<StatusError> {
   const text = await response.text();
   try {
     const status = JSON.parse(text) as Status;

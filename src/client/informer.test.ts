@@ -20,17 +20,17 @@ const factory = (api: ApiTransport, streamInitial = false) => {
 
 const map = (name: string, labels: Record<string, string> = {}): coreV1.ConfigMap => ({ metadata: { name, namespace: "default", labels } });
 
-test("tells of what is there, then of each change, in order, and shares the objects themselves", async () => {
+test("reports the initial objects and then each change, in order and without copying", async () => {
   const api = new MemoryApi();
   const maps = resource(api, configMaps, "default");
   const a = await maps.create(map("a"));
   const f = factory(api);
   const informer = f.for(configMaps);
-  const told: string[] = [];
+  const events: string[] = [];
   informer.on({
-    add: (o, initial) => told.push(`add ${o.metadata.name} ${initial}`),
-    update: (before, after) => told.push(`update ${before.metadata.resourceVersion}→${after.metadata.resourceVersion}`),
-    delete: (o, { stale }) => told.push(`delete ${o.metadata.name} ${stale}`),
+    add: (o, initial) => events.push(`add ${o.metadata.name} ${initial}`),
+    update: (before, after) => events.push(`update ${before.metadata.resourceVersion}→${after.metadata.resourceVersion}`),
+    delete: (o, { stale }) => events.push(`delete ${o.metadata.name} ${stale}`),
   });
   f.start();
   await f.synced();
@@ -38,8 +38,8 @@ test("tells of what is there, then of each change, in order, and shares the obje
   await maps.create(map("b"));
   await maps.patch("a", "merge", { data: { x: "1" } });
   await maps.delete("b");
-  await untilTrue(() => told.length === 4);
-  expect(told).toEqual(["add a true", "add b false", "update 1→3", "delete b false"]);
+  await untilTrue(() => events.length === 4);
+  expect(events).toEqual(["add a true", "add b false", "update 1→3", "delete b false"]);
   expect(f.for(configMaps)).toBe(informer);
 });
 
@@ -61,7 +61,7 @@ test("finds by namespace and by index, also when labels move an object", async (
   expect(() => informer.lister.byIndex("none", "x")).toThrow(RangeError);
 });
 
-test("a handler added later hears of all that is there, and one that throws does not keep others from hearing", async () => {
+test("a handler added later gets all existing objects, and one that throws does not affect others", async () => {
   const api = new MemoryApi();
   await resource(api, configMaps, "default").create(map("a"));
   const f = factory(api);
@@ -78,7 +78,7 @@ test("a handler added later hears of all that is there, and one that throws does
   expect(seen).toEqual(["default/a"]);
 });
 
-test("lists again when its version is gone, and tells what it missed, deletions as stale", async () => {
+test("relists when its resourceVersion has expired, and reports missed deletions as stale", async () => {
   const api = new MemoryApi();
   const maps = resource(api, configMaps, "default");
   for (const name of ["kept", "changed", "lost"]) await maps.create(map(name));
@@ -100,15 +100,15 @@ test("lists again when its version is gone, and tells what it missed, deletions 
   });
   const f = factory(flaky);
   const informer = f.for(configMaps);
-  const told: string[] = [];
+  const events: string[] = [];
   informer.on({
-    add: (o, initial) => told.push(`add ${o.metadata.name} ${initial}`),
-    update: (_, o) => told.push(`update ${o.metadata.name}`),
-    delete: (o, { stale }) => told.push(`delete ${o.metadata.name} ${stale}`),
+    add: (o, initial) => events.push(`add ${o.metadata.name} ${initial}`),
+    update: (_, o) => events.push(`update ${o.metadata.name}`),
+    delete: (o, { stale }) => events.push(`delete ${o.metadata.name} ${stale}`),
   });
   f.start();
   await f.synced();
-  told.length = 0;
+  events.length = 0;
   broken = true;
   cut.reject(gone("the store compacted it"));
   await maps.patch("changed", "merge", { data: {}, metadata: { labels: { x: "y" } } });
@@ -116,8 +116,8 @@ test("lists again when its version is gone, and tells what it missed, deletions 
   await maps.create(map("new"));
   cut = Promise.withResolvers<never>();
   broken = false;
-  await untilTrue(() => told.length === 3);
-  expect(told).toEqual(["delete lost true", "update changed", "add new false"]);
+  await untilTrue(() => events.length === 3);
+  expect(events).toEqual(["delete lost true", "update changed", "add new false"]);
 });
 
 test("streams its first state where the server can, and lists where it can't", async () => {
@@ -162,13 +162,13 @@ test("streams its first state where the server can, and lists where it can't", a
   expect(i.lister.size).toBe(1);
 });
 
-test("tells of an apiserver that is away, and of its return", async () => {
+test("reports when the API server is down, and when it is back", async () => {
   const api = new MemoryApi();
-  let away = true;
+  let isDown = true;
   const flaky = Object.create(api, {
     list: {
       value: async (...args: Parameters<ApiTransport["list"]>) => {
-        if (away) throw internalError("no leader");
+        if (isDown) throw internalError("no leader");
         return api.list(...args);
       },
     },
@@ -178,7 +178,7 @@ test("tells of an apiserver that is away, and of its return", async () => {
   f.start();
   await untilTrue(() => f.trouble !== undefined);
   expect(f.trouble).toContain("list of pods: Internal error occurred: no leader");
-  away = false;
+  isDown = false;
   await f.synced();
   expect(f.trouble).toBeUndefined();
 });
@@ -208,7 +208,7 @@ test("whatever happens to the objects, the cache ends up as the apiserver is", a
             : op === "delete"
               ? maps.delete(name)
               : maps.patch(name, "merge", { data: { v: String(value) } });
-        await write.catch(() => undefined); // Refused where there is nothing, or something, of that name.
+        await write.catch(() => undefined); // Some writes fail with NotFound or AlreadyExists.
         if (value === 0) await f.synced();
       }
       await f.synced();

@@ -1,5 +1,4 @@
-// Reflector and shared informers (k8s.io/client-go/tools/cache): one list and
-// one watch for each collection, shared by all who want to know of it.
+// Reflector and shared informers (k8s.io/client-go/tools/cache): one list and watch per collection, shared by all handlers.
 import type { GroupVersionResource, KubeObject } from "../api/object.ts";
 import { isForbidden, isGone, isNotFound, isReason, StatusError } from "../api/status.ts";
 import { Backoff, reflectorBackoff } from "../platform/backoff.ts";
@@ -10,23 +9,25 @@ import { waitToRetry } from "./retry-now.ts";
 import { type IndexFunction, type Lister, Store } from "./store.ts";
 import type { ApiTransport, Target } from "./transport.ts";
 
+/** Receives an informer's events, like client-go's ResourceEventHandler. */
 export interface Handler<T> {
-  /** `initial` is set for what the first list found. */
+  /** `initial` is true for objects from the first list. */
   add?(object: T, initial: boolean): void;
-  /** Also when a list found it changed while the watch was away. */
+  /** Also called for changes that a relist finds. */
   update?(before: T, after: T): void;
-  /** `stale`: found missing by a list, so `last` is the state last seen and not the final one. */
+  /** `stale` means that a relist found the object missing (DeletedFinalStateUnknown), so `last` may not be its final state. */
   delete?(last: T, tombstone: { stale: boolean }): void;
 }
 
+/** Restricts the objects that an informer caches. */
 export interface Selection {
   namespace?: string;
   labelSelector?: string;
   fieldSelector?: string;
 }
 
-export interface Kept<T> {
-  /** What the cache has of an object, where only a part of it is ever asked for: at least its metadata. */
+export interface Transform<T> {
+  /** Trims an object before it is cached, like client-go's TransformFunc. It must keep the metadata. */
   keep?(object: T): T;
 }
 
@@ -35,22 +36,26 @@ export interface InformerOptions extends Selection {
   log?: Logger;
   /** Get the first state through the watch (KEP-3157) instead of a list. */
   streamInitial?: boolean;
-  /** Tells of trouble with the apiserver, and of its end with undefined. */
+  /** Called with the error when a list or watch fails, and with undefined on recovery. */
   onTrouble?(trouble: string | undefined): void;
-  /** That the server has no such collection is no trouble. */
+  /** Do not report NotFound to `onTrouble`. */
   mayBeUnserved?: boolean;
-  /** Tells that the user lacks the right to read it, in place of a warning. The informer goes on asking, for rights may come; whoever waits for it need not. */
+  /** Called instead of logging a warning when RBAC denies access. The informer keeps retrying. */
   onForbidden?(error: StatusError): void;
 }
 
-/** Watches end by themselves after this many seconds, up to twice as much at random, as client-go's do. */
+/** Watches time out after one to two times this many seconds, as in client-go. */
 const MIN_WATCH_SECONDS = 300;
 
+/** Keeps a cache of one collection up to date, and notifies handlers of changes. */
 export class Informer<T extends KubeObject> implements AsyncDisposable {
   readonly lister: Lister<T>;
-  /** Resolves when the handlers have seen all that the first list found. */
+  /** Resolves when the handlers have seen the first list. */
   readonly synced: Promise<void>;
-  /** Resolves when the server has said that it has no such collection, or cannot read it, as without its KMS plugin. The informer goes on asking. */
+  /**
+   * Resolves if the server does not serve the collection or cannot read it, for example without its KMS plugin. The
+   * informer keeps retrying.
+   */
   readonly unserved: Promise<void>;
   readonly #unserved = Promise.withResolvers<void>();
   readonly #store = new Store<T>();
@@ -68,7 +73,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
   #resourceVersion = "";
   #streamInitial: boolean;
 
-  constructor(transport: ApiTransport, of: GroupVersionResource & { item?: T }, options: InformerOptions & Kept<T> = {}) {
+  constructor(transport: ApiTransport, of: GroupVersionResource & { item?: T }, options: InformerOptions & Transform<T> = {}) {
     this.#transport = transport;
     this.#keep = options.keep ?? ((object) => object);
     this.#target = {
@@ -103,7 +108,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     return this;
   }
 
-  /** Calls the handler for all that is there, then for each change; returns what takes it away. */
+  /** Calls the handler for each cached object, and then for each change. Returns a function that removes it. */
   on(handler: Handler<T>): () => void {
     this.#handlers.add(handler);
     for (const object of this.#store.list()) this.#call(() => handler.add?.(object, true));
@@ -129,13 +134,13 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     const backoff = new Backoff(reflectorBackoff);
     let listed = false;
     let troubled = false;
-    const well = () => {
+    const recovered = () => {
       if (troubled) this.#options.onTrouble?.(undefined);
       troubled = false;
     };
     const settle = () => {
       backoff.reset();
-      well();
+      recovered();
     };
     while (!signal.aborted) {
       try {
@@ -145,14 +150,14 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
           settle();
         }
         if (signal.aborted) return;
-        const began = this.#clock.now();
+        const startedAt = this.#clock.now();
         const onState = () => {
           listed = true;
           settle();
         };
-        const events = await this.#watch(!listed, onState, well);
-        // A watch that ends at once without news would otherwise spin.
-        if (events === 0 && this.#clock.now() - began < 1000) await waitToRetry(this.#clock, backoff.next(), signal);
+        const events = await this.#watch(!listed, onState, recovered);
+        // Back off if the watch ended immediately without events, to avoid a busy loop.
+        if (events === 0 && this.#clock.now() - startedAt < 1000) await waitToRetry(this.#clock, backoff.next(), signal);
         else settle();
       } catch (error) {
         if (signal.aborted) return;
@@ -165,26 +170,26 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         }
         if (isNotFound(error) || isReason(error, "InternalError")) this.#unserved.resolve();
         const delay = backoff.next();
-        const what = `${listed ? "watch" : "list"} of ${this.#target.resource}`;
+        const operation = `${listed ? "watch" : "list"} of ${this.#target.resource}`;
         const message = error instanceof Error ? error.message : String(error);
-        if (this.#options.mayBeUnserved && isNotFound(error)) well();
+        if (this.#options.mayBeUnserved && isNotFound(error)) recovered();
         else if (!isGone(error)) {
           troubled = true;
-          this.#options.onTrouble?.(`${what}: ${message}`);
+          this.#options.onTrouble?.(`${operation}: ${message}`);
         }
         const { onForbidden } = this.#options;
         if (onForbidden && isForbidden(error)) onForbidden(error as StatusError);
         // Its CRD was deleted.
         else if (this.#hasSynced && isNotFound(error))
           this.#log.info("Resource is no longer served; will retry", { resource: this.#target.resource }, 2);
-        else this.#log.warn(`Failed ${what}; will retry`, { err: message, in: `${Math.round(delay)}ms` });
+        else this.#log.warn(`Failed ${operation}; will retry`, { err: message, in: `${Math.round(delay)}ms` });
         await waitToRetry(this.#clock, delay, signal);
       }
     }
   }
 
   async #list(): Promise<void> {
-    // "0" lets the watch cache answer, after the first time anything at least as new as what was seen.
+    // The first list may come from the watch cache ("0"). A relist must not go back in time, so it is a consistent read.
     const list = await this.#transport.list<T>(this.#target, {
       resourceVersion: this.#hasSynced ? "" : "0",
       ...this.#selectors(),
@@ -207,7 +212,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
       {
         allowWatchBookmarks: true,
         timeoutSeconds: Math.floor(MIN_WATCH_SECONDS * (1 + Math.random())),
-        // From where it was it goes on: that it does is all there is to hear until something changes.
+        // A resumed watch may have no events, so its opening counts as recovery.
         ...(withState ? {} : { opened }),
         ...(withState
           ? { sendInitialEvents: true, resourceVersionMatch: "NotOlderThan" as const }
@@ -240,7 +245,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     const before = this.#store.set(object);
     if (!before) for (const h of this.#handlers) this.#call(() => h.add?.(object, initial));
     else if (before.metadata.uid !== object.metadata.uid) {
-      // Deleted and made again between two sights of it.
+      // The object was deleted and recreated in between.
       for (const h of this.#handlers) this.#call(() => h.delete?.(before, { stale: true }));
       for (const h of this.#handlers) this.#call(() => h.add?.(object, initial));
     } else if (before.metadata.resourceVersion !== object.metadata.resourceVersion)
@@ -259,7 +264,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
       const last = this.#store.delete(key)!;
       for (const h of this.#handlers) this.#call(() => h.delete?.(last, { stale: true }));
     }
-    // All are in the cache before the first handler looks around in it.
+    // Update the whole cache before any handler can read it.
     const before = objects.map((o) => this.#store.set(o));
     objects.forEach((object, i) => {
       const old = before[i];
@@ -276,7 +281,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     this.#markSynced();
   }
 
-  /** One handler's bug must not keep the others, or the cache, from what comes next. */
+  /** A handler that throws must not affect the cache or other handlers. */
   #call(fn: () => void): void {
     try {
       fn();
@@ -287,12 +292,12 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
 }
 
 /**
- * Informers by collection and selection, each shared by all who ask for it.
+ * Shares informers by collection and selection, like client-go's SharedInformerFactory.
  *
  * ```ts
  * await using informers = new InformerFactory(client.transport);
  * const nodes = informers.for(builtin("v1/Node")).addIndex("zone", ({ metadata }) => [metadata.labels?.zone ?? "none"]);
- * nodes.on({ delete: ({ metadata }) => console.log(`${metadata.name} has gone`) });
+ * nodes.on({ delete: ({ metadata }) => console.log(`${metadata.name} was deleted`) });
  * informers.start();
  * await informers.synced();
  * expect(nodes.lister.byIndex("zone", "none").length).toBe(3);
@@ -310,8 +315,11 @@ export class InformerFactory implements AsyncDisposable {
     this.#options = options;
   }
 
-  /** The informer of a collection; made at the first call, and started with the others, or at once if they run. What it keeps the first one says. */
-  for<T extends KubeObject>(of: GroupVersionResource & { item?: T }, selection: Selection & Kept<T> = {}): Informer<T> {
+  /**
+   * Returns the shared informer, creating it if necessary. It starts immediately if the factory has started. Only the
+   * first caller's `keep` is used.
+   */
+  for<T extends KubeObject>(of: GroupVersionResource & { item?: T }, selection: Selection & Transform<T> = {}): Informer<T> {
     const key = JSON.stringify([
       of.group,
       of.version,
@@ -322,7 +330,7 @@ export class InformerFactory implements AsyncDisposable {
     ]);
     const found = this.#informers.get(key);
     if (found) return found as unknown as Informer<T>;
-    const made = new Informer<T>(this.transport, of, {
+    const created = new Informer<T>(this.transport, of, {
       ...this.#options,
       ...selection,
       onTrouble: (trouble) => {
@@ -330,17 +338,17 @@ export class InformerFactory implements AsyncDisposable {
         else this.#troubles.set(key, trouble);
       },
     });
-    this.#informers.set(key, made as unknown as Informer<KubeObject>);
-    if (this.#started) made.start();
-    return made;
+    this.#informers.set(key, created as unknown as Informer<KubeObject>);
+    if (this.#started) created.start();
+    return created;
   }
 
-  /** Whether anybody has asked for an informer of the collection. */
+  /** Whether the collection has an informer. */
   has(of: GroupVersionResource): boolean {
     return [...this.#informers.keys()].some((key) => isOf(key, of));
   }
 
-  /** Ends the informer of a collection that is no longer there. */
+  /** Stops and removes a collection's informers. */
   async drop(of: GroupVersionResource): Promise<void> {
     for (const [key, informer] of this.#informers) {
       if (!isOf(key, of)) continue;
@@ -350,23 +358,23 @@ export class InformerFactory implements AsyncDisposable {
     }
   }
 
-  /** Starts all informers at once; their lists run side by side. */
+  /** Starts all informers concurrently. */
   start(): void {
     this.#started = true;
     for (const informer of this.#informers.values()) informer.start();
   }
 
-  /** Resolves when every informer asked for so far has its first state. */
+  /** Resolves when all current informers have synced. */
   async synced(): Promise<void> {
     await Promise.all([...this.#informers.values()].map((i) => i.synced));
   }
 
-  /** The same, without waiting for those that the server does not serve now. */
+  /** Like `synced`, but does not wait for collections that are not served. */
   async settled(): Promise<void> {
     await Promise.all([...this.#informers.values()].map((i) => Promise.race([i.synced, i.unserved])));
   }
 
-  /** What keeps a list or watch from working, or undefined. */
+  /** The error of a failing list or watch, if any. */
   get trouble(): string | undefined {
     return this.#troubles.values().next().value;
   }

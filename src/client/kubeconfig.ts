@@ -75,18 +75,17 @@ const kubeconfigShape: Fields = {
 };
 
 export interface KubeconfigOptions {
-  /** Instead of the file's current-context. */
+  /** Overrides the file's current-context. */
   context?: string;
-  /** Instead of the cluster's server. */
+  /** Overrides the cluster's server. */
   server?: string;
 }
 
 const IN_CLUSTER_ROOT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /**
- * Reads a kubeconfig file and returns what its context says.
- * @param file Path; relative paths inside the file count from its folder.
- * @throws Error naming the file and the entry that is missing or not supported.
+ * Reads a kubeconfig file and resolves its context. Relative paths in it are relative to its directory.
+ * @throws Error naming the file and the entry that is missing or unsupported
  */
 export async function loadKubeconfig(file: string, options: KubeconfigOptions = {}): Promise<RestConfig> {
   let text: string;
@@ -98,7 +97,7 @@ export async function loadKubeconfig(file: string, options: KubeconfigOptions = 
   return parseKubeconfig(text, file, options);
 }
 
-/** As loadKubeconfig, from the text; `file` is what errors and relative paths refer to. */
+/** Like loadKubeconfig, from text. `file` is used for errors and relative paths. */
 export async function parseKubeconfig(text: string, file: string, options: KubeconfigOptions = {}): Promise<RestConfig> {
   return resolve(await readKubeconfig(text, file), file, options);
 }
@@ -183,7 +182,7 @@ function resolve(config: Kubeconfig, file: string, options: KubeconfigOptions): 
   return Object.fromEntries(Object.entries(given).filter(([, v]) => v !== undefined)) as unknown as RestConfig;
 }
 
-/** What a pod's service account mount and environment say. Throws when this is no pod. */
+/** Reads a pod's service account mount and environment. Throws outside a pod. */
 export function inClusterConfig(env: Record<string, string | undefined> = process.env, root = IN_CLUSTER_ROOT): RestConfig {
   const host = env.KUBERNETES_SERVICE_HOST;
   const port = env.KUBERNETES_SERVICE_PORT;

@@ -25,7 +25,7 @@ function candidate(api: MemoryApi, clock: SimulatedClock, identity: string, log:
   return { run: elector.run(stop.signal), stop: () => stop.abort() };
 }
 
-async function pass(clock: SimulatedClock, seconds: number): Promise<void> {
+async function advance(clock: SimulatedClock, seconds: number): Promise<void> {
   for (let i = 0; i < seconds * 2; i++) {
     clock.advance(500);
     await settle();
@@ -34,20 +34,20 @@ async function pass(clock: SimulatedClock, seconds: number): Promise<void> {
 
 const lease = (api: MemoryApi) => resource<coordinationV1.Lease>(api, leases, "kube-system").get("lock");
 
-test("one of two leads, and the other follows at once when it lets go", async () => {
+test("one of two candidates leads, and the other takes over as soon as the lease is released", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
   const log: string[] = [];
   const a = candidate(api, clock, "a", log);
   await settle();
   const b = candidate(api, clock, "b", log);
-  await pass(clock, 60);
+  await advance(clock, 60);
   expect(log).toEqual(["a leads"]);
   expect((await lease(api)).spec).toMatchObject({ holderIdentity: "a", leaseDurationSeconds: 15, leaseTransitions: 0 });
   a.stop();
   await settle();
   expect((await lease(api)).spec.holderIdentity).toBe("");
-  await pass(clock, 5);
+  await advance(clock, 5);
   expect(log).toEqual(["a leads", "a stopped", "b leads"]);
   expect((await lease(api)).spec).toMatchObject({ holderIdentity: "b", leaseTransitions: 1 });
   b.stop();
@@ -63,13 +63,13 @@ test("a leader that can't renew stops before another may take over", async () =>
   await settle();
   const begin = clock.now();
   const b = candidate(api, clock, "b", log);
-  await pass(clock, 4);
+  await advance(clock, 4);
   let stoppedAt = 0;
   api.refuse = (verb, _, object) => {
     if (verb === "update" && (object as coordinationV1.Lease).spec.holderIdentity === "a") throw internalError("cut off");
   };
   for (let i = 0; i < 60 && log.length < 3; i++) {
-    await pass(clock, 0.5);
+    await advance(clock, 0.5);
     if (log.includes("a stopped") && !stoppedAt) stoppedAt = clock.now() - begin;
   }
   expect(log).toEqual(["a leads", "a stopped", "b leads"]);
@@ -79,19 +79,19 @@ test("a leader that can't renew stops before another may take over", async () =>
   await Promise.all([a.run, b.run]);
 });
 
-test("a leader whose calls nobody answers stops before another may take over", async () => {
+test("a leader whose requests hang stops before another may take over", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
   const log: string[] = [];
   const a = candidate(api, clock, "a", log);
   await settle();
   const b = candidate(api, clock, "b", log);
-  await pass(clock, 4);
+  await advance(clock, 4);
   const update = api.update.bind(api);
-  const silence = new Promise<never>(() => {});
+  const never = new Promise<never>(() => {});
   api.update = (target, object) =>
-    (object as coordinationV1.Lease).spec.holderIdentity === "a" ? silence : (update(target, object) as Promise<never>);
-  await pass(clock, 30);
+    (object as coordinationV1.Lease).spec.holderIdentity === "a" ? never : (update(target, object) as Promise<never>);
+  await advance(clock, 30);
   expect(log).toEqual(["a leads", "a stopped", "b leads"]);
   b.stop();
   await settle();
@@ -109,7 +109,7 @@ test("a leader that was too busy to renew in time goes on, unless another has ta
   const api = new MemoryApi(others);
   const update = api.update.bind(api);
   api.update = async (target, object) => {
-    // An answer takes a moment to come.
+    // Simulate the response's latency.
     if ((object as coordinationV1.Lease).spec.holderIdentity === "a") await wait(mine, 5);
     return update(target, object) as Promise<never>;
   };
@@ -118,42 +118,42 @@ test("a leader that was too busy to renew in time goes on, unless another has ta
   await settle();
   for (const seconds of [12, 14]) {
     mine.until = mine.elapsed() + seconds * 1000;
-    await pass(mine, 20);
+    await advance(mine, 20);
   }
   expect(log).toEqual(["a leads"]);
   const b = candidate(api, others, "b", log);
   mine.until = mine.elapsed() + 30_000;
-  await pass(others, 30);
+  await advance(others, 30);
   expect(log).toEqual(["a leads", "b leads"]);
-  await pass(mine, 33);
+  await advance(mine, 33);
   expect(log).toEqual(["a leads", "b leads", "a stopped"]);
   b.stop();
   await settle();
   await Promise.all([a.run, b.run]);
 });
 
-test("periods that do not nest are refused", () => {
+test("inconsistent durations are rejected", () => {
   const options = { namespace: "n", name: "l", identity: "i", onStartedLeading() {}, onStoppedLeading() {} };
   expect(() => new LeaderElector(new MemoryApi(), { ...options, leaseDuration: 10_000, renewDeadline: 10_000 })).toThrow(RangeError);
   expect(() => new LeaderElector(new MemoryApi(), { ...options, renewDeadline: 2_000, retryPeriod: 2_000 })).toThrow(RangeError);
 });
 
-test("a clock that is set forward or back neither takes a lease from its leader nor keeps it for one that is gone", async () => {
+test("wall clock changes neither expire a live leader's lease nor extend a dead one's", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
   const log: string[] = [];
   const a = candidate(api, clock, "a", log);
   await settle();
   const b = candidate(api, clock, "b", log);
-  await pass(clock, 4);
+  await advance(clock, 4);
   clock.set(3_600_000);
-  await pass(clock, 30);
+  await advance(clock, 30);
   expect(log).toEqual(["a leads"]);
   clock.set(-7_200_000);
   api.refuse = (verb, _, object) => {
     if (verb === "update" && (object as coordinationV1.Lease).spec.holderIdentity === "a") throw internalError("cut off");
   };
-  await pass(clock, 30);
+  await advance(clock, 30);
   expect(log).toEqual(["a leads", "a stopped", "b leads"]);
   b.stop();
   await settle();

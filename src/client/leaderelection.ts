@@ -16,7 +16,7 @@ export interface LeaderElectionOptions extends Partial<Settings<typeof electionO
   name: string;
   /** Unique to this instance: "<host>_<uuid>". */
   identity: string;
-  /** Called once it leads; the signal aborts when it no longer does. */
+  /** Called when this instance becomes the leader. The signal aborts when it stops leading. */
   onStartedLeading(signal: AbortSignal): void;
   onStoppedLeading(): void;
   onNewLeader?(identity: string): void;
@@ -24,10 +24,10 @@ export interface LeaderElectionOptions extends Partial<Settings<typeof electionO
   log?: Logger;
 }
 
-/** Retries spread by up to this much of the period, so that the candidates do not march in step. */
+/** The maximum jitter of a retry, as a multiple of the retry period. */
 const JITTER_FACTOR = 1.2;
-/** A timer that is late by more than so many milliseconds tells that this process was too busy to ask, or to read an answer. */
-const LATE = 100;
+/** A timer that is late by more milliseconds than this means that the process was stalled. */
+const STALL_THRESHOLD = 100;
 
 export class LeaderElector {
   readonly #transport: ApiTransport;
@@ -41,7 +41,7 @@ export class LeaderElector {
   #observed: { lease?: coordinationV1.Lease; text: string; at: number } = { text: "", at: 0 };
   #reported: string | undefined;
 
-  /** Throws a RangeError when the periods do not nest: lease > deadline > period × 1.2. */
+  /** Throws a RangeError unless leaseDuration > renewDeadline > retryPeriod × 1.2. */
   constructor(transport: ApiTransport, options: LeaderElectionOptions) {
     this.#transport = transport;
     this.#options = options;
@@ -60,9 +60,9 @@ export class LeaderElector {
     return this.#observed.lease?.spec.holderIdentity === this.#options.identity;
   }
 
-  /** Stands for election until the signal aborts, or until a lead is lost. A held lease is released at the end. */
+  /** Runs until the signal aborts or leadership is lost. On an abort, it releases the lease. */
   async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted && !(await this.#try())) {
+    while (!signal.aborted && !(await this.#tryAcquireOrRenew())) {
       await wait(this.#clock, this.#retryPeriod * (1 + Math.random() * JITTER_FACTOR), signal);
     }
     if (signal.aborted && !this.isLeader) return;
@@ -82,17 +82,17 @@ export class LeaderElector {
 
   async #renew(signal: AbortSignal): Promise<void> {
     const elapsed = () => this.#clock.elapsed();
-    // Others count the lease's duration from its arrival, which is after it was asked for.
-    const end = (asked: number) => Math.min(elapsed() + this.#renewDeadline, asked + this.#leaseDuration);
+    // Other candidates count the lease's duration from when they see the renewal, which is after it was sent.
+    const end = (sentAt: number) => Math.min(elapsed() + this.#renewDeadline, sentAt + this.#leaseDuration);
     let until = end(elapsed());
     while (!signal.aborted) {
       const due = elapsed() + this.#retryPeriod;
       await wait(this.#clock, this.#retryPeriod, signal);
       if (signal.aborted) break;
-      const asked = elapsed();
-      // It may ask once more then. Whoever leads by now has changed the lease, which refuses it.
-      if (asked - due > LATE) until = Math.max(until, asked + this.#retryPeriod);
-      if (await this.#tryUntil(until)) until = end(asked);
+      const sentAt = elapsed();
+      // After a stall, allow one more attempt. If another candidate has taken over, it fails with a conflict.
+      if (sentAt - due > STALL_THRESHOLD) until = Math.max(until, sentAt + this.#retryPeriod);
+      if (await this.#tryUntil(until)) until = end(sentAt);
       else if (elapsed() >= until) {
         this.#log.error("Failed to renew lease", undefined, { lock: `${this.#options.namespace}/${this.#options.name}` });
         return;
@@ -101,24 +101,24 @@ export class LeaderElector {
     await this.#release();
   }
 
-  /** The same as `#try`, but false once that moment has come: no answer may be long in coming. */
-  async #tryUntil(moment: number): Promise<boolean> {
+  /** Like #tryAcquireOrRenew, but returns false at the deadline even if the request hangs. */
+  async #tryUntil(deadline: number): Promise<boolean> {
     const answered = new AbortController();
-    const late = async () => {
-      await wait(this.#clock, moment - this.#clock.elapsed(), answered.signal);
-      // The answer may be there, unread.
-      if (this.#clock.elapsed() - moment > LATE) await wait(this.#clock, this.#retryPeriod, answered.signal);
+    const expire = async () => {
+      await wait(this.#clock, deadline - this.#clock.elapsed(), answered.signal);
+      // After a stall, the response may be waiting unread.
+      if (this.#clock.elapsed() - deadline > STALL_THRESHOLD) await wait(this.#clock, this.#retryPeriod, answered.signal);
       return false;
     };
     try {
-      return await Promise.race([this.#try(), late()]);
+      return await Promise.race([this.#tryAcquireOrRenew(), expire()]);
     } finally {
       answered.abort();
     }
   }
 
-  /** One try to get or keep the lease. False, never a throw, when it is not ours. */
-  async #try(): Promise<boolean> {
+  /** Returns whether this instance holds the lease. Never throws. */
+  async #tryAcquireOrRenew(): Promise<boolean> {
     const { namespace, name, identity } = this.#options;
     const now = this.#clock.now();
     const spec: coordinationV1.LeaseSpec = {
@@ -131,12 +131,12 @@ export class LeaderElector {
     try {
       let held: coordinationV1.Lease;
       try {
-        // The leader writes over what it wrote last; only a conflict makes it look.
+        // The leader updates its last written version, and reads only after a conflict.
         held = this.isLeader ? this.#observed.lease! : await this.#transport.get<coordinationV1.Lease>({ ...leases, namespace, name });
       } catch (error) {
         if (!isNotFound(error)) throw error;
-        const made = { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata: { namespace, name }, spec };
-        this.#observe(await this.#transport.create<coordinationV1.Lease>({ ...leases, namespace }, made));
+        const created = { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata: { namespace, name }, spec };
+        this.#observe(await this.#transport.create<coordinationV1.Lease>({ ...leases, namespace }, created));
         return true;
       }
       this.#observe(held);
@@ -151,7 +151,7 @@ export class LeaderElector {
         this.#observe(await this.#transport.update<coordinationV1.Lease>({ ...leases, namespace, name }, next));
         return true;
       } catch (error) {
-        // What we believed is old: look before the next try.
+        // The observed lease may be stale, so read it before the next attempt.
         this.#observed = { text: "", at: this.#clock.elapsed() };
         throw error;
       }

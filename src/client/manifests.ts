@@ -1,5 +1,4 @@
-// Objects as manifests have them: YAML or JSON of any kind, into the cluster by
-// server-side apply.
+// Applies YAML or JSON manifests of any kind with server-side apply.
 import type { CustomResourceDefinition } from "../api/gen/apiextensions/v1.ts";
 import type * as metaV1 from "../api/gen/meta/v1.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
@@ -8,27 +7,26 @@ import { builtin, type Collection } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 import { hasCondition, waitFor } from "./wait-for.ts";
 
-/** A text of one or more documents, an object, or several. */
+/** Text with one or more documents, an object, or an array of objects. */
 export type Manifests = string | object | readonly object[];
 
 export interface ApplyManifestsOptions {
-  /** Who owns the fields that are given. */
   fieldManager: string;
-  /** Of objects that name none; "default". */
+  /** For objects without a namespace. Default "default". */
   namespace?: string;
 }
 
-/** Texts in programs stand as far to the right as what is around them. */
+/** Removes the common indentation, which template literals usually have. */
 function dedented(text: string): string {
   const indents = text.match(/^ *(?=\S)/gm)?.map(({ length }) => length) ?? [];
   const indent = Math.min(...indents);
   return indent > 0 && indent < Number.POSITIVE_INFINITY ? text.replace(new RegExp(`^ {${indent}}`, "gm"), "") : text;
 }
 
-/** The objects of manifests, with those of Lists by themselves. Throws a TypeError for what is no object of Kubernetes. */
+/** Parses manifests and flattens Lists. Throws a TypeError for anything but Kubernetes objects. */
 export async function objectsOf(manifests: Manifests): Promise<KubeObject[]> {
   if (typeof manifests !== "string") return objectsIn(manifests);
-  // Objects alone need no parser.
+  // The YAML parser is loaded only for text.
   const { parseDocuments } = await import("../api/config/documents.ts");
   return parseDocuments(dedented(manifests), { allowDuplicates: true, isExact: true }).flatMap(objectsIn);
 }
@@ -48,16 +46,15 @@ function objectsIn(manifests: unknown): KubeObject[] {
 }
 
 /**
- * Makes objects as given, or changes what is given of them, one after the other.
- * The kinds that a CustomResourceDefinition among them defines can be used by those behind it.
- * @throws TypeError for what is no manifest, and StatusError where the server refuses
+ * Applies the objects in order. It waits for each CRD to be established, so that later objects can use it.
+ * @throws TypeError for an invalid manifest, and StatusError if the server rejects one
  */
 export async function applyManifests(transport: ApiTransport, manifests: Manifests, options: ApplyManifestsOptions): Promise<KubeObject[]> {
-  const { fieldManager, namespace: home = "default" } = options;
+  const { fieldManager, namespace: defaultNamespace = "default" } = options;
   const applied: KubeObject[] = [];
   for (const object of await objectsOf(manifests)) {
     const of = await collectionOf(transport, object);
-    const namespace = of.namespaced ? (object.metadata.namespace ?? home) : undefined;
+    const namespace = of.namespaced ? (object.metadata.namespace ?? defaultNamespace) : undefined;
     const metadata = namespace ? { ...object.metadata, namespace } : object.metadata;
     const target = { group: of.group, version: of.version, resource: of.resource, namespace, name: object.metadata.name! };
     applied.push(await transport.patch(target, "apply", { ...object, metadata }, { fieldManager, force: true }));
@@ -66,16 +63,16 @@ export async function applyManifests(transport: ApiTransport, manifests: Manifes
   return applied;
 }
 
-/** Where the objects of a manifest's kind are, as discovery tells it. */
+/** Resolves a manifest's kind through discovery. */
 async function collectionOf(transport: ApiTransport, { apiVersion = "", kind = "" }: KubeObject): Promise<Collection> {
   const gv = parseApiVersion(apiVersion);
   const path = gv.group ? `/apis/${gv.group}/${gv.version}` : `/api/${gv.version}`;
-  const none = new TypeError(`the cluster has no kind ${JSON.stringify(kind)} in ${JSON.stringify(apiVersion)}`);
+  const unknownKind = new TypeError(`the cluster has no kind ${JSON.stringify(kind)} in ${JSON.stringify(apiVersion)}`);
   const list = await transport.raw(path).catch((error: unknown) => {
-    throw isNotFound(error) ? none : error;
+    throw isNotFound(error) ? unknownKind : error;
   });
   const found = (list as metaV1.APIResourceList).resources.find((r) => r.kind === kind && !r.name.includes("/"));
-  if (!found) throw none;
+  if (!found) throw unknownKind;
   return { ...gv, resource: found.name, kind, namespaced: found.namespaced };
 }
 

@@ -1,5 +1,5 @@
-// `import { Client } from "kubun/client"`: what programs need to work with any
-// Kubernetes cluster. Everything exported here stays.
+// `import { Client } from "kubun/client"`: a client for any Kubernetes cluster, like client-go. These exports are
+// public API. Start at client.ts; kubun's own components use transport.ts, informer.ts and workqueue.ts.
 export type { Kinds } from "../api/gen/kinds.ts";
 export type { KubeList, KubeObject } from "../api/object.ts";
 export { isAlreadyExists, isConflict, isForbidden, isNotFound, StatusError } from "../api/status.ts";

@@ -42,7 +42,7 @@ afterAll(async () => {
 });
 
 /** Shows each page's text in a ConfigMap. */
-const shows: Operator<Page> = {
+const pageOperator: Operator<Page> = {
   of: pages,
   owns: [configMaps],
   async reconcile(page, { client, event }) {
@@ -65,8 +65,8 @@ async function running<T extends KubeObject>(operator: Operator<T>, as = client)
   };
 }
 
-test("an operator makes what its object says, keeps it so, and tells of it", async () => {
-  await using _ = await running(shows);
+test("an operator creates its dependents, repairs them, and records events", async () => {
+  await using _ = await running(pageOperator);
   const all = client.in(pages, "default");
   const maps = client.in(configMaps, "default");
   await all.create({ metadata: { name: "a" }, spec: { text: "one" } });
@@ -82,7 +82,7 @@ test("an operator makes what its object says, keeps it so, and tells of it", asy
   await until("events", async () => (await events.list()).items.some((e) => e.reason === "Shown" && e.involvedObject.name === "a"));
 });
 
-test("an object goes when finalize has done its work, and stays while that fails", async () => {
+test("an object is deleted once finalize succeeds, and not while it fails", async () => {
   const tries: string[] = [];
   const operator: Operator<Page> = {
     of: pages,
@@ -101,7 +101,7 @@ test("an object goes when finalize has done its work, and stays while that fails
   expect(tries).toEqual(["held", "held", "held"]);
 });
 
-test("of two instances one works, and the other goes on when it ends", async () => {
+test("only one of two instances reconciles, and the other takes over when it stops", async () => {
   const seen: string[] = [];
   const by = (instance: string): Operator<Page> => ({
     of: pages,
@@ -122,7 +122,7 @@ test("of two instances one works, and the other goes on when it ends", async () 
   }
 });
 
-test("an operator looks again at who reads what has changed", async () => {
+test("an operator reconciles the objects that depend on a changed watched object", async () => {
   const shown = new Map<string, string | undefined>();
   const reader: Operator<Page> = {
     of: pages,

@@ -1,5 +1,4 @@
-// What every operator does around its own logic: one instance leads, objects
-// are watched, and each is looked at again whenever it or what it owns changes.
+// A small controller-runtime: leader election, informers, and a reconcile call whenever an object or its dependents change.
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
@@ -13,47 +12,49 @@ import type { electionOptions } from "./settings.ts";
 import type { Lister } from "./store.ts";
 import { type Outcome, WorkQueue } from "./workqueue.ts";
 
-/** Other objects that an operator reads, such as Secrets that its own name. */
+/** Another kind that an operator reads, such as the Secrets that its objects refer to. */
 export interface Watched<T extends KubeObject> {
   of: Collection;
-  /** Whose turn it is after a change of one of them. */
+  /** Returns the objects to reconcile when `object` changes. */
   wakes(object: KubeObject, all: Lister<T>): Iterable<T>;
 }
 
+/** The definition of an operator, for `operate`. */
 export interface Operator<T extends KubeObject> {
-  /** The kind that it serves. */
+  /** The kind to reconcile. */
   of: Collection<T>;
-  /** Kinds of the objects that it applies with `owner`. A change of one brings its owner to `reconcile`. */
+  /** The kinds that the operator applies with `owner`. A change to such an object reconciles its owner. */
   owns?: readonly Collection[];
-  /** Other kinds that it reads. */
+  /** Other kinds that the operator reads. */
   watches?: readonly Watched<T>[];
   /** Only objects of this namespace. */
   namespace?: string;
-  /** How many objects are worked on at the same time; one is never worked on twice. */
+  /** How many objects are reconciled concurrently. The same object never is. */
   workers?: number;
-  /** In milliseconds: how long others wait after the leader's last sign of life, and how often that is. */
+  /** The leader election's durations, in milliseconds. */
   lease?: Partial<Settings<typeof electionOptions>>;
   /**
-   * Brings the cluster to what the object says. Called for each object at the start and after each change, so it
-   * has to work again from any state. What it throws is logged, and it is called again after a growing pause.
-   * @returns `{ requeueAfter }` in milliseconds to be called again without a change.
+   * Moves the cluster toward the object's desired state. It is called for each object at startup and after each change,
+   * so it must be idempotent. An error is logged, and the call is retried with backoff.
+   * @returns `{ requeueAfter }` in milliseconds, to be called again without a change
    */
   reconcile(object: T, tools: Tools<T>): Promise<Outcome>;
-  /** Undoes what the cluster doesn't by itself, before the object goes. While it throws, the object stays. */
+  /** Cleans up before the object is deleted. The object remains for as long as this throws. */
   finalize?(object: T, tools: Tools<T>): Promise<void>;
 }
 
+/** The context that `reconcile` and `finalize` receive. */
 export interface Tools<T extends KubeObject> {
   client: Client;
-  /** Tells the user: `kubectl describe` shows it at the object. */
+  /** Records an Event for the object, which `kubectl describe` shows. */
   event(type: EventType, reason: string, message: string): void;
-  /** All objects of the kind, from memory. */
+  /** The cached objects of the kind. */
   all: Lister<T>;
 }
 
 /**
- * Runs an operator until the signal aborts. Of several instances one works; the Lease that decides is called
- * like the client, in its namespace.
+ * Runs an operator until the signal aborts. Only the leader reconciles.
+ * The Lease has the client's name and namespace.
  *
  * ```ts
  * const end = new AbortController();
@@ -74,12 +75,12 @@ export interface Tools<T extends KubeObject> {
  * end.abort();
  * await running;
  * ```
- * @throws Error when another instance took the lead: end the process then, so that it starts anew.
+ * @throws Error if leadership is lost. The process should then exit and be restarted.
  */
 export async function operate<T extends KubeObject>(client: Client, operator: Operator<T>, signal: AbortSignal): Promise<void> {
   const candidacy = new AbortController();
   let work: Promise<void> | undefined;
-  // Work ends before the lease is released, for then another may lead.
+  // Finish the work before releasing the lease, because another instance may then take over.
   const withdraw = () => work ?? candidacy.abort();
   signal.addEventListener("abort", withdraw, { once: true });
   if (signal.aborted) withdraw();
@@ -102,7 +103,7 @@ export async function operate<T extends KubeObject>(client: Client, operator: Op
   if (!signal.aborted) throw new Error(`${client.name} lost the leader election`);
 }
 
-/** Watches and reconciles until the signal aborts, and what is under way is done. */
+/** Watches and reconciles until the signal aborts and running reconciles have finished. */
 async function lead<T extends KubeObject>(client: Client, operator: Operator<T>, signal: AbortSignal): Promise<void> {
   const { of, owns = [], watches = [], namespace, workers = 1 } = operator;
   await using informers = new InformerFactory(client.transport);
@@ -118,9 +119,9 @@ async function lead<T extends KubeObject>(client: Client, operator: Operator<T>,
     async (key) => {
       const found = objects.lister.get(key);
       if (!found) return;
-      const object = await prepared(client, operator, found);
+      const object = await ensureFinalizer(client, operator, found);
       if (!object.metadata.deletionTimestamp) return operator.reconcile(object, toolsFor(object));
-      if (!operator.finalize || !holds(object, of)) return;
+      if (!operator.finalize || !hasFinalizer(object, of)) return;
       await operator.finalize(object, toolsFor(object));
       await setFinalizers(
         client,
@@ -158,22 +159,22 @@ async function lead<T extends KubeObject>(client: Client, operator: Operator<T>,
   await events.stop();
 }
 
-/** Marks an object that `finalize` is to see before it goes, before anything is made for it. */
-async function prepared<T extends KubeObject>(client: Client, { of, finalize }: Operator<T>, object: T): Promise<T> {
-  if (!finalize || object.metadata.deletionTimestamp || holds(object, of)) return object;
+/** Adds the finalizer before the first reconcile creates anything. */
+async function ensureFinalizer<T extends KubeObject>(client: Client, { of, finalize }: Operator<T>, object: T): Promise<T> {
+  if (!finalize || object.metadata.deletionTimestamp || hasFinalizer(object, of)) return object;
   return setFinalizers(client, of, object, [...(object.metadata.finalizers ?? []), finalizerOf(of)]);
 }
 
 const finalizerOf = (of: Collection): string => `${of.group}/${of.resource}`;
-const holds = (object: KubeObject, of: Collection): boolean => object.metadata.finalizers?.includes(finalizerOf(of)) ?? false;
+const hasFinalizer = (object: KubeObject, of: Collection): boolean => object.metadata.finalizers?.includes(finalizerOf(of)) ?? false;
 
-/** The version makes it a conflict if another changed the list meanwhile. */
+/** The resourceVersion turns a concurrent change of the list into a conflict. */
 function setFinalizers<T extends KubeObject>(client: Client, of: Collection<T>, object: T, finalizers: string[]): Promise<T> {
   const { name = "", namespace, resourceVersion } = object.metadata;
   return client.in(of, namespace).patch(name, "merge", { metadata: { finalizers, resourceVersion } });
 }
 
-/** The key of the object of the kind that controls this one. */
+/** The key of the object's controller, if that is of the given kind. */
 function ownerIn(object: KubeObject, of: Collection): string | undefined {
   const owner = object.metadata.ownerReferences?.find((o) => o.controller);
   if (!owner || owner.kind !== of.kind || parseApiVersion(owner.apiVersion ?? "").group !== of.group) return undefined;

@@ -39,9 +39,9 @@ export class RequestMeter {
       deleteCollection: (...args) => this.#measure(remove, 200, performance.now(), inner.deleteCollection(...args)),
       raw: (path) => this.#measure(get, 200, performance.now(), inner.raw(path)),
       watch: (target, options, signal) => {
-        const began = performance.now();
+        const startedAt = performance.now();
         const opened = () => {
-          this.#count(get, 200, began);
+          this.#count(get, 200, startedAt);
           options.opened?.();
         };
         return inner.watch(target, { ...options, opened }, signal);
@@ -62,17 +62,17 @@ export class RequestMeter {
   }
 
   /** Returns `response` itself, so that measuring does not delay the caller. */
-  #measure<T>(requests: Requests, success: number, began: number, response: Promise<T>): Promise<T> {
+  #measure<T>(requests: Requests, success: number, startedAt: number, response: Promise<T>): Promise<T> {
     response.then(
-      () => this.#count(requests, success, began),
-      (error: unknown) => this.#count(requests, error instanceof StatusError ? error.code : "<error>", began),
+      () => this.#count(requests, success, startedAt),
+      (error: unknown) => this.#count(requests, error instanceof StatusError ? error.code : "<error>", startedAt),
     );
     return response;
   }
 
-  #count(requests: Requests, code: number | "<error>", began: number): void {
+  #count(requests: Requests, code: number | "<error>", startedAt: number): void {
     requests.codes.set(code, (requests.codes.get(code) ?? 0) + 1);
     requests.duration ??= this.#duration.series({ host: requests.host, verb: requests.method });
-    requests.duration.observe((performance.now() - began) / 1000);
+    requests.duration.observe((performance.now() - startedAt) / 1000);
   }
 }

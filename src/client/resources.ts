@@ -1,5 +1,4 @@
-// Typed sugar over ApiTransport: which collection holds which kind, and the
-// verbs on one collection.
+// Typed wrappers around ApiTransport: each kind's collection, and the verbs on a collection.
 import kinds from "../api/gen/kinds.json" with { type: "json" };
 import type { Kinds } from "../api/gen/kinds.ts";
 import { type GroupVersionResource, type KubeList, type KubeObject, nameOfKind } from "../api/object.ts";
@@ -26,7 +25,7 @@ export function collection<T = KubeObject>(
 
 const byName = new Map(kinds.map((k) => [nameOfKind(k), k]));
 
-/** The collection of a kind of proto/, such as "apps/v1/Deployment". */
+/** The collection of a built-in kind, such as "apps/v1/Deployment". */
 export function builtin<N extends keyof Kinds>(name: N): Collection<Kinds[N]> {
   const { group, version, plural, kind, namespaced } = byName.get(name)!;
   return { group, version, resource: plural, kind, namespaced };

@@ -1,5 +1,5 @@
-// `import { connectServices } from "kubun/grpc"`: kubun's own services of a
-// cluster (proto/kubun/cluster) over gRPC. Everything exported here stays.
+// `import { connectServices } from "kubun/grpc"`: gRPC clients for kubun's own services (proto/kubun/cluster). These
+// exports are public API.
 import { readFileSync } from "node:fs";
 import { connect, createClient } from "../rpc/client.ts";
 import { Cluster, Objects, Pods } from "../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
@@ -22,11 +22,11 @@ export interface Services extends Disposable {
   readonly objects: Client<typeof Objects>;
   /** Logs, and commands in containers. */
   readonly pods: Client<typeof Pods>;
-  /** What the cluster is made of, why pods are where they are, and who may reach whom. */
+  /** The cluster's topology, and explanations of scheduling and reachability. */
   readonly cluster: Client<typeof Cluster>;
   /** How objects changed, when, and who changed them. */
   readonly history: Client<typeof ObjectHistory>;
-  /** The connections of pods, and what network policies said of them. */
+  /** Pods' connections, with the verdicts of network policies. */
   readonly flows: Client<typeof FlowLogs>;
   /** The time of a cluster that was started for testing. */
   readonly clock: Client<typeof Clock>;
@@ -34,23 +34,23 @@ export interface Services extends Disposable {
   readonly faults: Client<typeof Faults>;
 }
 
-/** A list may be larger than what gRPC's clients take by default. */
-const MAX_ANSWER = 256 * 1024 * 1024;
+/** A list may exceed gRPC's default message size limit. */
+const MAX_RESPONSE_SIZE = 256 * 1024 * 1024;
 
 /**
- * Reads how to reach the cluster, as Client.connect does; the first call connects.
+ * Loads the configuration as Client.connect does; the first call connects.
  *
  * ```ts
  * using cluster = await connectServices();
  * const { items } = await cluster.objects.list({ apiVersion: "v1", kind: "Pod" });
  * ```
- * @throws Error where there is no configuration, or it asks for what gRPC can't do
+ * @throws Error if the configuration is missing, or has a proxy or path prefix
  */
 export async function connectServices(options: ConnectOptions = {}): Promise<Services> {
   return servicesOf(await defaultConfig(options.kubeconfig, options));
 }
 
-/** The same for a configuration that has been read. */
+/** Like connectServices, for a configuration that is already loaded. */
 export function servicesOf(config: RestConfig): Services {
   const { hostname, port, protocol, pathname, host } = new URL(config.server);
   if (config.proxyUrl) throw new Error(`${config.server} is behind the proxy ${config.proxyUrl}, which gRPC calls cannot use`);
@@ -58,7 +58,12 @@ export function servicesOf(config: RestConfig): Services {
   const { ca, cert, key, tlsServerName: serverName, insecureSkipTlsVerify: insecureSkipVerify } = config;
   const channel = connect(
     { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 443 },
-    { tls: { ca, cert, key, serverName, insecureSkipVerify }, authority: host, headers: credentials(config), maxReceiveSize: MAX_ANSWER },
+    {
+      tls: { ca, cert, key, serverName, insecureSkipVerify },
+      authority: host,
+      headers: credentials(config),
+      maxReceiveSize: MAX_RESPONSE_SIZE,
+    },
   );
   return {
     objects: createClient(Objects, channel),
@@ -72,7 +77,7 @@ export function servicesOf(config: RestConfig): Services {
   };
 }
 
-/** Metadata of every call; a file's token is read each time, for it is replaced before it ends. */
+/** The metadata for every call. A token file is read for each call, because it is rotated. */
 function credentials({ token, tokenFile, username, password, impersonate }: RestConfig): Record<string, string> {
   const headers: Record<string, string> = {};
   if (tokenFile)

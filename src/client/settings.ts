@@ -1,16 +1,19 @@
-// What a candidate for the lead can be told, with upstream's defaults.
+// Leader election options, with upstream's defaults.
 import { duration, type Option } from "../api/options/option.ts";
 
-const as = (flag: string, option: Option<number>): Option<number> => ({ ...option, flag });
+const withFlag = (flag: string, option: Option<number>): Option<number> => ({ ...option, flag });
 
 export const electionOptions = {
-  leaseDuration: as(
+  leaseDuration: withFlag(
     "leader-elect-lease-duration",
     duration(15_000, "how long candidates wait after the leader's last renewal before taking over"),
   ),
-  renewDeadline: as(
+  renewDeadline: withFlag(
     "leader-elect-renew-deadline",
     duration(10_000, "how long the leader retries renewing its Lease before it stops leading"),
   ),
-  retryPeriod: as("leader-elect-retry-period", duration(2_000, "interval between attempts to acquire or renew the leader election Lease")),
+  retryPeriod: withFlag(
+    "leader-elect-retry-period",
+    duration(2_000, "interval between attempts to acquire or renew the leader election Lease"),
+  ),
 };

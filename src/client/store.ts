@@ -2,10 +2,10 @@
 import type { KubeObject } from "../api/object.ts";
 import { keyOf } from "./resources.ts";
 
-/** The values under which an index finds an object; none leaves it out. */
+/** Returns the values under which an object is indexed. */
 export type IndexFunction<T> = (object: T) => readonly string[];
 
-/** Reads what an informer has seen. Objects are frozen and shared: a change starts from a copy. */
+/** Reads an informer's cache. Objects are frozen and shared, so copy one before changing it. */
 export interface Lister<T> {
   get(key: string): T | undefined;
   /** All objects, or those of one namespace, in no particular order. */
@@ -26,13 +26,13 @@ export class Store<T extends KubeObject> implements Lister<T> {
     this.addIndex(NAMESPACE_INDEX, (o) => (o.metadata.namespace ? [o.metadata.namespace] : []));
   }
 
-  /** Adds an index over what is and will be there; the same name twice keeps the first. */
+  /** Adds an index, which also covers existing objects. Does nothing if the name is taken. */
   addIndex(name: string, values: IndexFunction<T>): void {
     if (this.#indexers.has(name)) return;
     this.#indexers.set(name, values);
     const index = new Map<string, Map<string, T>>();
     this.#indexes.set(name, index);
-    for (const [key, object] of this.#objects) for (const value of values(object)) place(index, value, key, object);
+    for (const [key, object] of this.#objects) for (const value of values(object)) insert(index, value, key, object);
   }
 
   get size(): number {
@@ -58,7 +58,7 @@ export class Store<T extends KubeObject> implements Lister<T> {
     return entries ? [...entries.values()] : [];
   }
 
-  /** Puts an object in and returns the one before it. */
+  /** Stores an object, and returns its previous version. */
   set(object: T): T | undefined {
     const key = keyOf(object);
     const before = this.#objects.get(key);
@@ -67,7 +67,7 @@ export class Store<T extends KubeObject> implements Lister<T> {
       const index = this.#indexes.get(name)!;
       const next = values(object);
       if (before) for (const value of values(before)) if (!next.includes(value)) remove(index, value, key);
-      for (const value of next) place(index, value, key, object);
+      for (const value of next) insert(index, value, key, object);
     }
     return before;
   }
@@ -81,7 +81,7 @@ export class Store<T extends KubeObject> implements Lister<T> {
   }
 }
 
-function place<T>(index: Map<string, Map<string, T>>, value: string, key: string, object: T): void {
+function insert<T>(index: Map<string, Map<string, T>>, value: string, key: string, object: T): void {
   const entries = index.get(value);
   if (entries) entries.set(key, object);
   else index.set(value, new Map([[key, object]]));

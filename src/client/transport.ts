@@ -1,9 +1,9 @@
-// How a system reaches the apiserver. Two implementations give the same
-// answers: HttpTransport (src/client/http.ts) over the REST API, and the
-// apiserver's DirectTransport, which runs the same chain (identity,
-// authorization, admission, registry) on frozen objects without bytes.
+// How a component reaches the API server. There are two equivalent implementations: HttpTransport (http.ts) over the
+// REST API, and the API server's DirectTransport, which runs the same handler chain on frozen objects without
+// serializing them.
 import type { GroupVersionResource, KubeList, KubeObject } from "../api/object.ts";
 
+/** JSON patch, JSON merge patch, strategic merge patch or server-side apply. */
 export type PatchType = "json" | "merge" | "strategic" | "apply";
 
 export interface Target extends GroupVersionResource {
@@ -13,6 +13,7 @@ export interface Target extends GroupVersionResource {
   subresource?: string;
 }
 
+/** The query parameters of a list. */
 export interface ListOptions {
   labelSelector?: string;
   fieldSelector?: string;
@@ -24,6 +25,7 @@ export interface ListOptions {
   continue?: string;
 }
 
+/** The query parameters of a watch. */
 export interface WatchOptions {
   labelSelector?: string;
   fieldSelector?: string;
@@ -33,28 +35,31 @@ export interface WatchOptions {
   sendInitialEvents?: boolean;
   resourceVersionMatch?: "NotOlderThan";
   timeoutSeconds?: number;
-  /** Called when the server has taken the watch, which may be long before the first event. */
+  /** Called when the server has accepted the watch, which may be long before the first event. */
   opened?: () => void;
 }
 
+/** The query parameters of a create, update or patch. */
 export interface WriteOptions {
   fieldManager?: string;
   /** Apply only. */
   force?: boolean;
   dryRun?: boolean;
-  /** "Strict" has the apiserver refuse fields that it doesn't know, instead of leaving them out. */
+  /** "Strict" rejects unknown fields instead of dropping them. */
   fieldValidation?: "Strict" | "Ignore";
 }
 
+/** A subset of meta/v1 DeleteOptions. */
 export interface DeleteOptions {
   gracePeriodSeconds?: number;
   propagationPolicy?: "Orphan" | "Background" | "Foreground";
   preconditions?: { uid?: string; resourceVersion?: string };
 }
 
+/** An event of a watch. ERROR events are thrown instead. */
 export type WatchEvent<T = KubeObject> =
   | { type: "ADDED" | "MODIFIED" | "DELETED"; object: T }
-  /** Only metadata.resourceVersion and annotations hold. */
+  /** Only metadata.resourceVersion and annotations are valid. */
   | { type: "BOOKMARK"; object: KubeObject };
 
 /** Every method throws StatusError (src/api/status.ts) when the apiserver refuses. */

@@ -1,19 +1,20 @@
-// Waiting until an object is as it is wanted, by a watch of it.
+// Watches an object until it meets a condition.
 import type { KubeObject } from "../api/object.ts";
 import { isGone } from "../api/status.ts";
 import type { Collection } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 
+/** The options of `waitFor`. */
 export interface WaitOptions {
-  /** Of the object; "default" for kinds that are in one. */
+  /** The object's namespace. Default "default" for namespaced kinds. */
   namespace?: string;
-  /** Milliseconds; 30 000. */
+  /** Milliseconds. Default 30,000. */
   timeout?: number;
   /** Ends the wait, which then throws its reason. */
   signal?: AbortSignal;
 }
 
-/** Whether an object is as it is wanted. It is not asked about one that is not there. */
+/** A predicate on an object. It is not called while the object does not exist. */
 export type Condition<T> = (object: T) => boolean;
 
 interface StatusCondition {
@@ -26,15 +27,15 @@ interface StatusCondition {
 const conditionsOf = (object: KubeObject): readonly StatusCondition[] =>
   (object as { status?: { conditions?: StatusCondition[] } }).status?.conditions ?? [];
 
-/** Whether its status has a condition that is true, such as "Available" or "Ready". */
+/** Tests that a status condition, such as "Available" or "Ready", is True. */
 export const hasCondition =
   (type: string): Condition<KubeObject> =>
   (object) =>
     conditionsOf(object).some((c) => c.type === type && c.status === "True");
 
 /**
- * Resolves with the object once the condition holds for it; one that is not there yet is waited for.
- * @throws Error that says how the object is, where that takes longer than the timeout, and StatusError where the server refuses
+ * Resolves with the object once it exists and meets the condition.
+ * @throws Error with the object's status after the timeout, or StatusError if the server rejects the watch
  */
 export async function waitFor<T extends KubeObject>(
   transport: ApiTransport,
@@ -46,21 +47,21 @@ export async function waitFor<T extends KubeObject>(
   const { group, version, resource } = of;
   const target = { group, version, resource, ...(namespace ? { namespace } : {}) };
   const end = new AbortController();
-  const over = signal ? AbortSignal.any([end.signal, signal]) : end.signal;
+  const stop = signal ? AbortSignal.any([end.signal, signal]) : end.signal;
   const timer = setTimeout(() => end.abort(), timeout);
   let last: T | undefined;
   try {
-    while (!over.aborted) {
-      // Without a version, a watch begins with what is there.
+    while (!stop.aborted) {
+      // Without a resourceVersion, a watch starts with the current state.
       last = undefined;
       try {
-        for await (const { type, object } of transport.watch<T>(target, { fieldSelector: `metadata.name=${name}` }, over)) {
+        for await (const { type, object } of transport.watch<T>(target, { fieldSelector: `metadata.name=${name}` }, stop)) {
           if (type === "BOOKMARK") continue;
           last = type === "DELETED" ? undefined : (object as T);
           if (last && condition(last)) return last;
         }
       } catch (error) {
-        if (!over.aborted && !isGone(error)) throw error;
+        if (!stop.aborted && !isGone(error)) throw error;
       }
     }
   } finally {
@@ -68,14 +69,14 @@ export async function waitFor<T extends KubeObject>(
     end.abort();
   }
   signal?.throwIfAborted();
-  const what = `${of.kind} ${namespace ? `${namespace}/` : ""}${name}`;
+  const description = `${of.kind} ${namespace ? `${namespace}/` : ""}${name}`;
   throw new Error(
-    `waited ${timeout / 1000} s for ${what}, which ${last ? `does not meet the condition: ${described(last)}` : "does not exist"}`,
+    `waited ${timeout / 1000} s for ${description}, which ${last ? `does not meet the condition: ${statusSummary(last)}` : "does not exist"}`,
   );
 }
 
-/** What an object's status says, in a line. */
-function described(object: KubeObject): string {
+/** Summarizes an object's status in one line. */
+function statusSummary(object: KubeObject): string {
   const conditions = conditionsOf(object).map(({ type, status, reason, message }) =>
     [`${type}=${status}`, reason && `(${reason})`, message].filter(Boolean).join(" "),
   );

@@ -1,9 +1,9 @@
-/** Cuts a stream of bytes into JSON values, one a line, as a watch sends them. */
+/** Parses the newline-delimited JSON of a watch. */
 export class JsonLines {
-  /** Bytes of a line whose end has not come yet. */
+  /** The chunks of an incomplete line. */
   #rest: Uint8Array[] = [];
 
-  /** The values whose lines end in this chunk. Throws a SyntaxError on a line that is no JSON. */
+  /** Returns the values whose lines end in this chunk. Throws a SyntaxError for invalid JSON. */
   push(chunk: Uint8Array): unknown[] {
     const values: unknown[] = [];
     let start = 0;

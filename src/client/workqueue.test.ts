@@ -6,7 +6,7 @@ import { BucketLimiter, ExponentialLimiter, WorkQueue } from "./workqueue.ts";
 const quiet = { info() {}, warn() {}, error() {} };
 const settle = () => new Promise((resolve) => setImmediate(resolve));
 
-test("a key that is added many times is worked on once, and again only when added while under way", async () => {
+test("duplicate keys are processed once, and again only if added during processing", async () => {
   const worked: string[] = [];
   let release = Promise.withResolvers<void>();
   const q = new WorkQueue("test", async (key) => {
@@ -35,7 +35,7 @@ test("works on no more keys at a time than it has workers, and never twice on on
       fc.integer({ min: 1, max: 4 }),
       async (keys, workers) => {
         const active = new Set<string>();
-        let most = 0;
+        let max = 0;
         const last = new Map<string, number>();
         let now = 0;
         const q = new WorkQueue(
@@ -43,7 +43,7 @@ test("works on no more keys at a time than it has workers, and never twice on on
           async (key) => {
             expect(active.has(key)).toBe(false);
             active.add(key);
-            most = Math.max(most, active.size);
+            max = Math.max(max, active.size);
             last.set(key, now);
             await settle();
             active.delete(key);
@@ -58,8 +58,8 @@ test("works on no more keys at a time than it has workers, and never twice on on
           if (now % 3 === 0) await settle();
         }
         await q.idle();
-        expect(most).toBeLessThanOrEqual(workers);
-        // Every key was looked at after it was last added.
+        expect(max).toBeLessThanOrEqual(workers);
+        // Every key was processed after it was last added.
         for (const [key, at] of added) expect(last.get(key)!).toBeGreaterThanOrEqual(at);
       },
     ),
@@ -102,7 +102,7 @@ test("a failing key comes back after 5 ms, doubling up to 1000 s, until it succe
   expect(clock.next).toBe(5);
 });
 
-test("of several delayed adds the earliest holds", async () => {
+test("the earliest of several delayed adds wins", async () => {
   const clock = new SimulatedClock();
   const worked: number[] = [];
   const q = new WorkQueue("test", () => void worked.push(clock.now()), { clock });
@@ -135,7 +135,7 @@ test("nothing is worked on after it has stopped", async () => {
   expect(worked).toBe(0);
 });
 
-test("the bucket lets a burst through and then so many a second", () => {
+test("the bucket allows a burst and then a fixed rate", () => {
   const clock = new SimulatedClock();
   const bucket = new BucketLimiter(10, 3, clock);
   expect([1, 2, 3].map(() => bucket.when())).toEqual([0, 0, 0]);

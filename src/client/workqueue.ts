@@ -1,5 +1,5 @@
-// The work queue of controllers (k8s.io/client-go/util/workqueue): a key waits
-// at most once, is never worked on twice at a time, and failures come back later.
+// The rate-limited work queue of controllers (k8s.io/client-go/util/workqueue). Keys are deduplicated, never processed
+// concurrently, and retried after a failure.
 import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
 import { backoffDelay } from "../platform/backoff.ts";
 import { type Clock, realClock, type Timer } from "../platform/clock.ts";
@@ -67,12 +67,12 @@ export class MaxLimiter implements RateLimiter {
   }
 }
 
-/** 5 ms doubling to 1000 s for a key, and 10 a second with bursts of 100 over all: client-go's default. */
+/** client-go's default: per-key backoff from 5 ms to 1000 s, and an overall 10 per second with bursts of 100. */
 export function defaultLimiter(clock: Clock = realClock): RateLimiter {
   return new MaxLimiter(new ExponentialLimiter(), new BucketLimiter(10, 100, clock));
 }
 
-/** What a metrics registry wants to know (workqueue_* of upstream); durations in milliseconds. */
+/** Hooks for the workqueue_* metrics. Durations are in milliseconds. */
 export interface QueueMetrics {
   add?(queue: string): void;
   depth?(queue: string, n: number): void;
@@ -90,7 +90,7 @@ export interface QueueOptions {
   log?: Logger;
 }
 
-/** What became of a key: nothing more to do, or to be looked at again after so many milliseconds. */
+/** The result of a reconcile: nothing, or the milliseconds after which to reconcile again. */
 export type Outcome = { requeueAfter?: number } | void;
 
 export class WorkQueue {
@@ -128,7 +128,7 @@ export class WorkQueue {
     return this.#queue.length;
   }
 
-  /** Neither waiting, nor worked on, nor due later. */
+  /** Whether no key is queued, active or delayed. */
   get empty(): boolean {
     return this.#queue.length === 0 && this.#active.size === 0 && this.#delayed.size === 0;
   }
@@ -145,7 +145,7 @@ export class WorkQueue {
     this.#enqueue(key);
   }
 
-  /** Adds the key after `ms`; of several such calls the earliest holds. */
+  /** Adds the key after `ms`. The earliest of several such calls wins. */
   addAfter(key: string, ms: number): void {
     if (this.#stopped) return;
     if (ms <= 0) {
@@ -163,7 +163,7 @@ export class WorkQueue {
     this.#delayed.set(key, { due, timer });
   }
 
-  /** Adds the key after what the limiter says of its failures. */
+  /** Adds the key after the rate limiter's delay. */
   addRateLimited(key: string): void {
     this.#metrics.retry?.(this.name);
     this.addAfter(key, this.#limiter.when(key));
@@ -178,7 +178,7 @@ export class WorkQueue {
     this.#schedule();
   }
 
-  /** Takes no more keys and resolves when those under way are done. */
+  /** Stops accepting keys, and resolves when the active ones are done. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#queue = [];
@@ -187,7 +187,7 @@ export class WorkQueue {
     await this.idle();
   }
 
-  /** Resolves when nothing waits and nothing is worked on; what is due later does not count. */
+  /** Resolves when no key is queued or active. Delayed keys do not count. */
   idle(): Promise<void> {
     if (this.#queue.length === 0 && this.#active.size === 0) return Promise.resolve();
     return new Promise((resolve) => this.#idle.push(resolve));
@@ -200,7 +200,7 @@ export class WorkQueue {
     this.#schedule();
   }
 
-  /** After the current task, so that events which come together are one reconcile. */
+  /** Defers to a microtask, so that a batch of events causes one reconcile. */
   #schedule(): void {
     if (this.#scheduled || !this.#running) return;
     this.#scheduled = true;
@@ -211,9 +211,9 @@ export class WorkQueue {
   }
 
   async #work(key: string): Promise<void> {
-    const began = this.#clock.elapsed();
+    const startedAt = this.#clock.elapsed();
     this.#metrics.depth?.(this.name, this.#queue.length);
-    this.#metrics.latency?.(this.name, began - (this.#since.get(key) ?? began));
+    this.#metrics.latency?.(this.name, startedAt - (this.#since.get(key) ?? startedAt));
     this.#since.delete(key);
     this.#active.add(key);
     this.#dirty.delete(key);
@@ -222,13 +222,13 @@ export class WorkQueue {
       this.#limiter.forget(key);
       if (outcome?.requeueAfter !== undefined) this.addAfter(key, outcome.requeueAfter);
     } catch (error) {
-      // The normal course: another wrote or deleted first, and the event of that is on the way.
+      // These errors are routine: another client wrote first, and its watch event will follow.
       const quiet = isConflict(error) || isNotFound(error) || isNamespaceTerminating(error);
       if (quiet) this.#log.info("Reconcile hit a conflict; requeuing", { queue: this.name, key, err: (error as Error).message }, 4);
       else this.#log.error("Reconcile failed; requeuing", error, { queue: this.name, key, failures: this.requeues(key) + 1 });
       this.addRateLimited(key);
     } finally {
-      this.#metrics.duration?.(this.name, this.#clock.elapsed() - began);
+      this.#metrics.duration?.(this.name, this.#clock.elapsed() - startedAt);
       this.#active.delete(key);
       if (this.#dirty.has(key) && !this.#stopped) this.#enqueue(key);
       else if (this.#queue.length > 0) this.#schedule();

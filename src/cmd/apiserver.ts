@@ -7,7 +7,7 @@ import { storageMediaType } from "../api/options/storage-media-type.ts";
 import type { ExternalSigner } from "../apiserver/auth/external-signer.ts";
 import type { ApiServerOptions } from "../apiserver/mod.ts";
 import { apiServerOptions } from "../apiserver/model/settings.ts";
-import { checkEndpoints, etcdTls, storeThere } from "../client/external-etcd.ts";
+import { checkEndpoints, etcdTls, waitForStore } from "../client/external-etcd.ts";
 import { apiServerFlags, openAccessControl, readFlagFile } from "../cluster/components/apiserver/flags.ts";
 import { unusedApiserverFlags } from "../cluster/components/upstream/apiserver.ts";
 import { explainers } from "../cluster/model/explainers.ts";
@@ -159,7 +159,7 @@ export default componentCommand({
     const end = new AbortController();
     try {
       const ended = untilSignal();
-      for (const each of [store, ...new Set(overrides.values())]) if (!(await storeThere(each, ended))) return 0;
+      for (const each of [store, ...new Set(overrides.values())]) if (!(await waitForStore(each, ended))) return 0;
       const envtest = process.env.KUBUN_ENVTEST ? (await import("./envtest/server.ts")).envtestServer(options) : undefined;
       const server = envtest?.server ?? new ApiServer(options);
       const until = { signal: end.signal, log: logger("kube-apiserver") };

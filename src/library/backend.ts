@@ -1,8 +1,8 @@
 // What `Cluster` needs from a running control plane, in this process or in a child process.
 // Options, arguments and results may cross a process boundary, so they are JSON values.
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
+import type { OffsetClock } from "../client/offset-clock.ts";
 import type { ApiTransport } from "../client/transport.ts";
-import type { TurnableClock } from "../client/turnable-clock.ts";
 import type { Stage } from "../simulation/mod.ts";
 import type { SpecOptions } from "./spec.ts";
 
@@ -18,7 +18,7 @@ export interface ClusterOptions extends SpecOptions {
 }
 
 export interface Backend {
-  readonly clock: TurnableClock;
+  readonly clock: OffsetClock;
   /** The API as this user sees it. */
   transport(user: string, ...groups: string[]): ApiTransport;
   /** Opens a port on the first call, and resolves with the path of a kubeconfig. */

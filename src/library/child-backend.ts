@@ -3,14 +3,14 @@
 
 import { resolve } from "node:path";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
+import { OffsetClock } from "../client/offset-clock.ts";
 import type { ApiTransport, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
-import { TurnableClock } from "../client/turnable-clock.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import { Connection } from "./child-connection.ts";
 import type { Call } from "./child-protocol.ts";
 
 /** Advances the cluster's clock along with the timers of this process. */
-class MirroredClock extends TurnableClock {
+class MirroredClock extends OffsetClock {
   readonly #advanceChild: (ms: number) => Promise<void>;
 
   constructor(advanceChild: (ms: number) => Promise<void>) {
@@ -19,7 +19,7 @@ class MirroredClock extends TurnableClock {
   }
 
   /** Moves only this side to another clock's time: the child has done so already. */
-  catchUp(other: TurnableClock): Promise<void> {
+  catchUp(other: OffsetClock): Promise<void> {
     return super.advance(Math.max(0, other.now() - this.now()));
   }
 

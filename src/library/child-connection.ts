@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { deepFreeze } from "../api/equal.ts";
-import { libraryDirectory, ownSettings, sourceFile } from "../platform/program.ts";
+import { libraryDirectory, noAutoloadFlags, sourceFile } from "../platform/program.ts";
 import { type Call, decodeError, encode, type Progress, type Reply, readMessages } from "./child-protocol.ts";
 
 interface Pending {
@@ -23,7 +23,7 @@ export class Connection {
   constructor() {
     const host = libraryDirectory ? join(libraryDirectory, "library/child-host.js") : sourceFile("library/child-host.ts");
     // In a session of its own, so that the parent decides what Ctrl-C does.
-    this.#child = spawn("/bin/sh", [sourceFile("../bin/bun"), ...ownSettings, host], {
+    this.#child = spawn("/bin/sh", [sourceFile("../bin/bun"), ...noAutoloadFlags, host], {
       stdio: ["pipe", "pipe", "inherit"],
       detached: true,
     });

@@ -2,8 +2,8 @@ import type { Kinds } from "../api/gen/kinds.ts";
 import type { KubeObject } from "../api/object.ts";
 import { Client } from "../client/client.ts";
 import { applyManifests, type Manifests } from "../client/manifests.ts";
+import type { OffsetClock } from "../client/offset-clock.ts";
 import { builtin, type Collection, type Resource } from "../client/resources.ts";
-import type { TurnableClock } from "../client/turnable-clock.ts";
 import { type Condition, hasCondition, type WaitOptions, waitFor } from "../client/wait-for.ts";
 import { isBun, isDeno } from "../platform/runtime/runtime.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
@@ -49,7 +49,7 @@ export class Cluster implements AsyncDisposable {
   /** As an administrator. What works with `kubun/client`, such as an operator, takes it. */
   readonly client: Client;
   /** The time of the cluster: `await cluster.clock.advance(3_600_000)` lets an hour pass. */
-  readonly clock: TurnableClock;
+  readonly clock: OffsetClock;
   /** Errors, conflicts, throttling, latency and broken watches, for this cluster's clients and for other programs. */
   readonly faults: FaultRules;
   readonly #backend: Backend;

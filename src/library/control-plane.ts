@@ -1,7 +1,7 @@
 // The control plane of `kubun up` within this process: without files and other
 // processes, and without sockets until somebody asks for one.
 import { FaultInjector } from "../apiserver/faults/injector.ts";
-import type { TurnableClock } from "../client/turnable-clock.ts";
+import type { OffsetClock } from "../client/offset-clock.ts";
 import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
 import { controlPlane, createApiServer, type Placement, type RunningPlane } from "../cluster/control-plane/control-plane.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
@@ -36,7 +36,7 @@ function newPki(): PlanePki {
 /** @param dataDir where the files are that the spec names; by default the working directory */
 export async function startControlPlane(
   spec: ClusterSpec,
-  clock: TurnableClock,
+  clock: OffsetClock,
   store: MemoryStore,
   dataDir?: string,
 ): Promise<ControlPlane> {

@@ -1,9 +1,9 @@
 // A cluster that runs in this process.
 import { type FaultTarget, resumes } from "../apiserver/faults/rules.ts";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
+import { OffsetClock } from "../client/offset-clock.ts";
 import { builtin } from "../client/resources.ts";
 import type { ApiTransport, ListOptions, Target } from "../client/transport.ts";
-import { TurnableClock } from "../client/turnable-clock.ts";
 import { waitFor } from "../client/wait-for.ts";
 import { Simulation } from "../simulation/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
@@ -17,13 +17,13 @@ import { type SpecOptions, specOf } from "./spec.ts";
 type Start = Origin & Pick<ClusterOptions, "stages">;
 
 class InProcess implements Backend {
-  readonly clock: TurnableClock;
+  readonly clock: OffsetClock;
   readonly #plane: ControlPlane;
   readonly #nodes: Simulation | undefined;
   readonly #start: Start;
   #access: Promise<Access> | undefined;
 
-  constructor(plane: ControlPlane, nodes: Simulation | undefined, clock: TurnableClock, start: Start) {
+  constructor(plane: ControlPlane, nodes: Simulation | undefined, clock: OffsetClock, start: Start) {
     this.#start = start;
     this.#plane = plane;
     this.#nodes = nodes;
@@ -69,7 +69,7 @@ class InProcess implements Backend {
   async clone(): Promise<Backend> {
     const { copyStore } = await import("./snapshot.ts");
     const store = await copyStore(this.#start.store, this.#start.spec);
-    const clock = new TurnableClock();
+    const clock = new OffsetClock();
     await clock.advance(Math.max(0, this.clock.now() - clock.now()));
     return start({ ...this.#start, store }, clock);
   }
@@ -83,7 +83,7 @@ class InProcess implements Backend {
   }
 }
 
-async function start(from: Start, clock: TurnableClock): Promise<Backend> {
+async function start(from: Start, clock: OffsetClock): Promise<Backend> {
   const { spec, store, dataDir, simulatedNodes, hadRealNodes, stages } = from;
   const plane = await startControlPlane(spec, clock, store, dataDir);
   const admin = (user: string) => plane.transport(user, "system:masters");
@@ -115,5 +115,5 @@ export async function startBackend({ nodes: count = 0, simulated, stages, from, 
     throw new RangeError("the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`");
   if (stages && count === 0) throw new RangeError("stages require simulated nodes: set how many with `nodes`");
   const origin = await originOf(from, described);
-  return start({ ...origin, simulatedNodes: count || origin.simulatedNodes, stages }, new TurnableClock());
+  return start({ ...origin, simulatedNodes: count || origin.simulatedNodes, stages }, new OffsetClock());
 }

@@ -3,7 +3,11 @@
 
 export type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 export * from "../client/mod.ts";
-export type { TurnableClock } from "../client/turnable-clock.ts";
+export type {
+  OffsetClock,
+  /** @deprecated Use `OffsetClock`. */
+  OffsetClock as TurnableClock,
+} from "../client/offset-clock.ts";
 export type { Stage } from "../simulation/mod.ts";
 export type { ClusterOptions } from "./backend.ts";
 export { Cluster, type KindOrCollection, type ObjectOf } from "./cluster.ts";

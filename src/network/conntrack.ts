@@ -1,6 +1,6 @@
 // Lists and deletes conntrack entries.
 import { bytesOf, type Family, parseAddress } from "../api/rules/ip.ts";
-import { deleteFlows, type FlowTuple } from "../platform/linux/delete-flows.ts";
+import { deleteFlows, type FlowTuple } from "../platform/linux/conntrack-delete.ts";
 import type { Logger } from "../platform/log.ts";
 import { run } from "../platform/process.ts";
 

@@ -1,2 +1,2 @@
-/** The first bytes of a file of `kubun backup`, by which image builds also recognize one. */
+/** The magic number of `kubun backup` files. Image builds also use it to recognize them. */
 export const backupMagic: Buffer = Buffer.from("kubunbak");

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { bootTime } from "./boot-time.ts";
 
-test("the clock says how long the machine has been up, and never goes back", () => {
+test("bootTime matches the machine's uptime, and is monotonic", () => {
   const uptime = () => Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000;
   const before = uptime();
   let last = bootTime();

@@ -1,4 +1,4 @@
-// A clock that is never set and never stands still.
+// A monotonic clock that includes time spent in suspend.
 import { libc, ptr } from "./ffi.ts";
 
 const CLOCK_BOOTTIME = 7;
@@ -6,10 +6,7 @@ const CLOCK_BOOTTIME = 7;
 const time = new BigInt64Array(2);
 let address: ReturnType<typeof ptr> | undefined;
 
-/**
- * Milliseconds since the machine started. Unlike performance.now(), it goes on
- * while the machine sleeps (clock_gettime(2), CLOCK_BOOTTIME).
- */
+/** Milliseconds since boot (CLOCK_BOOTTIME). Unlike performance.now(), it advances while the machine is suspended. */
 export function bootTime(): number {
   address ??= ptr(time);
   libc().clock_gettime(CLOCK_BOOTTIME, address);

@@ -1,10 +1,10 @@
-// Pages for browsers, with their scripts and styles as the bundler makes them.
+// Bundles a web page with its scripts and styles.
 import { basename } from "node:path";
 import type { HTMLBundle } from "bun";
 import { isExecutable, sourceFile } from "./program.ts";
 
 export interface PageFile {
-  /** Below the page's own address; "" is the page itself. */
+  /** Relative to the page's URL; "" is the page itself. */
   readonly path: string;
   readonly type: string;
   readonly etag: string;
@@ -12,25 +12,24 @@ export interface PageFile {
 }
 
 /**
- * The files of a page. An executable has them in itself; otherwise they are made
- * now, which takes a moment.
- * @param bundle what importing the page gives
+ * Returns a page's files. The executable embeds them; from source, they are bundled now.
+ * @param bundle the result of importing the page
  * @param source the page's path below src/
  */
 export async function filesOf(bundle: HTMLBundle, source: string): Promise<PageFile[]> {
-  const made = isExecutable
+  const outputs = isExecutable
     ? bundle.files!.map(({ path, headers }) => ({ path, type: headers["content-type"], file: Bun.file(path) }))
     : (await Bun.build({ entrypoints: [sourceFile(source)], target: "browser", minify: true, splitting: true })).outputs.map((file) => ({
         path: file.path,
         type: file.type,
         file,
       }));
-  const names = new Set(made.map(({ path }) => basename(path)));
+  const names = new Set(outputs.map(({ path }) => basename(path)));
   // In an executable, the page and its scripts refer to each other from the server's root.
   const withRelativePaths = (text: string): string =>
     text.replace(/"\/([\w.-]+)"/g, (all, name: string) => (names.has(name) ? `"./${name}"` : all));
   return Promise.all(
-    made.map(async ({ path, type, file }) => {
+    outputs.map(async ({ path, type, file }) => {
       const isPage = path.endsWith(".html");
       const bytes = /\.(html|js|css)$/.test(path)
         ? Buffer.from(withRelativePaths(await file.text()))

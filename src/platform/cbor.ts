@@ -1,5 +1,4 @@
-// cbor-x without the native addon that npm may have compiled for Node beside
-// it: on Bun that addon crashes the process now and then.
+// cbor-x without its optional native addon, which occasionally crashes Bun.
 import "./cbor-environment.ts";
 
 export { Decoder, Encoder, Tag } from "cbor-x";

@@ -1,4 +1,4 @@
-// Time as an input, so that everything that waits can be run by a test.
+// An injectable clock, so that tests can control time.
 
 export interface Timer {
   cancel(): void;
@@ -7,14 +7,14 @@ export interface Timer {
 export interface Clock {
   /** Milliseconds since the epoch, which jump when the machine's clock is set. */
   now(): number;
-  /** Milliseconds since some moment, for how long things take: they never jump, and stand still while the machine sleeps. */
+  /** Monotonic milliseconds, for measuring durations. They do not advance while the machine is suspended. */
   elapsed(): number;
   /** Calls `fn` once, `ms` milliseconds from now at the earliest. */
   after(ms: number, fn: () => void): Timer;
 }
 
 /** setTimeout fires at once past this many milliseconds (about 24.8 days). */
-const LONGEST = 2 ** 31 - 1;
+const MAX_DELAY = 2 ** 31 - 1;
 
 export const realClock: Clock = {
   now: () => Date.now(),
@@ -23,18 +23,18 @@ export const realClock: Clock = {
     let handle: ReturnType<typeof setTimeout>;
     const due = performance.now() + ms;
     const arm = (left: number) => {
-      handle = left > LONGEST ? setTimeout(() => arm(due - performance.now()), LONGEST) : setTimeout(fn, Math.max(0, left));
+      handle = left > MAX_DELAY ? setTimeout(() => arm(due - performance.now()), MAX_DELAY) : setTimeout(fn, Math.max(0, left));
     };
     arm(ms);
     return { cancel: () => clearTimeout(handle) };
   },
 };
 
-/** A clock that stands still until a test moves it. */
+/** A clock that advances only when a test tells it to. */
 export class SimulatedClock implements Clock {
   #now: number;
-  /** How far somebody has set it. */
-  #set = 0;
+  /** The offset of the wall clock. */
+  #wallOffset = 0;
   #sequence = 0;
   #timers: { due: number; sequence: number; fn: () => void }[] = [];
 
@@ -43,16 +43,16 @@ export class SimulatedClock implements Clock {
   }
 
   now(): number {
-    return this.#now + this.#set;
+    return this.#now + this.#wallOffset;
   }
 
   elapsed(): number {
     return this.#now;
   }
 
-  /** Sets it forward by `ms`, or back, as an administrator or NTP does: no time passes. */
+  /** Steps the wall clock by `ms`, as an administrator or NTP would. Monotonic time is unaffected. */
   set(ms: number): void {
-    this.#set += ms;
+    this.#wallOffset += ms;
   }
 
   after(ms: number, fn: () => void): Timer {
@@ -72,7 +72,7 @@ export class SimulatedClock implements Clock {
     return Number.isFinite(due) ? due - this.#now : undefined;
   }
 
-  /** Moves time on by `ms`, running what falls due in order, at its own time. */
+  /** Advances by `ms`, firing each due timer in order at its own time. */
   advance(ms: number): void {
     const end = this.#now + ms;
     for (;;) {

@@ -18,7 +18,7 @@ function recording() {
 
 const fail = () => Promise.reject(new Error("broken"));
 
-test("stages stop in reverse, once, and the members of a stage side by side", async () => {
+test("stages stop once, in reverse order, and the members of a stage concurrently", async () => {
   const { events, member, group } = recording();
   await group.start(member("store"));
   await group.startTogether([member("a"), member("b")]);

@@ -1,10 +1,10 @@
-// Components with one life cycle: started in order or side by side, and stopped in reverse.
+// Components with one life cycle: started in order or concurrently, and stopped in reverse.
 import type { Component } from "./component.ts";
 import { logger } from "./log.ts";
 
 const log = logger("kubun");
 
-/** The least that a group needs: a {@link Component}, or a background loop. `stop` must work after a failed `start`. */
+/** A {@link Component} or a background loop. `stop` must work after a failed `start`. */
 export interface Member {
   readonly name: string;
   start(): unknown;
@@ -21,7 +21,7 @@ const silent: StartReporter = { run: (_name, work) => work() };
 
 export class ComponentGroup<M extends Member = Component> {
   readonly #reporter: StartReporter;
-  /** In start order. The members of one stage start and stop side by side. */
+  /** In start order. The members of one stage start and stop concurrently. */
   readonly #stages: (readonly M[])[] = [];
   #stopped: Promise<void> | undefined;
 
@@ -34,7 +34,7 @@ export class ComponentGroup<M extends Member = Component> {
     return this.#stages.flat();
   }
 
-  /** Takes over members that already run, each as a stage of its own. */
+  /** Adds members that are already running, each as a separate stage. */
   adopt(...members: M[]): void {
     for (const member of members) this.#stages.push([member]);
   }
@@ -49,7 +49,7 @@ export class ComponentGroup<M extends Member = Component> {
     return member;
   }
 
-  /** Starts members side by side. Rejects with the first failure. */
+  /** Starts members concurrently. Rejects with the first failure. */
   async startTogether(members: readonly M[]): Promise<void> {
     this.#addStage(members);
     await Promise.all(members.map((member) => this.#start(member, () => "")));

@@ -1,41 +1,38 @@
-/**
- * A system that a command runs. `up` starts several in one process, a
- * component's own command starts one.
- */
+/** A component's life cycle. `up` runs several in one process, and a component's own command runs one. */
 export interface Component {
-  /** The name that upstream gives it: kube-apiserver, etcd, kube-scheduler, … */
+  /** The upstream name, such as kube-apiserver or etcd. */
   readonly name: string;
-  /** Resolves once it serves; rejects with what keeps it from that. */
+  /** Resolves once the component is serving. */
   start(): Promise<void>;
-  /** What keeps it from being ready, in words; undefined when it is. */
+  /** Why the component is not ready; undefined if it is. */
   notReady(): string | undefined;
-  /** Where it can be reached, if anywhere: "https://127.0.0.1:6443". */
+  /** The component's URL, such as "https://127.0.0.1:6443". */
   readonly address?: string;
-  /** Set for one that runs elsewhere and is only used from here: the version that it says it has. */
+  /** Set for an external component, to the version that it reports. */
   readonly elsewhere?: string;
-  /** Looks anew, where notReady tells what the last look found. */
+  /** Updates the cached state that notReady reports. */
   refresh?(): Promise<void>;
-  /** Set for one that stands for other processes: their components, which `status` shows in its place. */
+  /** For a component that supervises other processes: their rows, which `status` shows instead of its own. */
   rows?(): Promise<ComponentStatus[]>;
-  /** Ends it cleanly. Containers keep running. Idempotent. */
+  /** Stops gracefully. Containers keep running. Idempotent. */
   stop(): Promise<void>;
 }
 
 /** A row of `status`. */
 export interface ComponentStatus {
   name: string;
-  /** The node that it serves; "" for the control plane. */
+  /** The component's node; "" for the control plane. */
   node: string;
   healthy: boolean;
-  /** Why not, in words. */
+  /** Why the component is unhealthy. */
   message: string;
   version: string;
   address: string;
-  /** 0 where it runs elsewhere, or not at all. */
+  /** 0 if the component is external or not running. */
   pid: number;
-  /** Resident bytes of the process it runs in. */
+  /** The RSS of its process, in bytes. */
   memory: number;
-  /** The same, with each shared page divided among the processes that map it (PSS). */
+  /** The PSS of its process, in bytes. */
   proportionalMemory?: number | undefined;
   /** On the first component of a process that keeps exiting: how often, and why. */
   crashLoop?: string;

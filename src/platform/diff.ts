@@ -1,7 +1,7 @@
-// What differs between two texts, line by line.
+// A line diff.
 
 export interface DiffLine {
-  /** " " in both, "-" in the first alone, "+" in the second alone. */
+  /** " " is unchanged, "-" removed, and "+" added. */
   mark: " " | "-" | "+";
   text: string;
 }
@@ -13,7 +13,7 @@ const MAX_TABLE = 2 ** 22;
 export const diffLines = (before: string | undefined, after: string | undefined): DiffLine[] =>
   diff(before?.split("\n") ?? [], after?.split("\n") ?? []);
 
-/** Compares the halves of two long texts, cut where the middle of the first is in the second. The result need not be the shortest. */
+/** Splits two long texts where the middle of the first occurs in the second, and diffs the halves. The result may not be minimal. */
 function diffHalves(a: readonly string[], b: readonly string[]): DiffLine[] {
   const middle = a.length >> 1;
   const guess = b.length >> 1;
@@ -26,7 +26,7 @@ function diffHalves(a: readonly string[], b: readonly string[]): DiffLine[] {
   return [...diff(a.slice(0, middle), b.slice(0, cut)), ...diff(a.slice(middle), b.slice(cut))];
 }
 
-/** The longest common subsequence of lines, by the table that it is defined by. */
+/** Finds the longest common subsequence by dynamic programming. */
 function diff(a: readonly string[], b: readonly string[]): DiffLine[] {
   let start = 0;
   while (start < a.length && start < b.length && a[start] === b[start]) start++;
@@ -53,8 +53,8 @@ function diff(a: readonly string[], b: readonly string[]): DiffLine[] {
   return [...lines, ...a.slice(endA).map((text): DiffLine => ({ mark: " ", text }))];
 }
 
-/** Changed lines with those around them; undefined where something was left out. */
-export function hunks(lines: readonly DiffLine[], around = 3): (DiffLine | undefined)[] {
-  const near = lines.map((_, i) => lines.slice(Math.max(0, i - around), i + around + 1).some(({ mark }) => mark !== " "));
+/** Returns the changed lines with context. An undefined entry marks omitted lines. */
+export function hunks(lines: readonly DiffLine[], context = 3): (DiffLine | undefined)[] {
+  const near = lines.map((_, i) => lines.slice(Math.max(0, i - context), i + context + 1).some(({ mark }) => mark !== " "));
   return lines.flatMap((line, i) => (near[i] ? [line] : near[i - 1] || i === 0 ? [undefined] : []));
 }

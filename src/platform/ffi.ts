@@ -22,7 +22,7 @@ const signatures = {
   syncfs: { args: [T.i32], returns: T.i32 },
   sethostname: { args: [T.ptr, T.u64], returns: T.i32 },
   mknod: { args: [T.ptr, T.u32, T.u64], returns: T.i32 },
-  // For many files, of which some are refused: an exception costs more than the call.
+  // For linking many files where failures are expected: an exception costs more than the call.
   link: { args: [T.ptr, T.ptr], returns: T.i32 },
   mkfifo: { args: [T.ptr, T.u32], returns: T.i32 },
   lsetxattr: { args: [T.ptr, T.ptr, T.ptr, T.u64, T.i32], returns: T.i32 },
@@ -39,7 +39,7 @@ const signatures = {
   setsockopt: { args: [T.i32, T.i32, T.i32, T.ptr, T.u32], returns: T.i32 },
   sendmmsg: { args: [T.i32, T.ptr, T.u32, T.i32], returns: T.i32 },
   recvmmsg: { args: [T.i32, T.ptr, T.u32, T.i32, T.ptr], returns: T.i32 },
-  // Their results are as short as their buffers.
+  // The ssize_t results fit in 32 bits, because the buffers do.
   read: { args: [T.i32, T.ptr, T.u64], returns: T.i32 },
   write: { args: [T.i32, T.ptr, T.u64], returns: T.i32 },
   writev: { args: [T.i32, T.ptr, T.i32], returns: T.i32 },
@@ -51,7 +51,7 @@ const signatures = {
   prctl: { args: [T.i32, T.u64, T.u64, T.u64, T.u64], returns: T.i32 },
   waitid: { args: [T.i32, T.u32, T.ptr, T.i32], returns: T.i32 },
   waitpid: { args: [T.i32, T.ptr, T.i32], returns: T.i32 },
-  // For calls on a path, of which each of these lacks some of the last.
+  // For system calls that libc does not wrap. Unused trailing arguments are ignored.
   syscall: { args: [T.i64, T.i64, T.ptr, T.i64, T.ptr, T.i64], returns: T.i64 },
   ioctl: { args: [T.i32, T.u64, T.ptr], returns: T.i32 },
   __errno_location: { args: [], returns: T.ptr },
@@ -77,7 +77,7 @@ export function libc(): Libc {
   throw new Error(`no libc found (tried ${names.join(", ")})`, { cause });
 }
 
-/** errno numbers of Linux by name, those that callers tell apart. */
+/** The Linux errno values that callers check. */
 export const Errno = {
   EPERM: 1,
   ENOENT: 2,
@@ -104,7 +104,7 @@ export const Errno = {
 
 const errnoNames = new Map<number, string>(Object.entries(Errno).map(([name, n]) => [n, name]));
 
-/** A call that the kernel refused. `code` is the errno's name, as in Node's errors. */
+/** A failed system call. `code` is the errno's name, as in Node's errors. */
 export class SystemError extends Error {
   override name = "SystemError";
   readonly errno: number;
@@ -130,7 +130,7 @@ export function check(result: number, call: string): number {
   return result;
 }
 
-/** Where bytes lie in the process. They stay there while something refers to their buffer, unless it is resized. */
+/** The address of the bytes. It is valid while the buffer is referenced and not resized. */
 export const addressOf = (bytes: Uint8Array): number => ptr(bytes);
 
 /** A NUL-terminated copy. Keep the reference until the call has returned. */
@@ -140,7 +140,7 @@ export const cstring = (text: string | Uint8Array): Buffer =>
 /** A path as text, or as the bytes that the file system has, which need not be UTF-8. */
 export type Path = string | Uint8Array;
 
-const shown = (path: Path): string => (typeof path === "string" ? path : Buffer.from(path).toString());
+const pathText = (path: Path): string => (typeof path === "string" ? path : Buffer.from(path).toString());
 
 const lock = { shared: 1, exclusive: 2, unlock: 8 } as const;
 const LOCK_NB = 4;
@@ -166,12 +166,12 @@ export function mknod(path: Path, kind: "char" | "block", mode: number, major: n
   // glibc's makedev: 12 bits of major, then 20 of minor around it.
   const device =
     (BigInt(minor) & 0xffn) | ((BigInt(major) & 0xfffn) << 8n) | ((BigInt(minor) & ~0xffn) << 12n) | ((BigInt(major) & ~0xfffn) << 32n);
-  check(libc().mknod(ptr(cstring(path)), (kind === "char" ? S_IFCHR : S_IFBLK) | mode, device), `mknod ${shown(path)}`);
+  check(libc().mknod(ptr(cstring(path)), (kind === "char" ? S_IFCHR : S_IFBLK) | mode, device), `mknod ${pathText(path)}`);
 }
 
 /** Makes a named pipe. */
 export function mkfifo(path: Path, mode: number): void {
-  check(libc().mkfifo(ptr(cstring(path)), mode), `mkfifo ${shown(path)}`);
+  check(libc().mkfifo(ptr(cstring(path)), mode), `mkfifo ${pathText(path)}`);
 }
 
 /** Sets an extended attribute on a file, or on a symbolic link itself. */
@@ -179,11 +179,11 @@ export function setXattr(path: Path, name: string | Uint8Array, value: Uint8Arra
   const data = value.length === 0 ? Buffer.alloc(1) : value;
   check(
     libc().lsetxattr(ptr(cstring(path)), ptr(cstring(name)), ptr(data), BigInt(value.length), 0),
-    `setxattr ${shown(name)} ${shown(path)}`,
+    `setxattr ${pathText(name)} ${pathText(path)}`,
   );
 }
 
-/** The most that the kernel keeps in one attribute, or in the list of their names (limits.h). */
+/** The maximum size of an attribute's value, and of the list of names (limits.h). */
 const XATTR_MAX = 65_536;
 const xattrBuffer = Buffer.alloc(XATTR_MAX);
 
@@ -193,22 +193,22 @@ export function getXattr(path: Path, name: string): Uint8Array | undefined {
   return n < 0 ? undefined : Buffer.from(xattrBuffer.subarray(0, n));
 }
 
-/** Names of a file's extended attributes; none where the file system has no such thing. */
+/** The names of a file's extended attributes; empty if the file system does not support them. */
 export function listXattrs(path: Path): string[] {
   const n = Number(libc().llistxattr(ptr(cstring(path)), ptr(xattrBuffer), BigInt(XATTR_MAX)));
-  if (n === -1 && errno() !== Errno.ENOTSUP) check(n, `listxattr ${shown(path)}`);
+  if (n === -1 && errno() !== Errno.ENOTSUP) check(n, `listxattr ${pathText(path)}`);
   return n <= 0 ? [] : xattrBuffer.toString("utf8", 0, n - 1).split("\0");
 }
 
 const AT_FDCWD = -100;
 const AT_SYMLINK_NOFOLLOW = 0x100;
 
-/** Sets the times of access and change, of a symbolic link itself too. Nanoseconds since the epoch. */
+/** Sets atime and mtime, in nanoseconds since the epoch, without following a symbolic link. */
 export function setTime(path: Path, time: bigint): void {
   const second = 1_000_000_000n;
   const nanos = ((time % second) + second) % second;
   const both = BigInt64Array.of((time - nanos) / second, nanos, (time - nanos) / second, nanos);
-  check(libc().utimensat(AT_FDCWD, ptr(cstring(path)), ptr(both), AT_SYMLINK_NOFOLLOW), `utimensat ${shown(path)}`);
+  check(libc().utimensat(AT_FDCWD, ptr(cstring(path)), ptr(both), AT_SYMLINK_NOFOLLOW), `utimensat ${pathText(path)}`);
 }
 
 const AF_UNIX = 1;

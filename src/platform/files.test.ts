@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readJson, writeAtomic, writeDurable } from "./files.ts";
 
-function folder(): { path: string } & Disposable {
+function tempDir(): { path: string } & Disposable {
   const path = mkdtempSync(join(tmpdir(), "kubun-files-"));
   return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }
@@ -12,8 +12,8 @@ function folder(): { path: string } & Disposable {
 const modeOf = (path: string) => statSync(path).mode & 0o777;
 
 for (const write of [writeAtomic, writeDurable]) {
-  test(`${write.name} replaces a file, gives it its permissions, and leaves nothing beside it`, () => {
-    using dir = folder();
+  test(`${write.name} replaces a file, sets its mode, and leaves no temporary file`, () => {
+    using dir = tempDir();
     const file = join(dir.path, "f");
     write(file, "one");
     expect([readFileSync(file, "utf8"), modeOf(file)]).toEqual(["one", 0o644]);
@@ -23,8 +23,8 @@ for (const write of [writeAtomic, writeDurable]) {
     expect(readdirSync(dir.path)).toEqual(["f"]);
   });
 
-  test(`${write.name} that fails leaves what was there, and nothing beside it`, () => {
-    using dir = folder();
+  test(`a failed ${write.name} keeps the old file, and leaves no temporary file`, () => {
+    using dir = tempDir();
     mkdirSync(join(dir.path, "taken"));
     expect(() => write(join(dir.path, "taken"), "x")).toThrow("EISDIR");
     expect(() => write(join(dir.path, "none", "f"), "x")).toThrow("ENOENT");
@@ -32,8 +32,8 @@ for (const write of [writeAtomic, writeDurable]) {
   });
 }
 
-test("a file of JSON is absent, whole, or said to be damaged by its name", () => {
-  using dir = folder();
+test("readJson handles missing and valid files, and names a corrupt one", () => {
+  using dir = tempDir();
   const file = join(dir.path, "f.json");
   expect(readJson(file)).toBeUndefined();
   writeFileSync(file, '{"a":1}');
@@ -43,9 +43,9 @@ test("a file of JSON is absent, whole, or said to be damaged by its name", () =>
 });
 
 test("readers see whole files while several processes write and are killed", async () => {
-  using dir = folder();
+  using dir = tempDir();
   const file = join(dir.path, "f.json");
-  // Longer than a page and of many lengths, so that two writers into one place would show.
+  // Sizes vary and exceed a page, so that interleaved writes would be detected.
   const writer = `
     import { writeAtomic } from ${JSON.stringify(join(import.meta.dir, "files.ts"))};
     for (let n = 0; ; n++) {

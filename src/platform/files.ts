@@ -1,4 +1,4 @@
-// Small files that have to be whole or absent, whenever the process or the machine ends.
+// Atomic and durable writes of small files.
 
 import { closeSync, fchmodSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { type FileHandle, open, readdir } from "node:fs/promises";
@@ -6,14 +6,14 @@ import { dirname } from "node:path";
 import { fdatasyncSync, fsync, fsyncSync } from "./durable.ts";
 import { isLinux } from "./system.ts";
 
-/** open(2)'s flag for a descriptor that only stands for a place: enough to name it and what is inside, whatever the permissions. */
+/** The open(2) flag for a descriptor that only refers to a path, and needs no permission on the file. */
 export const O_PATH = 0o10000000;
-/** O_PATH where there is one. On macOS the file is opened for reading. */
+/** O_PATH on Linux. On macOS the file is opened for reading. */
 export const pathOnly = isLinux ? O_PATH : 0;
 
 /**
- * A path that stands for an open file, whatever becomes of its name. macOS has none for directories,
- * so there it is the path that the file was opened by: no containers run there that could replace it.
+ * A path that refers to an open file even if it is renamed. macOS has no such path for directories, so it gets the
+ * original one; no containers run there that could swap it.
  */
 export const pathOfOpen = <P extends string | Buffer>(fd: number, openedBy: P): P | string => (isLinux ? `/proc/self/fd/${fd}` : openedBy);
 
@@ -30,27 +30,25 @@ export function syncDirectory(dir: string): void {
 }
 
 /**
- * Replaces a file in one step: whoever reads sees the old content or the new
- * one, also where several write at once, or one is killed. After a power cut it
- * may be empty, so this is for what a start makes again. `mode` are the
- * permissions that the file gets, whatever the umask. Throws what the system
- * says, and leaves the old file then. `prepare` gets the new file before it has its name.
+ * Replaces a file atomically, even with concurrent or killed writers. The file may be empty after a power loss, so use
+ * this only for files that startup recreates. `mode` ignores the umask. On an error, the old file is kept. `prepare`
+ * runs on the new file before the rename.
  */
 export function writeAtomic(path: string, data: string | Uint8Array, mode = 0o644, prepare?: (fd: number) => void): void {
   replace(path, data, mode, (fd) => prepare?.(fd));
 }
 
-/** As `writeAtomic`, and once this returns, the new content outlives a power cut. Waits for the disk. */
+/** Like `writeAtomic`, but blocks until the content would survive a power loss. */
 export function writeDurable(path: string, data: string | Uint8Array, mode = 0o644, prepare?: (fd: number) => void): void {
   replace(path, data, mode, (fd) => {
     prepare?.(fd);
-    // Before the rename: a file system may carry that out before it writes the content.
+    // Sync first: a file system may persist the rename before the content.
     fdatasyncSync(fd);
   });
   syncDirectory(dirname(path));
 }
 
-/** The end of the name of a file that `writeDurableStream` has not finished. */
+/** The suffix of a file that `writeDurableStream` has not finished. */
 export const PARTIAL_SUFFIX = /\.[0-9a-f]{8}\.partial$/;
 
 /** As `writeDurable`, for content that arrives over time. The umask applies. If `write` rejects, the old file stays. */
@@ -67,7 +65,7 @@ export async function writeDurableStream(path: string, mode: number, write: (fil
   }
 }
 
-/** Never opens what has the name already: the leftover of a crash, or a link that another user put there. */
+/** Never opens an existing file, which may be a crash's leftover or another user's symbolic link. */
 function createFile(path: string, mode: number): number {
   try {
     return openSync(path, "wx", mode);
@@ -78,15 +76,15 @@ function createFile(path: string, mode: number): number {
   }
 }
 
-function replace(path: string, data: string | Uint8Array, mode: number, settle: (fd: number) => void): void {
-  // A name that no other writer has, neither of this process nor of another.
+function replace(path: string, data: string | Uint8Array, mode: number, beforeRename: (fd: number) => void): void {
+  // The name is unique across processes.
   const temporary = `${path}.${process.pid}.${counter++}.tmp`;
   try {
     const fd = createFile(temporary, mode);
     try {
       fchmodSync(fd, mode);
       writeFileSync(fd, data);
-      settle(fd);
+      beforeRename(fd);
     } finally {
       closeSync(fd);
     }
@@ -107,7 +105,7 @@ export function readText(path: string): string | undefined {
   }
 }
 
-/** Parses a file of JSON; undefined if it is missing. Throws naming the file if it is damaged. */
+/** Parses a JSON file; undefined if it is missing. The error for a corrupt file names it. */
 export function readJson<T>(path: string): T | undefined {
   const text = readText(path);
   if (text === undefined) return undefined;
@@ -118,16 +116,12 @@ export function readJson<T>(path: string): T | undefined {
   }
 }
 
-/**
- * Has new files readable by all where their mode says so. Containers run as users
- * of their own, and a stricter umask, as hardened machines give root, would keep
- * them from their own root folder.
- */
+/** Sets the umask to 022. The stricter umask of a hardened machine would lock non-root containers out of their own root directory. */
 export function shareNewFiles(): void {
   process.umask(0o022);
 }
 
-/** What is in a folder, if there is one. */
+/** The entries of a directory; empty if it does not exist. */
 export const namesIn = (dir: string): Promise<string[]> =>
   readdir(dir).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT") return [];

@@ -5,13 +5,13 @@ import { type Histogram, METRICS_CONTENT_TYPE } from "./metrics.ts";
 export interface Monitored {
   /** Paths that report only that the process runs. Default /livez. */
   alive?: readonly string[];
-  /** What keeps the component from being ready. */
+  /** Why the component is not ready. */
   notReady(): string | undefined;
   /** Prometheus text format. */
   metrics?(): string;
-  /** Why the configuration forbids serving them here, if it does. */
+  /** Why the configuration forbids serving metrics here, if it does. */
   withheld?(): string | undefined;
-  /** Those in `metrics` that have native buckets. */
+  /** The histograms in `metrics` that have native buckets. */
   nativeHistograms?(): readonly Histogram[] | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** A binary heap whose items can be taken out from the middle. */
+/** A binary heap that can also delete arbitrary items. */
 export class Heap<T> {
   readonly #before: (a: T, b: T) => boolean;
   readonly #items: T[] = [];

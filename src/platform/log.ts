@@ -3,23 +3,22 @@
 export type Fields = Record<string, unknown>;
 
 export interface Logger {
-  /** 0 is always shown; higher ones with -v. */
+  /** Level 0 is always logged, and higher levels with -v. */
   info(message: string, fields?: Fields, level?: number): void;
   warn(message: string, fields?: Fields): void;
   error(message: string, error?: unknown, fields?: Fields): void;
 }
 
 let verbosity = 0;
-// A log that can't be written, on a full disk or a closed pipe, must not end what it tells of.
+// A full disk or closed pipe must not crash the process.
 process.stderr.on("error", () => {});
 let write: (line: string) => void = (line) => void process.stderr.write(line);
 
-/** Sets what -v asks for. */
 export function setVerbosity(level: number): void {
   verbosity = level;
 }
 
-/** Sends lines elsewhere, such as to a file; returns what undoes it. */
+/** Redirects log lines, and returns a function that restores the previous writer. */
 export function setLogWriter(next: (line: string) => void): () => void {
   const before = write;
   write = next;
@@ -30,7 +29,7 @@ export function setLogWriter(next: (line: string) => void): () => void {
 
 const problemListeners = new Set<(text: string) => void>();
 
-/** Passes every warning and error, without its header, to a listener; returns what undoes it. */
+/** Passes every warning and error, without its header, to a listener. Returns a function that removes it. */
 export function watchProblems(listener: (text: string) => void): () => void {
   problemListeners.add(listener);
   return () => void problemListeners.delete(listener);
@@ -63,7 +62,7 @@ function writeProblem(severity: "W" | "E", name: string, text: string): void {
   for (const listener of problemListeners) listener(`${name}: ${text}`);
 }
 
-/** A logger for one system; `name` stands where klog prints the file. */
+/** Creates a component's logger. `name` takes the place of klog's file name. */
 export function logger(name: string): Logger {
   return {
     info(message, fields, level = 0) {

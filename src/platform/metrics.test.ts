@@ -31,9 +31,9 @@ test("buckets are cumulative and include their bound, and a metric without sampl
 
 test("/metrics/slis has the current health of a component that nothing probes", async () => {
   let problem: string | undefined;
-  const answer = healthEndpoints({ notReady: () => problem, metrics: () => "" });
-  expect(await answer("/metrics/slis").text()).toContain('kubernetes_healthcheck{name="ready",type="healthz"} 1\n');
+  const handle = healthEndpoints({ notReady: () => problem, metrics: () => "" });
+  expect(await handle("/metrics/slis").text()).toContain('kubernetes_healthcheck{name="ready",type="healthz"} 1\n');
   problem = "syncing";
-  expect([answer("/readyz").status, answer("/livez").status]).toEqual([500, 200]);
-  expect(await answer("/metrics/slis").text()).toContain('kubernetes_healthchecks_total{name="ready",type="healthz",status="error"} 1\n');
+  expect([handle("/readyz").status, handle("/livez").status]).toEqual([500, 200]);
+  expect(await handle("/metrics/slis").text()).toContain('kubernetes_healthchecks_total{name="ready",type="healthz",status="error"} 1\n');
 });

@@ -11,7 +11,7 @@ export const defaultBounds: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 
 
 const SPECIAL = /[\\"\n]/;
 const escaped = (value: string) => value.replace(/[\\"\n]/g, (c) => (c === "\n" ? "\\n" : `\\${c}`));
-/** Labels as they stand in the output, for those who use the same ones for several metrics. Every request makes one: no arrays in between. */
+/** Formats labels, so that callers can reuse the text across metrics. This runs for every request, so it avoids temporary arrays. */
 export function labelText(labels: Labels): string {
   let text = "";
   for (const name in labels) {
@@ -39,7 +39,7 @@ interface Metric {
   lines(): string[];
 }
 
-/** A value by labels. A counter only grows. */
+/** A counter or gauge. */
 export class Value implements Metric {
   readonly #name: string;
   readonly #values = new Map<string, number>();
@@ -127,14 +127,14 @@ export class Histogram implements Metric {
   }
   /** Observes the seconds until `work` settles. */
   async time<T>(labels: Labels, work: () => Promise<T>): Promise<T> {
-    const began = performance.now();
+    const startedAt = performance.now();
     try {
       return await work();
     } finally {
-      this.observe((performance.now() - began) / 1000, labels);
+      this.observe((performance.now() - startedAt) / 1000, labels);
     }
   }
-  /** Adds observations that were counted elsewhere, in the same buckets. Only a series that was empty gets their native ones. */
+  /** Merges observations with the same bounds. Native buckets are kept only if the series was empty. */
   add(labels: Labels, { counts, sum, native }: { counts: ArrayLike<number>; sum: number; native?: NativeBuckets | undefined }): void {
     const series = this.series(labels);
     series.native = series.counts.every((count) => count === 0) ? native : undefined;
@@ -179,7 +179,7 @@ export class MetricSet {
     return metric;
   }
 
-  /** What GET /metrics answers. */
+  /** The body of GET /metrics. */
   text(): string {
     const blocks = this.#metrics.map(({ name, type, help, metric }) => {
       const lines = metric.lines();

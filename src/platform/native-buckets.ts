@@ -2,7 +2,7 @@
 
 /** Observations up to this absolute value count as zero. The default of Prometheus' Go client. */
 export const ZERO_THRESHOLD = 2 ** -128;
-/** The coarsest in which a bucket is at most 10 % wider than the one before. */
+/** The coarsest schema whose growth factor is at most 1.1. */
 const FIRST_SCHEMA = 3;
 const MIN_SCHEMA = -4;
 const MAX_BUCKETS = 160;

@@ -31,13 +31,13 @@ class GuardedStream {
     stream.on("error", (error) => (this.error ??= error));
     stream.write = (data: string | Uint8Array, ...rest: unknown[]): boolean => {
       const callback = rest.find((argument): argument is Callback => typeof argument === "function");
-      const hasRoom = write(typeof data === "string" ? escapeControls(data) : data, (error) => {
+      const writable = write(typeof data === "string" ? escapeControls(data) : data, (error) => {
         this.error ??= error ?? undefined;
         if (--this.pending === 0) this.#onIdle?.();
         callback?.(error);
       });
       this.pending++;
-      return hasRoom;
+      return writable;
     };
   }
 

@@ -2,19 +2,19 @@ import { afterEach, expect, test } from "bun:test";
 import { outsideFetch, proxyFor } from "./outside-fetch.ts";
 
 const PROXY = "http://proxy.example.test:3128";
-const through = (url: string, env: Record<string, string>) => proxyFor(new URL(url), env);
+const proxyOf = (url: string, env: Record<string, string>) => proxyFor(new URL(url), env);
 
 test("a scheme's own variable names its proxy, in either case, with or without a scheme", () => {
-  expect(through("https://a.test/", { HTTPS_PROXY: PROXY })).toBe(PROXY);
-  expect(through("https://a.test/", { HTTP_PROXY: PROXY, ALL_PROXY: PROXY })).toBeUndefined();
-  expect(through("http://a.test/", { http_proxy: "10.0.0.1:3128" })).toBe("http://10.0.0.1:3128");
-  expect(through("http://a.test/", { HTTP_PROXY: "", http_proxy: PROXY })).toBe(PROXY);
-  expect(() => through("https://a.test/", { https_proxy: "socks5://10.0.0.1" })).toThrow("SOCKS is not supported");
+  expect(proxyOf("https://a.test/", { HTTPS_PROXY: PROXY })).toBe(PROXY);
+  expect(proxyOf("https://a.test/", { HTTP_PROXY: PROXY, ALL_PROXY: PROXY })).toBeUndefined();
+  expect(proxyOf("http://a.test/", { http_proxy: "10.0.0.1:3128" })).toBe("http://10.0.0.1:3128");
+  expect(proxyOf("http://a.test/", { HTTP_PROXY: "", http_proxy: PROXY })).toBe(PROXY);
+  expect(() => proxyOf("https://a.test/", { https_proxy: "socks5://10.0.0.1" })).toThrow("SOCKS is not supported");
 });
 
 test("this machine is reached without a proxy, whatever the variables say", () => {
   for (const host of ["localhost", "127.0.0.1:5000", "127.8.9.1", "[::1]:5000"])
-    expect([host, through(`http://${host}/`, { HTTP_PROXY: PROXY, http_proxy: PROXY })]).toEqual([host, undefined]);
+    expect([host, proxyOf(`http://${host}/`, { HTTP_PROXY: PROXY, http_proxy: PROXY })]).toEqual([host, undefined]);
 });
 
 // As golang.org/x/net/http/httpproxy documents NO_PROXY.
@@ -39,7 +39,7 @@ const exceptions: [entry: string, covered: string[], not: string[]][] = [
 for (const [entry, covered, not] of exceptions) {
   test(`NO_PROXY ${JSON.stringify(entry)} covers ${covered.join(" and ") || "nothing"}`, () => {
     for (const key of ["NO_PROXY", "no_proxy"]) {
-      const direct = [...covered, ...not].filter((url) => through(url, { HTTP_PROXY: PROXY, [key]: entry }) === undefined);
+      const direct = [...covered, ...not].filter((url) => proxyOf(url, { HTTP_PROXY: PROXY, [key]: entry }) === undefined);
       expect(direct).toEqual(covered);
     }
   });
@@ -51,15 +51,15 @@ afterEach(() => {
   else process.env.HTTP_PROXY = before;
 });
 
-test("each address of a redirect has its own way, and credentials stay with the first host", async () => {
+test("each URL of a redirect chooses its own proxy, and credentials go only to the first host", async () => {
   const seen: string[] = [];
-  const note = (who: string, request: Request) => seen.push(`${who} ${request.url} ${request.headers.get("authorization")}`);
-  // A proxy is asked for whole URLs, and answers in the place of the host.
+  const record = (who: string, request: Request) => seen.push(`${who} ${request.url} ${request.headers.get("authorization")}`);
+  // The proxy gets absolute URLs, and responds on behalf of the host.
   using outside = Bun.serve({
     port: 0,
     hostname: "127.0.0.1",
     fetch(request) {
-      note("proxy", request);
+      record("proxy", request);
       return new Response("blob");
     },
   });
@@ -67,7 +67,7 @@ test("each address of a redirect has its own way, and credentials stay with the 
     port: 0,
     hostname: "127.0.0.1",
     fetch(request) {
-      note("direct", request);
+      record("direct", request);
       return Response.redirect("http://cdn.test/blob", 307);
     },
   });

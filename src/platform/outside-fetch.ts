@@ -1,6 +1,5 @@
-// Requests to the outside, such as pulls of images. They go through the proxies
-// that HTTP_PROXY, HTTPS_PROXY and NO_PROXY name, read as Go programs read them
-// (golang.org/x/net/http/httpproxy), so that what holds for containerd holds here.
+// Requests to external hosts, such as image pulls. They honor HTTP_PROXY, HTTPS_PROXY and NO_PROXY by Go's rules
+// (golang.org/x/net/http/httpproxy), as containerd does.
 import { BlockList, isIP } from "node:net";
 import { domainToASCII } from "node:url";
 import { certificatesIn, systemCAs, trusting } from "./crypto/trust.ts";
@@ -11,8 +10,8 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const defaultPort: Record<string, string> = { "http:": "80", "https:": "443" };
 
 /**
- * The proxy for a URL; undefined where it is reached directly, as this machine always is.
- * @throws Error for a proxy that speaks SOCKS
+ * The proxy for a URL, or undefined for a direct connection. Loopback is always direct.
+ * @throws Error for a SOCKS proxy
  */
 export function proxyFor(url: URL, env: Environment = process.env): string | undefined {
   const name = url.protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
@@ -41,14 +40,14 @@ export function isLoopback(url: URL): boolean {
   return host === "localhost" || (isIP(host) !== 0 && loopback.check(host, familyOf(host)));
 }
 
-/** Whether an entry of NO_PROXY means the host: "*", an address, a network, or a domain, each but the networks with a port if need be. */
+/** Whether a NO_PROXY entry matches: "*", a CIDR, or an IP or domain with an optional port. */
 function covers(entry: string, host: string, port: string): boolean {
   if (entry === "*") return true;
   const [, network, bits] = /^([^/]+)\/(\d+)$/.exec(entry) ?? [];
   if (network && isIP(network)) return Number(bits) <= (isIP(network) === 6 ? 128 : 32) && inNetwork(network, Number(bits), host);
-  const [, bracketed, plain, only] = /^(?:\[([^\]]*)\]|([^:]*)):(\d+)$/.exec(entry) ?? [];
-  if (only !== undefined && only !== port) return false;
-  const name = only === undefined ? entry : (bracketed ?? plain!);
+  const [, bracketed, plain, entryPort] = /^(?:\[([^\]]*)\]|([^:]*)):(\d+)$/.exec(entry) ?? [];
+  if (entryPort !== undefined && entryPort !== port) return false;
+  const name = entryPort === undefined ? entry : (bracketed ?? plain!);
   if (isIP(name)) return inNetwork(name, isIP(name) === 6 ? 128 : 32, host);
   const domain = domainToASCII(name.replace(/^\*?\./, ""));
   return domain !== "" && (host.endsWith(`.${domain}`) || (host === domain && !/^\*?\./.test(name)));
@@ -65,12 +64,12 @@ const redirectCodes = new Set([301, 302, 303, 307, 308]);
 /** As many as Go's client follows. */
 const MAX_REDIRECTS = 10;
 
-const unreached = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "EHOSTUNREACH", "ENETUNREACH", "ETIMEDOUT"]);
+const connectErrors = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "EHOSTUNREACH", "ENETUNREACH", "ETIMEDOUT"]);
 
-/** Says that it is the proxy which could not be reached, not the host, in the words of Go's client. */
-function ofProxy(proxy: string, error: unknown): unknown {
+/** Attributes a connection error to the proxy, with Go's wording. */
+function proxyError(proxy: string, error: unknown): unknown {
   const code = (error as { code?: string }).code ?? "";
-  return unreached.has(code) ? new Error(`proxyconnect tcp: dial tcp ${new URL(proxy).host}: ${code}`, { cause: error }) : error;
+  return connectErrors.has(code) ? new Error(`proxyconnect tcp: dial tcp ${new URL(proxy).host}: ${code}`, { cause: error }) : error;
 }
 
 export interface OutsideTls {
@@ -87,7 +86,7 @@ function tlsOptions({ ca = [], roots, rejectUnauthorized, ...client }: OutsideTl
   return { ...client, ...trusting([roots || systemCAs(), ...certificatesIn(ca)].join("\n"), rejectUnauthorized === false) };
 }
 
-/** What applies to one URL of a chain of redirects. */
+/** The settings for one URL in a redirect chain. */
 export interface Hop {
   /** Replaces the request's Authorization header. */
   readonly authorization?: string | undefined;
@@ -116,7 +115,7 @@ export async function outsideFetch(url: string | URL, request: OutsideRequest = 
     const tls = at.protocol === "https:" || proxy?.startsWith("https:") ? tlsOptions(hop.tls) : undefined;
     const init = { method, headers, body, signal: request.signal, tls, redirect: "manual", proxy: proxy ?? false } as const;
     const response = await fetchByAddress(at, init).catch((error: unknown) => {
-      throw proxy ? ofProxy(proxy, error) : error;
+      throw proxy ? proxyError(proxy, error) : error;
     });
     const location = response.headers.get("location");
     if (!redirectCodes.has(response.status) || !location) return response;

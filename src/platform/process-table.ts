@@ -17,7 +17,7 @@ export function procFile(pid: number | "self", name: string): string | undefined
 /** The fields of /proc/PID/stat from the state on (proc_pid_stat(5)). */
 export function procStat(pid: number | "self"): string[] | undefined {
   const text = procFile(pid, "stat");
-  // The command stands in parentheses and may hold anything, so fields count from the last one.
+  // The command is in parentheses and may contain anything, so parse from the last ")".
   return text?.slice(text.lastIndexOf(")") + 2).split(" ");
 }
 
@@ -41,14 +41,14 @@ export function variableOf(pid: number, name: string): string | undefined {
 
 const SIGHUP = 1;
 
-/** Whether this process was started to live on without its terminal, as by nohup. */
+/** Whether this process ignores SIGHUP, as under nohup. */
 export function ignoresHangup(): boolean {
   if (!isLinux) return darwin.ignores(SIGHUP);
   const mask = /^SigIgn:\s*(\S+)/m.exec(procFile("self", "status") ?? "")?.[1] ?? "0";
   return (BigInt(`0x${mask}`) & 1n) === 1n;
 }
 
-/** Whether this process's group is the one that its terminal sends input to. */
+/** Whether this process is in its terminal's foreground process group. */
 export function isForeground(): boolean {
   if (isLinux) {
     const [, , group, , , foreground] = procStat("self")!;

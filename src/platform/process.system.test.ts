@@ -6,8 +6,8 @@ import { alive, identify, notices, run } from "./process.ts";
 
 const stateOf = (pid: number) => /^.*\) (\S)/s.exec(readFileSync(`/proc/${pid}/stat`, "latin1"))![1];
 
-test("a process whose first thread has ended runs until the others have, and is gone then, whether or not its parent knows", async () => {
-  // Only the first thread ends: exit(2) as the kernel has it, not the library's.
+test("a process is alive until its last thread exits, and then gone even if it is not reaped", async () => {
+  // The raw exit(2) system call ends only the main thread.
   const number = process.arch === "arm64" ? 93 : 60;
   const script = `
     const { dlopen } = require("bun:ffi");
@@ -28,30 +28,30 @@ test("a process whose first thread has ended runs until the others have, and is 
   expect(identify(child.pid)).toBeUndefined();
 }, 60_000);
 
-test.skipIf(lacks("root"))("the first process of a namespace notices only signals that it handles or ignores on purpose", async () => {
+test.skipIf(lacks("root"))("PID 1 of a namespace notices only signals that it handles or explicitly ignores", async () => {
   const inside = async (script: string) => {
     const flags = ["--pid", "--fork", "--kill-child", "--mount-proc"];
     const child = Bun.spawn(["unshare", ...flags, "sh", "-c", `${script}; echo up; read end`], { stdin: "pipe", stdout: "pipe" });
     await child.stdout.getReader().read();
     const pid = Number(readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "utf8"));
-    const answer = [notices(child.pid, 15), notices(pid, 15)];
+    const results = [notices(child.pid, 15), notices(pid, 15)];
     child.stdin.end();
     await child.exited;
-    return [...answer, notices(pid, 15)];
+    return [...results, notices(pid, 15)];
   };
-  // One that is gone, and any outside, end by it.
+  // A process outside the namespace, or one that is gone, always counts as noticing.
   expect(await inside("true")).toEqual([true, false, true]);
   expect(await inside("trap 'exit' TERM")).toEqual([true, true, true]);
   expect(await inside("trap '' TERM")).toEqual([true, true, true]);
 });
 
-test("a program reads all of its input, and one that ends before is told of as any other", async () => {
+test("a program gets all of its input, and may exit without reading it", async () => {
   const megabytes = "x".repeat(3 << 20);
   expect(await run(["wc", "-c"], { input: megabytes })).toEqual({ code: 0, stdout: `${megabytes.length}\n`, stderr: "" });
   expect(await run(["sh", "-c", "echo enough >&2; exit 5"], { input: megabytes })).toEqual({ code: 5, stdout: "", stderr: "enough\n" });
 });
 
-test("one that has not ended in time is killed, also while it is given its input", async () => {
+test("a program is killed at its timeout, even while its input is being written", async () => {
   const { code } = await run(["sleep", "60"], { input: "x".repeat(3 << 20), timeout: 50 });
   expect(code).toBe(137);
 });

@@ -1,4 +1,4 @@
-// Processes that may outlive us, told apart from later ones with the same pid.
+// Runs programs, and tracks processes safely across PID reuse.
 
 import { readFileSync } from "node:fs";
 import { processInfo } from "./darwin/processes.ts";
@@ -14,7 +14,7 @@ export interface ProcessId {
   start: string;
 }
 
-/** The process that has this pid now, if any that has not ended, whether or not its parent has heard of it. */
+/** Identifies the process with this PID. Returns undefined if it has exited, even if it is still a zombie. */
 export function identify(pid: number): ProcessId | undefined {
   if (!isLinux) {
     const start = processInfo(pid)?.start;
@@ -24,7 +24,7 @@ export function identify(pid: number): ProcessId | undefined {
   return fields === undefined || hasEnded(fields) ? undefined : { pid, start: fields[19] ?? "" };
 }
 
-/** The first thread is a zombie before the others have ended, which hold the process's files until then, as in an fdatasync under way. */
+/** The main thread becomes a zombie before the others exit. They may still hold files open, for example during fdatasync. */
 const hasEnded = ({ 0: state, 17: threads }: string[]) => state === "X" || (state === "Z" && Number(threads) <= 1);
 
 /** Whether exactly this process still runs. */
@@ -59,9 +59,8 @@ export async function killAfter(processes: readonly ProcessId[], grace: number):
 }
 
 /**
- * Whether a signal that would end a program does anything to this process. The
- * first process of a PID namespace gets only those that it handles
- * (pid_namespaces(7)). True also for one that is gone.
+ * Whether a terminating signal has any effect on a process. PID 1 of a namespace gets only the signals that it handles
+ * (pid_namespaces(7)). Also true if the process is gone.
  */
 export function notices(pid: number, signal: number): boolean {
   let status: string;
@@ -75,9 +74,9 @@ export function notices(pid: number, signal: number): boolean {
     const mask = BigInt(`0x${new RegExp(`^${set}:\\s*([0-9a-f]+)`, "m").exec(status)?.[1] ?? "0"}`);
     return ((mask >> BigInt(signal - 1)) & 1n) === 1n;
   };
-  const first = /^NSpid:.*\s1$/m.test(status);
-  // One that ignores it on purpose has something to finish.
-  return !first || has("SigCgt") || has("SigIgn");
+  const isInit = /^NSpid:.*\s1$/m.test(status);
+  // A process that explicitly ignores the signal has work to finish.
+  return !isInit || has("SigCgt") || has("SigIgn");
 }
 
 let boot: string | undefined;
@@ -98,12 +97,12 @@ export interface RunOptions {
   input?: string | Uint8Array;
   env?: Record<string, string | undefined>;
   cwd?: string;
-  /** Milliseconds until it is killed. */
+  /** Milliseconds after which the program is killed. */
   timeout?: number;
 }
 
-/** Writes all of a program's input. One that ends before it has read that says why itself. */
-async function give(stdin: Bun.FileSink, input: string | Uint8Array): Promise<void> {
+/** Writes a program's input. EPIPE is ignored, because a program that exits early reports its own error. */
+async function writeInput(stdin: Bun.FileSink, input: string | Uint8Array): Promise<void> {
   try {
     await stdin.write(input);
     await stdin.end();
@@ -115,11 +114,11 @@ async function give(stdin: Bun.FileSink, input: string | Uint8Array): Promise<vo
 /** Milliseconds for which the output of a killed program is still read. */
 const PIPE_GRACE = 500;
 
-/** Runs a program to its end. Rejects only if it can't be started. */
+/** Runs a program to completion. Rejects only if it cannot be started. */
 export async function run(argv: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   const { input, env = process.env, cwd, timeout } = options;
   const child = runtime.spawn([...argv], {
-    // Given as a whole, megabytes would take three times the processor's time.
+    // Passing a large input to spawn directly takes three times the CPU.
     stdin: input === undefined ? "ignore" : "pipe",
     stdout: "pipe",
     stderr: "pipe",
@@ -130,7 +129,7 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
     new Response(child.stdout).text(),
     new Response(child.stderr).text(),
     child.exited,
-    input === undefined || !child.stdin ? undefined : give(child.stdin, input),
+    input === undefined || !child.stdin ? undefined : writeInput(child.stdin, input),
   ]).then(([stdout, stderr, code]) => ({ code, stdout, stderr }));
   if (!timeout) return finished;
   const killed = Promise.withResolvers<RunResult>();
@@ -143,13 +142,13 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
   return Promise.race([finished, killed.promise]).finally(() => clearTimeout(timer));
 }
 
-/** Runs a program to its end, and nothing else meanwhile. Throws only if it can't be started. */
+/** Runs a program synchronously. Throws only if it cannot be started. */
 export function runSync(argv: readonly string[]): RunResult {
   const { exitCode, stdout, stderr } = runtime.spawnSync([...argv], { stdin: "ignore", stdout: "pipe", stderr: "pipe", env: process.env });
   return { code: exitCode, stdout: stdout.toString(), stderr: stderr.toString() };
 }
 
-/** Runs a program that has to succeed; the error holds what it said. */
+/** Runs a program and returns its stdout. If it fails, the error includes its output. */
 export async function mustRun(argv: readonly string[], options: RunOptions = {}): Promise<string> {
   const { code, stdout, stderr } = await run(argv, options);
   if (code !== 0) throw new Error(`${argv.slice(0, 3).join(" ")}: exit code ${code}: ${(stderr || stdout).trim()}`);

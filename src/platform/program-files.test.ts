@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { codeOnDisk } from "./program-files.ts";
 
-test("the code on the disk has another name once a source was edited, added or taken away", () => {
+test("the code's fingerprint changes when a source file is edited, added or removed", () => {
   const src = mkdtempSync(join(tmpdir(), "program-files-"));
   const write = (name: string, text: string) => writeFileSync(join(src, name), text);
   try {

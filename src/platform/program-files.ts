@@ -1,16 +1,13 @@
-// The files that this program is made of, as they lie on the disk now.
+// This program's files, as they currently are on disk.
 import { lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { bunRevision, isExecutable, sourceFile } from "./program.ts";
 
-/** Sources below a folder, tests left out. */
-export const sourcesIn = (folder: string): string[] =>
-  readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => !name.includes(".test."));
+/** The source files below a directory, without tests. */
+export const sourcesIn = (directory: string): string[] =>
+  readdirSync(directory, { recursive: true, encoding: "utf8" }).filter((name) => !name.includes(".test."));
 
-/**
- * Names the code that a process runs which is started now: a version's number
- * stays the same while its sources are edited, or another copy takes its place.
- */
+/** A fingerprint of the code that a new process would run. The version number would miss edited sources and replaced executables. */
 export function codeOnDisk(sources: string = sourceFile("")): string {
   if (isExecutable) {
     // Not its ctime, which changes when the runtime links it into an image.
@@ -21,7 +18,7 @@ export function codeOnDisk(sources: string = sourceFile("")): string {
   // Not imported, because every command loads this file.
   const hash = process.getBuiltinModule("node:crypto").createHash("sha256").update(bunRevision);
   for (const file of files) {
-    // Not the time of modification, which copying can set back.
+    // Use ctime, because copying can preserve an old mtime.
     const state = lstatSync(file);
     if (!state.isDirectory()) hash.update(`${file}\0${state.ctimeMs}\0${state.size}\0`);
   }

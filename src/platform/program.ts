@@ -1,4 +1,4 @@
-// What this program itself is.
+// Detects whether kubun runs from source, as an executable, or as a bundled library.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { isBun, isDeno } from "./runtime/name.ts";
@@ -8,17 +8,17 @@ declare global {
   var kubunLibraryDirectory: string | undefined;
 }
 
-/** Whether kubun is an executable of its own, with the runtime and all files inside. */
+/** Whether this is the compiled executable, which embeds the runtime and all files. */
 export const isExecutable = import.meta.dirname.startsWith("/$bunfs");
 
 /** dist/lib, if this is the library that was compiled for Node.js and Deno. */
 export const libraryDirectory: string | undefined = globalThis.kubunLibraryDirectory;
-/** Whether the modules are compiled into others, and none can be loaded by its path. */
-export const isOneFile = isExecutable || libraryDirectory !== undefined;
+/** Whether the modules are bundled, and so cannot be loaded by path. */
+export const isBundled = isExecutable || libraryDirectory !== undefined;
 /** Deno gives the sources no `require`. In compiled code, the bundler has resolved each call of it. */
-export const lacksRequire = isDeno && !isOneFile;
+export const lacksRequire = isDeno && !isBundled;
 
-/** Path of a file below src/, which an executable has not. */
+/** The path of a file below src/. It does not exist in the executable. */
 export const sourceFile = (name: string): string =>
   join(libraryDirectory ? join(libraryDirectory, "../../src") : join(import.meta.dirname, ".."), name);
 
@@ -43,17 +43,17 @@ export function bunProgram(): { path: string; isKubun: boolean } {
     : { path: process.execPath, isKubun: isExecutable };
 }
 
-/** Bun would take the environment from `.env` of the folder that it is started in, and run what its `bunfig.toml` preloads. */
-export const ownSettings = ["--no-env-file", "--config=/dev/null"];
+/** Stops Bun from loading `.env` and the preloads of `bunfig.toml` from the working directory. */
+export const noAutoloadFlags = ["--no-env-file", "--config=/dev/null"];
 
-/** How this program is started again with other arguments. */
+/** The command that runs this program with other arguments. */
 export function selfCommand(...args: string[]): string[] {
   // A package manager deletes dist/kubun when it updates the package.
   if (isExecutable) return [existsSync(process.execPath) ? process.execPath : launcher(), ...args];
-  return [process.execPath, ...(isDeno ? ["run", "--allow-all"] : ownSettings), isBun ? Bun.main : process.argv[1]!, ...args];
+  return [process.execPath, ...(isDeno ? ["run", "--allow-all"] : noAutoloadFlags), isBun ? Bun.main : process.argv[1]!, ...args];
 }
 
-/** Of the Bun that this runs on. */
+/** The version of the JavaScript runtime. */
 export const bunVersion = isBun ? Bun.version : (process.versions.deno ?? process.versions.node);
-/** The commit that it was built from. */
+/** The commit that Bun was built from. */
 export const bunRevision = isBun ? Bun.revision : "";

@@ -7,7 +7,7 @@ import { isSamePath, realPath } from "./real-path.ts";
 const dir = realpathSync(mkdtempSync(join(tmpdir(), "real-path-")));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-test("a path is named without links, also where its end doesn't exist yet", () => {
+test("symbolic links are resolved, even if the end of the path does not exist yet", () => {
   mkdirSync(join(dir, "disk/deep"), { recursive: true });
   symlinkSync(join(dir, "disk"), join(dir, "link"));
   symlinkSync("disk/later/on", join(dir, "dangling"));

@@ -1,9 +1,8 @@
-// Paths as the kernel has them: mounts, command lines and records of ours are
-// found again only by one spelling of a folder.
+// Canonical paths. Mounts, command lines and state files are matched by path, so each directory needs exactly one spelling.
 import { lstatSync, readlinkSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 
-/** What the kernel follows in one path before it says ELOOP. */
+/** The kernel's limit on symbolic links in one path. */
 const MAX_LINKS = 40;
 
 const code = (error: unknown) => (error as NodeJS.ErrnoException).code;
@@ -23,11 +22,11 @@ function real(path: string, links: number): string {
   } catch (error) {
     if (code(error) !== "ENOENT" || path === "/") throw error;
   }
-  // Its last part is missing, or a link to what is missing.
+  // The last component is missing, or is a dangling link.
   const target = linkTarget(path);
   const parent = real(dirname(path), links);
   if (target === undefined) {
-    // A name that isn't UTF-8 comes to us with this in it, and would be made as another one.
+    // Invalid UTF-8 is decoded to U+FFFD, so we would create a different name.
     if (basename(path).includes("\uFFFD")) throw new Error(`the name of ${path} is not UTF-8: rename it, or choose another directory`);
     return join(parent, basename(path));
   }
@@ -35,17 +34,13 @@ function real(path: string, links: number): string {
   return real(resolve(parent, target), links + 1);
 }
 
-/**
- * The absolute path of a folder without any symbolic link. What doesn't exist
- * yet is named as it will be once it is made. Throws what the system says, as
- * of links in a circle, and for what nobody can have meant.
- */
+/** Resolves symbolic links, even in a path that does not exist yet. Throws for a link loop, an empty path or invalid UTF-8. */
 export function realPath(path: string): string {
   if (path === "") throw new Error("the path is empty");
   return real(resolve(path), 0);
 }
 
-/** Whether two spellings name one place. One that leads nowhere, as by links in a circle, is no other's. */
+/** Whether two paths refer to the same file. A path that cannot be resolved equals only itself. */
 export function isSamePath(one: string, other: string): boolean {
   try {
     return one === other || realPath(one) === realPath(other);

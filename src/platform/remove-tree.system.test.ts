@@ -3,13 +3,13 @@ import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } fro
 import { join } from "node:path";
 import { lacks } from "../testing/needs.ts";
 import { bindMount, detachAllUnder } from "./linux/mount.ts";
-import { places } from "./linux/testing.ts";
+import { tempDirectories } from "./linux/testing.ts";
 import { removeTree } from "./remove-tree.ts";
 
-const place = places("remove-tree-");
+const makeDir = tempDirectories("remove-tree-");
 
-test("a folder goes with all that is in it, whatever the names", async () => {
-  const top = place("names", "tree/a/b/c", "tree/-rf", "tree/ü ß\n");
+test("a directory is deleted recursively, whatever the file names", async () => {
+  const top = makeDir("names", "tree/a/b/c", "tree/-rf", "tree/ü ß\n");
   for (let i = 0; i < 200; i++) writeFileSync(join(top, "tree/a", `f${i}`), "");
   writeFileSync(Buffer.concat([Buffer.from(`${top}/tree/`), Buffer.from([0x63, 0xe9])]), "no UTF-8");
   await removeTree(join(top, "tree"));
@@ -19,7 +19,7 @@ test("a folder goes with all that is in it, whatever the names", async () => {
 });
 
 test("a link is deleted and not followed", async () => {
-  const top = place("links", "tree/sub", "user");
+  const top = makeDir("links", "tree/sub", "user");
   writeFileSync(join(top, "user/file"), "theirs");
   symlinkSync(join(top, "user"), join(top, "tree/sub/link"));
   symlinkSync("tree", join(top, "outer"));
@@ -30,8 +30,8 @@ test("a link is deleted and not followed", async () => {
   expect(readdirSync(top)).toEqual(["user"]);
 });
 
-test.skipIf(lacks("root"))("what is mounted is kept and named, also a bind mount of the same disk, and the rest goes", async () => {
-  const top = place("mounts", "tree/deep/folder", "tree/other", "user/sub");
+test.skipIf(lacks("root"))("mounts are kept and reported, including a bind mount of the same disk, and the rest is deleted", async () => {
+  const top = makeDir("mounts", "tree/deep/folder", "tree/other", "user/sub");
   writeFileSync(join(top, "user/sub/file"), "theirs");
   writeFileSync(join(top, "tree/deep/one"), "");
   bindMount(join(top, "user"), join(top, "tree/deep/folder"));

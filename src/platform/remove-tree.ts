@@ -1,5 +1,4 @@
-// The recursive delete for folders that can hold mounts, or that others write
-// to while they are deleted.
+// A recursive delete for directories that may contain mounts or have concurrent writers.
 import { closeSync, constants, fstatSync, openSync, readFileSync, rmdirSync } from "node:fs";
 import { readdir, rmdir, unlink } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
@@ -7,22 +6,22 @@ import { pathOfOpen, pathOnly } from "./files.ts";
 import { isLinux } from "./system.ts";
 
 /** O_PATH sends no request to the server of a mount, which may never answer. */
-const folderFlags = pathOnly | constants.O_DIRECTORY | constants.O_NOFOLLOW;
-/** Files of a folder that are deleted side by side. */
+const directoryFlags = pathOnly | constants.O_DIRECTORY | constants.O_NOFOLLOW;
+/** The number of files that are deleted concurrently. */
 const BATCH = 64;
 
-interface OpenFolder {
+interface OpenDirectory {
   fd: number;
-  /** Only for messages: who deletes goes by the descriptor, which no rename or link leads astray. */
+  /** Only for messages. Deletion uses the descriptor, which renames and symbolic links cannot redirect. */
   path: string;
-  /** proc(5)'s mnt_id. A device would not do: a bind mount of the same disk has the same one. */
+  /** The mnt_id (proc(5)). A device number would not reveal a bind mount of the same disk. */
   mount: string;
-  /** Stands for it in paths. */
+  /** A path that refers to the descriptor. */
   handle: Buffer;
 }
 
-function open(at: string | Buffer, path: string): OpenFolder {
-  const fd = openSync(at, folderFlags);
+function open(at: string | Buffer, path: string): OpenDirectory {
+  const fd = openSync(at, directoryFlags);
   try {
     // macOS has no bind mounts.
     const mount = isLinux ? /^mnt_id:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))![1]! : String(fstatSync(fd).dev);
@@ -33,81 +32,80 @@ function open(at: string | Buffer, path: string): OpenFolder {
   }
 }
 
-const entry = (folder: OpenFolder, name: Buffer) => Buffer.concat([folder.handle, Buffer.from("/"), name]);
+const entry = (directory: OpenDirectory, name: Buffer) => Buffer.concat([directory.handle, Buffer.from("/"), name]);
 
 const code = (error: unknown) => (error as NodeJS.ErrnoException).code;
 
 /** An Error with the errno's name as `code`. */
-function refusal(path: string, cause: unknown): Error {
-  const why =
+function deleteError(path: string, cause: unknown): Error {
+  const reason =
     code(cause) === "EBUSY"
       ? "it contains a mount point, which is not deleted: unmount it first"
       : (cause as Error).message.replace(/, \w+ '.*$/s, "");
-  return Object.assign(new Error(`can't delete ${path}: ${why}`, { cause }), { code: code(cause) });
+  return Object.assign(new Error(`can't delete ${path}: ${reason}`, { cause }), { code: code(cause) });
 }
 
 class Remover {
-  /** What was kept, and why. */
-  readonly refusals: Error[] = [];
+  /** The errors for entries that were not deleted. */
+  readonly errors: Error[] = [];
 
-  /** Deletes a file or a link; true for a folder, which it leaves. */
-  async #file(folder: OpenFolder, name: Buffer): Promise<boolean> {
+  /** Deletes a file or link. Returns true for a directory, which it leaves. */
+  async #file(directory: OpenDirectory, name: Buffer): Promise<boolean> {
     try {
-      await unlink(entry(folder, name));
+      await unlink(entry(directory, name));
     } catch (error) {
-      // Deno tries to remove folders, too.
+      // Deno's unlink also tries to remove directories.
       if (code(error) === "EISDIR" || code(error) === "ENOTEMPTY") return true;
-      // What macOS says for a directory. For a protected file, opening it as a directory fails next.
+      // macOS returns EPERM for a directory. For a protected file, opening it as a directory fails next.
       if (!isLinux && code(error) === "EPERM") return true;
-      if (code(error) !== "ENOENT") this.refusals.push(refusal(`${folder.path}/${name}`, error));
+      if (code(error) !== "ENOENT") this.errors.push(deleteError(`${directory.path}/${name}`, error));
     }
     return false;
   }
 
-  async entries(folder: OpenFolder, names: readonly Buffer[]): Promise<void> {
-    const folders: Buffer[] = [];
+  async entries(directory: OpenDirectory, names: readonly Buffer[]): Promise<void> {
+    const directories: Buffer[] = [];
     for (let i = 0; i < names.length; i += BATCH) {
       const batch = names.slice(i, i + BATCH);
-      const kept = await Promise.all(batch.map((name) => this.#file(folder, name)));
-      folders.push(...batch.filter((_, n) => kept[n]));
+      const kept = await Promise.all(batch.map((name) => this.#file(directory, name)));
+      directories.push(...batch.filter((_, n) => kept[n]));
     }
-    for (const name of folders) await this.#folder(folder, name);
+    for (const name of directories) await this.#directory(directory, name);
   }
 
-  async #folder(parent: OpenFolder, name: Buffer): Promise<void> {
+  async #directory(parent: OpenDirectory, name: Buffer): Promise<void> {
     const path = `${parent.path}/${name}`;
-    const before = this.refusals.length;
+    const before = this.errors.length;
     try {
-      const folder = open(entry(parent, name), path);
+      const directory = open(entry(parent, name), path);
       try {
-        if (folder.mount !== parent.mount) throw Object.assign(new Error("a mount"), { code: "EBUSY" });
-        // Names are bytes: a container's need not be UTF-8.
-        await this.entries(folder, (await readdir(folder.handle, { encoding: "buffer" })) as unknown as Buffer[]);
+        if (directory.mount !== parent.mount) throw Object.assign(new Error("a mount"), { code: "EBUSY" });
+        // Names are bytes, because a container's file names need not be UTF-8.
+        await this.entries(directory, (await readdir(directory.handle, { encoding: "buffer" })) as unknown as Buffer[]);
       } finally {
-        closeSync(folder.fd);
+        closeSync(directory.fd);
       }
-      if (this.refusals.length === before) await rmdir(entry(parent, name));
+      if (this.errors.length === before) await rmdir(entry(parent, name));
     } catch (error) {
-      if (code(error) !== "ENOENT") this.refusals.push(refusal(path, error));
+      if (code(error) !== "ENOENT") this.errors.push(deleteError(path, error));
     }
   }
 }
 
 /**
- * Deletes a file, a link or a folder with all that is in it; fine if it is gone.
- * Follows no link and enters no mount, whatever others do there meanwhile. What
- * can't be deleted stays, the rest goes, and then the first refusal is thrown.
+ * Deletes a path recursively, if it exists. It never follows a symbolic link or enters a mount, even with concurrent
+ * changes. It deletes all that it can, and then throws the first error.
  */
 export async function removeTree(path: string): Promise<void> {
   const full = resolve(path);
   if (full === "/") throw new Error("can't delete /");
-  let parent: OpenFolder;
+  let parent: OpenDirectory;
   try {
-    // The way to the folder may lead over links, so the parent is opened by its path.
+    // The parent's path may contain symbolic links, which are followed.
     parent = open(`${dirname(full)}/.`, dirname(full) === "/" ? "" : dirname(full));
   } catch (error) {
     if (code(error) === "ENOENT" || code(error) === "ENOTDIR") return;
-    throw refusal(full, error);
+    throw deleteError(full, error);
   }
   const remover = new Remover();
   try {
@@ -115,10 +113,10 @@ export async function removeTree(path: string): Promise<void> {
   } finally {
     closeSync(parent.fd);
   }
-  if (remover.refusals.length > 0) throw remover.refusals[0]!;
+  if (remover.errors.length > 0) throw remover.errors[0]!;
 }
 
-/** Removes a folder. One that somebody else has put something into stays, and so does one that a disk is mounted at. */
+/** Removes a directory, unless it is not empty or is a mount point. */
 export function removeEmpty(path: string): void {
   try {
     rmdirSync(path);

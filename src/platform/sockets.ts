@@ -1,9 +1,8 @@
-// Sockets for single messages: UDP, and TCP without streams around it.
+// Callback-based UDP and TCP sockets, without streams.
 
 import { trusting } from "./crypto/trust.ts";
 import { runtime } from "./runtime/runtime.ts";
 
-/** An address of this machine, or of another one. */
 export interface HostPort {
   host: string;
   port: number;
@@ -11,7 +10,10 @@ export interface HostPort {
 
 export interface UdpSocket {
   readonly port: number;
-  /** False where it takes no more for now: `drain` tells when it does. Throws what came of an earlier datagram, and has not sent this one then. */
+  /**
+   * Returns false if the socket is full: wait for `drain`. It may throw an earlier datagram's ICMP error, and then has
+   * not sent this one.
+   */
   send(data: Uint8Array, port: number, address: string): boolean;
   close(): void;
 }
@@ -19,44 +21,42 @@ export interface UdpSocket {
 export interface UdpHandler {
   data(socket: UdpSocket, data: Buffer, port: number, address: string): void;
   drain?(socket: UdpSocket): void;
-  /** Such as that nobody listens where a datagram went. */
+  /** Reports errors such as ICMP port unreachable. */
   error(error: Error): void;
 }
 
-/** Bun 1.4 hands the error alone, where its types say that the socket comes first. */
+/** Bun 1.4 passes only the error, although its types put the socket first. */
 const errorFirst = (handler: UdpHandler) => ({
   ...handler,
   error: (...args: unknown[]) => handler.error(args.at(-1) as Error),
 });
 
-/** Receives datagrams at an address of this machine; port 0 takes a free one. */
+/** Binds a UDP socket. Port 0 picks a free one. */
 export const bindUdp = ({ host, port }: HostPort, handler: UdpHandler): Promise<UdpSocket> =>
   runtime.udpSocket({ hostname: host, port, socket: errorFirst(handler) });
 
-/** A socket from a fresh port to one other, from which alone it receives. */
+/** Opens a connected UDP socket on an ephemeral port. */
 export async function connectUdp(to: HostPort, handler: UdpHandler): Promise<{ send(data: Uint8Array): boolean; close(): void }> {
-  // Bound to an IPv4 address unless told otherwise, from which no IPv6 one is reached.
+  // Bun binds to IPv4 by default, which cannot reach an IPv6 peer.
   const hostname = to.host.includes(":") ? "::" : "0.0.0.0";
   return await runtime.udpSocket({ hostname, connect: { hostname: to.host, port: to.port }, socket: errorFirst(handler) });
 }
 
 export interface TcpSocket<T> {
-  /** Whatever belongs to the connection. */
+  /** The caller's state for this connection. */
   data: T;
-  /** How many bytes it took; fewer than all, or -1, until `drain`. */
+  /** Returns the number of bytes written. After a short write or -1, wait for `drain`. */
   write(data: Uint8Array): number;
-  /** Reads no more until `resume`. */
   pause(): void;
   resume(): void;
-  /** Ends it after what was written. */
+  /** Closes after flushing. */
   end(): void;
-  /** Ends it at once. */
+  /** Closes immediately. */
   terminate(): void;
-  /** The other end's. */
   readonly remoteAddress: string;
-  /** Lets the process end while it is open. */
+  /** Lets the process exit while the socket is open. */
   unref(): void;
-  /** Calls `timeout` after so many seconds without traffic. */
+  /** Sets the idle timeout, which calls the handler's `timeout`. */
   timeout(seconds: number): void;
 }
 
@@ -69,7 +69,7 @@ export interface TcpHandler<T> {
   error(socket: TcpSocket<T>, error: Error): void;
 }
 
-/** Takes connections until it is closed, which ends them too. Throws an Error with a code, such as EADDRINUSE. */
+/** Listens until close(), which also closes all connections. Throws an Error with a code, such as EADDRINUSE. */
 export function listenTcp<T>({ host, port }: HostPort, handler: TcpHandler<T>): { close(): void } {
   const listener = runtime.listen<T>({ hostname: host, port, socket: handler });
   return { close: () => listener.stop(true) };
@@ -79,16 +79,16 @@ export const connectTcp = <T>({ host, port }: HostPort, handler: TcpHandler<T>):
   runtime.connect<T>({ hostname: host, port, socket: handler });
 
 export interface ClientTls {
-  /** What the certificate has to be for; the host without. */
+  /** The name to verify in the certificate. Default: the host. */
   serverName?: string;
-  /** PEM of the authorities that may have signed it, in place of the system's. */
+  /** The CA bundle in PEM, which replaces the system's. */
   ca?: string;
-  /** PEM, for servers that ask who comes. */
+  /** The client certificate, in PEM. */
   cert?: string;
   key?: string;
 }
 
-/** As connectTcp, and TLS on top. `open` is called when the server has shown its certificate, `error` for one that doesn't hold. */
+/** Like connectTcp, with TLS. `open` is called after a successful handshake, and `error` after a failed one. */
 export const connectTls = <T>({ host, port }: HostPort, tls: ClientTls, { open, ...handler }: TcpHandler<T>): Promise<TcpSocket<T>> =>
   runtime.connect<T>({
     hostname: host,
@@ -97,8 +97,8 @@ export const connectTls = <T>({ host, port }: HostPort, tls: ClientTls, { open, 
     socket: {
       ...handler,
       open() {},
-      handshake(socket, isGood, error) {
-        if (isGood) open(socket);
+      handshake(socket, succeeded, error) {
+        if (succeeded) open(socket);
         else handler.error(socket, error ?? new Error("the TLS handshake failed"));
       },
     },

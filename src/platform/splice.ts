@@ -8,7 +8,7 @@ export function splice(a: Socket, b: Socket): void {
     [b, a],
   ] as const) {
     from.on("error", () => to.destroy());
-    // What is still to be written goes first.
+    // Flush pending writes first.
     from.once("close", () => to.destroySoon());
     from.pipe(to);
   }

@@ -1,7 +1,7 @@
-// The files that threads start from, in every form that this program has.
+// The entry points of worker threads.
 import { isExecutable, sourceFile } from "./program.ts";
 
-/** Below src/. An executable has to be told of them. */
+/** Relative to src/. The build embeds them in the executable. */
 export const threadFiles = [
   "apiserver/worker.ts",
   "calico/bfd/worker.ts",
@@ -10,5 +10,5 @@ export const threadFiles = [
   "kubelet/volumes/ownership-worker.ts",
 ] as const;
 
-/** What a Worker of one of them is made with. */
+/** The path to pass to `new Worker`. */
 export const threadFile = (name: (typeof threadFiles)[number]): string => (isExecutable ? `./${name}` : sourceFile(name));

@@ -2,6 +2,6 @@ import { expect, test } from "bun:test";
 import manifest from "../../package.json";
 import { VERSION } from "./version.ts";
 
-test("a program says the version of its package", () => {
+test("VERSION matches package.json", () => {
   expect(VERSION).toBe(manifest.version);
 });

@@ -1,2 +1,2 @@
-/** The version of kubun, as package.json has it. */
+/** Must match package.json. */
 export const VERSION = "0.2.0";

@@ -16,7 +16,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import { WorkQueue } from "../client/workqueue.ts";
 import type { Component } from "../platform/component.ts";
 import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
-import { limitFolder } from "../platform/linux/project-quota.ts";
+import { limitDirectory } from "../platform/linux/project-quota.ts";
 import { checkResponsive } from "../platform/linux/remote-mounts.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { removeTree } from "../platform/remove-tree.ts";
@@ -158,7 +158,7 @@ export class Provisioner implements Component {
   /** Sets the volume's disk quota. Returns the reason if that is not possible. */
   #setQuota(volume: string, size: string): string | undefined {
     try {
-      return limitFolder(this.#pathOf(volume), projectOf(volume), toBytes(size));
+      return limitDirectory(this.#pathOf(volume), projectOf(volume), toBytes(size));
     } catch (error) {
       this.#log.warn("Failed to set the volume's disk quota", { volume, err: error });
       return error instanceof Error ? error.message : String(error);

@@ -1,5 +1,4 @@
-// An apiserver on a free port with a CA of its own, for tests that reach it as
-// clients do.
+// An API server on a free port with its own CA, for tests that connect as clients.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,8 +9,8 @@ import { explainers } from "../cluster/model/explainers.ts";
 import { serveConsole } from "../console/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
 
-/** What the API answered: its code, its headers, and the parsed JSON. */
-export interface Answered {
+/** A response with its parsed JSON body. */
+export interface ApiResponse {
   code: number;
   headers: Headers;
   // biome-ignore lint/suspicious/noExplicitAny: any answer of the API.
@@ -30,9 +29,9 @@ export interface TestApiServer extends AsyncDisposable {
   kubeconfig: string;
   /** A kubeconfig for a user with a certificate. */
   kubeconfigFor(user: string, ...groups: string[]): Promise<string>;
-  /** Asks as the admin; a body is sent as JSON, whatever type is said to be. */
-  call(method: string, path: string, body?: unknown, type?: string): Promise<Answered>;
-  /** Runs kubectl; throws with what it said where it fails, unless `fails` is set. */
+  /** Sends a request as the admin. The body is encoded as JSON, whatever the content type. */
+  call(method: string, path: string, body?: unknown, type?: string): Promise<ApiResponse>;
+  /** Runs kubectl. Throws with its output if it fails, or if it succeeds although `fails` is set. */
   kubectl(args: string[], options?: { stdin?: string; fails?: boolean; kubeconfig?: string }): Promise<string>;
 }
 

@@ -1,5 +1,5 @@
-// Autoscalers that go by an adapter's metrics, as Prometheus' gives them: a server behind
-// the apiserver, which is asked with the rights of the controller's own account.
+// HorizontalPodAutoscalers with custom and external metrics. The adapter is an aggregated API server, which the
+// controller queries as its own service account.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as autoscaling from "../api/gen/autoscaling/v2.ts";
 import type { Incoming } from "../apiserver/http/incoming.ts";
@@ -16,7 +16,7 @@ let server: TestApiServer;
 let adapter: Listener;
 let admin: ApiTransport;
 let manager: ControllerManager;
-const asked: string[] = [];
+const requests: string[] = [];
 
 const LONG_AGO = "2026-01-01T00:00:00Z";
 const value = (name: string, amount: string) => ({
@@ -29,17 +29,17 @@ const value = (name: string, amount: string) => ({
 const CUSTOM = "/apis/custom.metrics.k8s.io/v1beta1/namespaces/default";
 const EXTERNAL = "/apis/external.metrics.k8s.io/v1beta1/namespaces/default";
 
-/** By path without its question. */
-const answers: Record<string, unknown[]> = {
+/** By path, without the query. */
+const responses: Record<string, unknown[]> = {
   [`${CUSTOM}/pods/*/requests`]: [value("web-0", "15"), value("web-1", "25")],
   [`${CUSTOM}/services/front/requests`]: [value("front", "60")],
   [`${EXTERNAL}/queue`]: [{ value: "7" }, { value: "2" }],
 };
 
-const answer = async ({ target }: Incoming): Promise<Response> => {
+const handle = async ({ target }: Incoming): Promise<Response> => {
   const [path = ""] = decodeURIComponent(target).split("?");
-  const items = answers[path];
-  if (items) asked.push(decodeURIComponent(target));
+  const items = responses[path];
+  if (items) requests.push(decodeURIComponent(target));
   return items ? json(200, { kind: "MetricValueList", metadata: {}, items }) : json(200, { kind: "APIResourceList", resources: [] });
 };
 
@@ -65,7 +65,7 @@ beforeAll(async () => {
     host: "127.0.0.1",
     port: 0,
     tls,
-    handler: answer,
+    handler: handle,
     upgrade: (_, socket) => void socket.end(),
     requestTimeout: 10_000,
     maxStreams: 0,
@@ -96,13 +96,13 @@ afterAll(async () => {
   await adapter?.close();
 });
 
-/** What the autoscaler of a Deployment with two pods says of one metric. */
+/** Returns the autoscaler's status for one metric of a Deployment with two pods. */
 async function scaled(name: string, metric: autoscaling.MetricSpec): Promise<autoscaling.HorizontalPodAutoscalerStatus> {
   const labels = { app: name };
   const template = { metadata: { labels }, spec: { containers: [{ name: "c", image: "i" }] } };
-  const mine = resource(admin, deployments, "default");
-  const made = await mine.create({ metadata: { name }, spec: { replicas: 2, selector: { matchLabels: labels }, template } });
-  await mine.updateStatus({ ...made, status: { replicas: 2 } });
+  const deploymentClient = resource(admin, deployments, "default");
+  const created = await deploymentClient.create({ metadata: { name }, spec: { replicas: 2, selector: { matchLabels: labels }, template } });
+  await deploymentClient.updateStatus({ ...created, status: { replicas: 2 } });
   for (const pod of [`${name}-0`, `${name}-1`]) {
     const created = await resource(admin, pods, "default").create({ metadata: { name: pod, labels }, spec: template.spec });
     const conditions = [{ type: "Ready" as const, status: "True" as const, lastTransitionTime: LONG_AGO }];
@@ -117,22 +117,22 @@ async function scaled(name: string, metric: autoscaling.MetricSpec): Promise<aut
   });
 }
 
-test("by a metric of the pods themselves, from an adapter that has the older version alone", async () => {
+test("scales on a Pods metric, from an adapter that serves only v1beta1", async () => {
   const target = { type: "AverageValue" as const, averageValue: "10" };
   const metric = { name: "requests", selector: { matchLabels: { path: "x" } } };
   const status = await scaled("web", { type: "Pods", pods: { metric, target } });
   expect([status.desiredReplicas, status.currentMetrics?.[0]?.pods?.current.averageValue]).toEqual([4, "20"]);
-  expect(asked).toContain(`${CUSTOM}/pods/*/requests?labelSelector=app=web&metricLabelSelector=path=x`);
+  expect(requests).toContain(`${CUSTOM}/pods/*/requests?labelSelector=app=web&metricLabelSelector=path=x`);
 });
 
-test("by a metric of another object", async () => {
+test("scales on an Object metric", async () => {
   const describedObject = { apiVersion: "v1", kind: "Service", name: "front" };
   const target = { type: "Value" as const, value: "30" };
   const status = await scaled("api", { type: "Object", object: { describedObject, metric: { name: "requests" }, target } });
   expect([status.desiredReplicas, status.currentMetrics?.[0]?.object?.current.value]).toEqual([4, "60"]);
 });
 
-test("by a metric of something outside of the cluster", async () => {
+test("scales on an External metric", async () => {
   const target = { type: "AverageValue" as const, averageValue: "3" };
   const status = await scaled("work", { type: "External", external: { metric: { name: "queue" }, target } });
   expect([status.desiredReplicas, status.currentMetrics?.[0]?.external?.current.averageValue]).toEqual([3, "4500m"]);

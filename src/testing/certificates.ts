@@ -1,8 +1,8 @@
-// An authority and certificates for tests of TLS, made in memory, good for an hour.
+// An in-memory CA and certificates for TLS tests, valid for an hour.
 import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
 
 export interface TestPki {
-  /** PEM of the authority. */
+  /** The CA certificate, in PEM. */
   ca: string;
   /** A certificate for localhost and 127.0.0.1 that both servers and clients may use. */
   issue(commonName: string, organization?: string): KeyPair;
@@ -27,7 +27,7 @@ export function testPki(): TestPki {
   };
 }
 
-/** A request for a certificate as a CertificateSigningRequest has it; `subject` is "CN=me, O=people". */
+/** Returns a CertificateSigningRequest's spec.request for a subject such as "CN=me, O=people". */
 export async function certificateRequest(subject: string): Promise<string> {
   await import("reflect-metadata");
   const { Pkcs10CertificateRequestGenerator } = await import("@peculiar/x509");

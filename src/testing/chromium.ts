@@ -6,61 +6,60 @@ import { join } from "node:path";
 export interface BrowserPage extends AsyncDisposable {
   /** Sends a command of the protocol, such as "Page.captureScreenshot". */
   send(method: string, params?: object): Promise<Record<string, unknown>>;
-  /** What an expression is in the page; a promise's value. Throws what it throws. */
+  /** Evaluates an expression in the page and awaits its value. Exceptions are rethrown. */
   evaluate<T>(expression: string): Promise<T>;
   /** Waits until an expression is true in the page; throws with the page's text after `ms`. */
   until(expression: string, ms?: number): Promise<void>;
-  /** Waits until the page has a text that can be read. */
+  /** Waits until the page shows a text. */
   shows(text: string, ms?: number): Promise<void>;
-  /** Writes a text where the focus is. */
+  /** Types into the focused element. */
   type(text: string): Promise<void>;
-  /** Presses a key, such as "Enter" or "x"; 2 of `modifiers` is Ctrl. */
+  /** Presses a key, such as "Enter" or "x". In `modifiers`, 2 is Ctrl. */
   press(key: string, modifiers?: number): Promise<void>;
 }
 
-/** A client certificate that the browser has, as files of PEM. */
+/** The PEM files of a client certificate. */
 export interface Certificate {
   cert: string;
   key: string;
 }
 
-/** Milliseconds between two looks at the page. */
-const LOOK = 20;
+/** Milliseconds. */
+const POLL_INTERVAL = 20;
 
-async function waitFor<T>(what: () => T | undefined | Promise<T | undefined>, ms: number, failure: () => unknown): Promise<T> {
-  for (const deadline = Date.now() + ms; ; await Bun.sleep(LOOK)) {
-    const found = await what();
+async function waitFor<T>(condition: () => T | undefined | Promise<T | undefined>, ms: number, failure: () => unknown): Promise<T> {
+  for (const deadline = Date.now() + ms; ; await Bun.sleep(POLL_INTERVAL)) {
+    const found = await condition();
     if (found) return found;
     if (Date.now() > deadline) throw new Error(`waited for ${ms} ms: ${await failure()}`);
   }
 }
 
-/** Codes of keys that stand for no character. */
+/** The codes of non-character keys. */
 const keyCodes: Readonly<Record<string, number>> = { Enter: 13, Backspace: 8, Escape: 27, End: 35, ArrowDown: 40 };
 
-function must(command: string[]): void {
+function mustRun(command: string[]): void {
   const { exitCode, stderr } = Bun.spawnSync(command, { stdout: "ignore", stderr: "pipe" });
   if (exitCode !== 0) throw new Error(`${command.join(" ")}: exit code ${exitCode}\n${stderr}`);
 }
 
 /**
- * Gives the browser whose home is `dir` a certificate that it shows to every server which asks for one.
- * Returns the command in front of it: only a policy of the whole machine spares people the question,
- * so the browser sees an /etc/chromium of its own.
+ * Installs a client certificate in the home directory `dir`, and returns a command prefix for the browser. Only a
+ * machine-wide policy suppresses the certificate prompt, so the prefix mounts a private /etc/chromium.
  */
 function withCertificate(dir: string, { cert, key }: Certificate): string[] {
   const [store, file, policies] = [join(dir, ".pki/nssdb"), join(dir, "client.p12"), join(dir, "etc/policies/managed")];
   mkdirSync(store, { recursive: true });
   mkdirSync(policies, { recursive: true });
-  must(["certutil", "-N", "-d", `sql:${store}`, "--empty-password"]);
-  must(["openssl", "pkcs12", "-export", "-in", cert, "-inkey", key, "-out", file, "-passout", "pass:", "-name", "client"]);
-  must(["pk12util", "-i", file, "-d", `sql:${store}`, "-W", ""]);
+  mustRun(["certutil", "-N", "-d", `sql:${store}`, "--empty-password"]);
+  mustRun(["openssl", "pkcs12", "-export", "-in", cert, "-inkey", key, "-out", file, "-passout", "pass:", "-name", "client"]);
+  mustRun(["pk12util", "-i", file, "-d", `sql:${store}`, "-W", ""]);
   const rule = JSON.stringify({ pattern: "*", filter: {} });
   writeFileSync(join(policies, "certificate.json"), JSON.stringify({ AutoSelectCertificateForUrls: [rule] }));
   return ["unshare", "--mount", "sh", "-ec", `mount --bind "$0" /etc/chromium; exec "$@"`, join(dir, "etc")];
 }
 
-/** Opens a URL in a browser of its own, which ends with the page. A client certificate takes root. */
+/** Opens a URL in a new browser, which exits when the page is disposed. A client certificate requires root. */
 export async function openPage(url: string, flags: readonly string[] = [], certificate?: Certificate): Promise<BrowserPage> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-chromium-"));
   const quiet = ["--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-gpu"];
@@ -75,7 +74,7 @@ export async function openPage(url: string, flags: readonly string[] = [], certi
     ],
     { stdout: "ignore", stderr: "ignore", env: { ...process.env, HOME: dir, TMPDIR: dir } },
   );
-  // A test that ends without its end must not leave a browser behind.
+  // Also kill the browser if the test exits without disposing the page.
   const kill = () => browser.kill("SIGKILL");
   process.once("exit", kill);
   const end = async () => {
@@ -103,7 +102,7 @@ export async function openPage(url: string, flags: readonly string[] = [], certi
   }
 }
 
-interface Answer {
+interface CdpResponse {
   id?: number;
   error?: { message: string };
   result?: Record<string, unknown>;
@@ -113,7 +112,7 @@ async function connectTo(address: string, end: () => Promise<void>): Promise<Bro
   const socket = new WebSocket(address);
   const calls = new Map<number, { resolve(result: Record<string, unknown>): void; reject(error: Error): void }>();
   socket.onmessage = ({ data }) => {
-    const { id, error, result = {} } = JSON.parse(String(data)) as Answer;
+    const { id, error, result = {} } = JSON.parse(String(data)) as CdpResponse;
     const call = id === undefined ? undefined : calls.get(id);
     calls.delete(id!);
     if (error) call?.reject(new Error(error.message));
@@ -142,7 +141,7 @@ async function connectTo(address: string, end: () => Promise<void>): Promise<Bro
   };
   const until = async (expression: string, ms = 20_000): Promise<void> => {
     const text = () => evaluate<string>("document.body?.innerText ?? ''");
-    // While a page loads there is nothing to ask.
+    // Evaluation fails while a page is loading.
     const holds = () => evaluate<boolean>(`Boolean(${expression})`).catch(() => false);
     await waitFor(holds, ms, async () => `not ${expression}; the page says: ${await text()}`);
   };
@@ -155,7 +154,7 @@ async function connectTo(address: string, end: () => Promise<void>): Promise<Bro
       await send("Input.insertText", { text });
     },
     async press(key, modifiers = 0) {
-      // As people do, once what was typed is there to be seen.
+      // Like a user, wait until the typed text has been rendered.
       await evaluate("new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))");
       const text = key === "Enter" ? "\r" : key.length === 1 ? key : undefined;
       await send("Input.dispatchKeyEvent", { type: "keyDown", key, modifiers, text, windowsVirtualKeyCode: keyCodes[key] });

@@ -1,6 +1,5 @@
-// The controllers against kubun's own apiserver and the real kubectl, over both
-// transports. The test plays the kubelet: it says which pods run, and lets go
-// those that are deleted.
+// The controllers against kubun's API server and the real kubectl, over both transports. A fake kubelet marks pods as
+// running and finalizes their deletion.
 import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -53,7 +52,7 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
   const http = new HttpTransport(config, { userAgent: "kube-controller-manager/v1.35.0" });
   const accounts = new AccountTransports(config, http);
   const direct = api.transport({ name: "admin", groups: ["system:masters", "system:authenticated"] });
-  // Each with the rights that upstream gives the controller of that name, and no more.
+  // Each controller has only its upstream RBAC permissions.
   const as = (name: string) => api.transport({ name, groups: ["system:authenticated"] });
   const manager = new ControllerManager({
     ...(over === "http"
@@ -99,7 +98,7 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
   };
 }
 
-/** One node, ready; every pod is put on it and runs, unless its image is "broken"; deleted pods go at once. */
+/** Simulates one ready node. Every pod is bound to it and runs, unless its image is "broken". Deleted pods are removed immediately. */
 async function fakeKubelet(transport: ApiTransport): Promise<{ stop(): Promise<void> }> {
   const now = () => `${new Date().toISOString().slice(0, 19)}Z`;
   await resource(transport, nodes).create({ apiVersion: "v1", kind: "Node", metadata: { name: "node-1" }, spec: {} });
@@ -114,14 +113,14 @@ async function fakeKubelet(transport: ApiTransport): Promise<{ stop(): Promise<v
   await transport
     .update({ ...nodes, name: "node-1", subresource: "status" }, { ...node, status: { conditions: [ready] } })
     .catch(async () => {
-      // The controllers have changed it in the meantime.
+      // The controllers have updated the node in the meantime.
       const latest = await resource(transport, nodes).get("node-1");
       await resource(transport, nodes).updateStatus({ ...latest, status: { conditions: [ready] } });
     });
   const factory = new InformerFactory(transport);
   const ips = new Map<string, string>();
   let next = 1;
-  const tend = async (pod: coreV1.Pod): Promise<void> => {
+  const syncPod = async (pod: coreV1.Pod): Promise<void> => {
     const at = { ...pods, namespace: pod.metadata.namespace, name: pod.metadata.name! };
     try {
       if (pod.metadata.deletionTimestamp) {
@@ -157,7 +156,7 @@ async function fakeKubelet(transport: ApiTransport): Promise<{ stop(): Promise<v
   };
   const pending = new Set<Promise<void>>();
   const later = (pod: coreV1.Pod) => {
-    const p = tend(pod).finally(() => pending.delete(p));
+    const p = syncPod(pod).finally(() => pending.delete(p));
     pending.add(p);
   };
   factory.for(pods).on({ add: later, update: (_, pod) => later(pod) });
@@ -182,16 +181,16 @@ const absent = async (get: Promise<unknown>): Promise<boolean> => {
 
 for (const over of ["direct", "http"] as const) {
   describe(`over ${over}`, () => {
-    let made: Promise<TestCluster> | undefined;
+    let created: Promise<TestCluster> | undefined;
     const shared = () => {
-      made ??= cluster(over);
-      return made;
+      created ??= cluster(over);
+      return created;
     };
     afterAll(async () => {
-      await (await made)?.stop();
+      await (await created)?.stop();
     });
 
-    test("a Deployment's pods are there once it was created, and gone with it", async () => {
+    test("a Deployment's pods are created and deleted with it", async () => {
       const { admin } = await shared();
       const web: appsV1.Deployment = {
         apiVersion: "apps/v1",
@@ -216,7 +215,7 @@ for (const over of ["direct", "http"] as const) {
       expect((await resource(admin, replicaSets, "default").list({ labelSelector: "app=quick" })).items).toEqual([]);
     });
 
-    test("a node that becomes ready loses its taints and gets its range of pod addresses", async () => {
+    test("a node that becomes ready loses its taints and gets a pod CIDR", async () => {
       const { admin } = await shared();
       const node = await until("a range", async () => {
         const n = await resource(admin, nodes).get("node-1");
@@ -266,7 +265,7 @@ for (const over of ["direct", "http"] as const) {
       await until("no endpoints", () => absent(resource(admin, endpoints, "default").get("back")));
     });
 
-    test("a namespace has its account and authority, and goes with all that is in it", async () => {
+    test("a namespace gets its service account and root CA, and is deleted with its contents", async () => {
       const { admin } = await shared();
       await resource(admin, namespaces).create({ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" }, spec: {} });
       await until(
@@ -330,7 +329,7 @@ for (const over of ["direct", "http"] as const) {
       expect(await kubectl("rollout", "undo", "deployment/web")).toContain("rolled back");
       await kubectl("rollout", "status", "deployment/web", "--timeout=30s");
       const images = "-o=jsonpath={.items[*].spec.containers[0].image}";
-      // Pods that a rollout has deleted may be there for a moment longer than it takes.
+      // Deleted pods may briefly outlast the rollout.
       const run = (expected: string) =>
         until(expected, async () => {
           return (await kubectl("get", "pods", "-l", "app=web", "--field-selector=status.phase=Running", images)) === expected;

@@ -1,6 +1,5 @@
-// Credentials that a cluster hands out: tokens in Secrets, and certificates that
-// CertificateSigningRequests ask for. Controllers, with the rights that they have
-// in a cluster, against the apiserver, which then takes what they made.
+// Service account token Secrets and CertificateSigningRequests. The controllers issue the credentials with their real
+// RBAC permissions, and the API server must accept them.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import type * as certificates from "../api/gen/certificates/v1.ts";
@@ -12,7 +11,7 @@ import { ControllerManager } from "../controllers/mod.ts";
 import { newKeys, privatePem } from "../platform/crypto/certificate.ts";
 import { signerOf } from "../platform/crypto/x509/algorithms.ts";
 import { signedPem, spkiOf } from "../platform/crypto/x509/certificate.ts";
-import { der, oid, partsOf, sequence, Tag } from "../platform/crypto/x509/der.ts";
+import { constructedTag, der, oid, sequence, Tag } from "../platform/crypto/x509/der.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
 import { certificateRequest } from "./certificates.ts";
 import { lacks } from "./needs.ts";
@@ -51,7 +50,7 @@ const gone = (of: Resource<core.Secret>, name: string) =>
     (error: unknown) => isNotFound(error),
   );
 
-/** Whom a bearer token stands for, or the code of the refusal. */
+/** Returns a bearer token's user, or the error's status code. */
 async function whoIs(token: string): Promise<string | number> {
   const response = await fetch(`${s.server}/apis/authentication.k8s.io/v1/selfsubjectreviews`, {
     method: "POST",
@@ -76,7 +75,7 @@ async function tokenOf(account: string, name: string): Promise<string> {
   return text(data?.token);
 }
 
-test("a Secret for a service account gets a token that the API takes, and that ends with the Secret", async () => {
+test("a service account token Secret gets a token that is valid until the Secret is deleted", async () => {
   const token = await tokenOf("robot", "robot-token");
   expect(await whoIs(token)).toBe("system:serviceaccount:default:robot");
   expect(await until("the day of use", async () => (await tokens.get("robot-token")).metadata.labels?.[LAST_USED])).toMatch(
@@ -90,7 +89,7 @@ test("a Secret for a service account gets a token that the API takes, and that e
   expect(await whoIs(token)).toBe(401);
 });
 
-test("an account takes its tokens with it, and one that never was gets none", async () => {
+test("deleting a service account deletes its tokens, and a missing one gets none", async () => {
   const token = await tokenOf("brief", "brief-token");
   await accounts.delete("brief");
   await until("the end of the Secret", () => gone(tokens, "brief-token"));
@@ -101,17 +100,17 @@ test("an account takes its tokens with it, and one that never was gets none", as
 
 const conditionsOf = async (name: string) => (await requests.get(name)).status?.conditions?.map((c) => `${c.type} ${c.reason}`) ?? [];
 
-async function ask(name: string, subject: string, spec: Partial<certificates.CertificateSigningRequestSpec>, as = "admin") {
+async function createCsr(name: string, subject: string, spec: Partial<certificates.CertificateSigningRequestSpec>, as = "admin") {
   const groups = as === "admin" ? ["system:masters"] : ["system:authenticated"];
-  const mine = resource(s.api.transport({ name: as, groups }), certificateSigningRequests);
+  const csrs = resource(s.api.transport({ name: as, groups }), certificateSigningRequests);
   const request = await certificateRequest(subject);
-  const asked: certificates.CertificateSigningRequestSpec = {
+  const csrSpec: certificates.CertificateSigningRequestSpec = {
     signerName: "kubernetes.io/kube-apiserver-client",
     usages: ["client auth"],
     ...spec,
     request,
   };
-  await mine.create({ metadata: { name }, spec: asked });
+  await csrs.create({ metadata: { name }, spec: csrSpec });
 }
 
 async function approve(name: string): Promise<void> {
@@ -125,8 +124,8 @@ const issued = (name: string) =>
     return certificate ? new X509Certificate(text(certificate)) : undefined;
   });
 
-test("an approved request gets a certificate of the cluster's authority, for as long as it asks", async () => {
-  await ask("joe", "CN=joe, O=people", { expirationSeconds: 3600 });
+test("an approved CSR gets a certificate from the cluster CA, with the requested lifetime", async () => {
+  await createCsr("joe", "CN=joe, O=people", { expirationSeconds: 3600 });
   expect((await requests.get("joe")).status?.certificate).toBeUndefined();
   await approve("joe");
   const certificate = await issued("joe");
@@ -138,14 +137,14 @@ test("an approved request gets a certificate of the cluster's authority, for as 
 });
 
 test("a signer says why it refuses a request", async () => {
-  await ask("server", "CN=joe", { usages: ["server auth"] });
+  await createCsr("server", "CN=joe", { usages: ["server auth"] });
   await approve("server");
   await until("the refusal", async () => (await conditionsOf("server")).length === 2);
   expect(await conditionsOf("server")).toEqual(["Approved Test", "Failed SignerValidationFailure"]);
   expect((await requests.get("server")).status?.conditions?.[1]?.message).toBe("invalid usage for client certificate: server auth");
 });
 
-test.skipIf(lacks("kubectl"))("a new kubelet's request is approved where its user has the right to it, and no other", async () => {
+test.skipIf(lacks("kubectl"))("a new kubelet's CSR is approved only if its user has the RBAC permission", async () => {
   const signerName = "kubernetes.io/kube-apiserver-client-kubelet";
   const kubelet: Partial<certificates.CertificateSigningRequestSpec> = { signerName, usages: ["digital signature", "client auth"] };
   const bind = (name: string, user: string, role: string) =>
@@ -153,8 +152,8 @@ test.skipIf(lacks("kubectl"))("a new kubelet's request is approved where its use
   await bind("asks-1", "joiner", "system:node-bootstrapper");
   await bind("asks-2", "stranger", "system:node-bootstrapper");
   await bind("joins", "joiner", "system:certificates.k8s.io:certificatesigningrequests:nodeclient");
-  await ask("stranger", "CN=system:node:two, O=system:nodes", kubelet, "stranger");
-  await ask("joiner", "CN=system:node:one, O=system:nodes", kubelet, "joiner");
+  await createCsr("stranger", "CN=system:node:two, O=system:nodes", kubelet, "stranger");
+  await createCsr("joiner", "CN=system:node:one, O=system:nodes", kubelet, "joiner");
   expect((await issued("joiner")).subject).toContain("CN=system:node:one");
   expect(await conditionsOf("joiner")).toEqual(["Approved AutoApproved"]);
   expect(await conditionsOf("stranger")).toEqual([]);
@@ -164,7 +163,7 @@ test("the user that was approved is the user that is authenticated, however many
   const { publicKey, privateKey } = newKeys();
   const rdn = (type: string, value: string) => der(Tag.set, sequence(oid(type), der(Tag.utf8, Buffer.from(value))));
   const subject = sequence(rdn("2.5.4.10", "system:nodes"), rdn("2.5.4.3", "alice"), rdn("2.5.4.3", "system:node:three"));
-  const info = sequence(der(Tag.integer, Uint8Array.of(0)), subject, spkiOf(publicKey), der(partsOf(0)));
+  const info = sequence(der(Tag.integer, Uint8Array.of(0)), subject, spkiOf(publicKey), der(constructedTag(0)));
   const request = Buffer.from(signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey))).toString("base64");
   const signerName = "kubernetes.io/kube-apiserver-client-kubelet";
   await requests.create({ metadata: { name: "two-names" }, spec: { signerName, usages: ["digital signature", "client auth"], request } });

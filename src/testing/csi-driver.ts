@@ -1,15 +1,14 @@
-// A storage driver for tests: its volumes are folders, which it mounts by binding
-// them. It notes what it is asked, and keeps to the Container Storage Interface
-// where that is strict: calls may come again, and in no other order.
+// A CSI driver for tests, whose volumes are bind-mounted directories. It records its calls, is idempotent, and rejects
+// calls in the wrong order.
 import { existsSync, mkdirSync, rmdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bindMount, detachMount } from "../platform/linux/mount.ts";
 import {
   Controller,
-  ControllerServiceCapability_RPC_Type as ControllerCan,
+  ControllerServiceCapability_RPC_Type as ControllerCapability,
   Identity,
   Node,
-  NodeServiceCapability_RPC_Type as NodeCan,
+  NodeServiceCapability_RPC_Type as NodeCapability,
   PluginCapability_Service_Type as ServiceType,
 } from "../rpc/gen/csi/v1_pb.ts";
 import { Registration } from "../rpc/gen/kubelet/registration_pb.ts";
@@ -30,17 +29,17 @@ const notFound = (id: string) => new RpcError(Code.NotFound, `no volume ${id}`);
 export class TestCsiDriver implements AsyncDisposable {
   readonly name: string;
   readonly socket: string;
-  /** "NodeStageVolume v1", in their order. */
+  /** The calls so far, such as "NodeStageVolume v1". */
   readonly calls: string[] = [];
-  /** The context and secrets of the last publishing, by the volume. */
-  readonly told = new Map<
+  /** The arguments of the last NodePublishVolume, by volume ID. */
+  readonly lastPublish = new Map<
     string,
     { context: Record<string, string>; secrets: Record<string, string>; publishContext: Record<string, string> }
   >();
-  mostVolumes = 5n;
+  maxVolumes = 5n;
   /** If set, creating and publishing a volume need it as the secret "password". */
   password: string | undefined;
-  /** What its next calls of a method fail with. */
+  /** The error for the next call, by method. */
   readonly failures = new Map<string, string | RpcError>();
   readonly volumes = new Map<string, Volume>();
   readonly #dir: string;
@@ -62,7 +61,7 @@ export class TestCsiDriver implements AsyncDisposable {
     return driver;
   }
 
-  /** Makes itself known to a kubelet; resolves with what that says. */
+  /** Registers with a kubelet. Resolves with the kubelet's error, or "". */
   async register(registry: string, endpoint = this.socket): Promise<string> {
     const { promise, resolve } = Promise.withResolvers<string>();
     const registration = service(Registration, {
@@ -77,14 +76,14 @@ export class TestCsiDriver implements AsyncDisposable {
     return promise;
   }
 
-  folder(id: string): string {
+  directory(id: string): string {
     return join(this.#dir, "volumes", id);
   }
 
   make(id: string, size = 0n): Volume {
     const volume = { id, size, nodes: new Set<string>(), staged: new Set<string>(), published: new Set<string>() };
     this.volumes.set(id, volume);
-    mkdirSync(this.folder(id), { recursive: true });
+    mkdirSync(this.directory(id), { recursive: true });
     return volume;
   }
 
@@ -94,7 +93,7 @@ export class TestCsiDriver implements AsyncDisposable {
     return volume;
   }
 
-  #note(call: string, id: string): void {
+  #record(call: string, id: string): void {
     this.calls.push(`${call} ${id}`);
     const failure = this.failures.get(call);
     this.failures.delete(call);
@@ -112,7 +111,7 @@ export class TestCsiDriver implements AsyncDisposable {
 
   #remove(volume: Volume): void {
     this.volumes.delete(volume.id);
-    rmSync(this.folder(volume.id), { recursive: true });
+    rmSync(this.directory(volume.id), { recursive: true });
   }
 
   #services() {
@@ -126,37 +125,41 @@ export class TestCsiDriver implements AsyncDisposable {
     });
     const controller = service(Controller, {
       controllerGetCapabilities: () => ({
-        capabilities: [ControllerCan.CREATE_DELETE_VOLUME, ControllerCan.PUBLISH_UNPUBLISH_VOLUME, ControllerCan.EXPAND_VOLUME].map(rpc),
+        capabilities: [
+          ControllerCapability.CREATE_DELETE_VOLUME,
+          ControllerCapability.PUBLISH_UNPUBLISH_VOLUME,
+          ControllerCapability.EXPAND_VOLUME,
+        ].map(rpc),
       }),
       createVolume: ({ name, capacityRange, parameters, secrets }) => {
         this.#authenticate(secrets);
-        this.#note("CreateVolume", name);
+        this.#record("CreateVolume", name);
         const size = capacityRange?.requiredBytes ?? 0n;
         if (!this.volumes.has(name)) this.make(name, size);
         return { volume: { volumeId: name, capacityBytes: size, volumeContext: parameters } };
       },
       deleteVolume: ({ volumeId }) => {
-        this.#note("DeleteVolume", volumeId);
+        this.#record("DeleteVolume", volumeId);
         const volume = this.volumes.get(volumeId);
         if (volume && volume.nodes.size > 0) throw new RpcError(Code.FailedPrecondition, `${volumeId} is attached`);
         if (volume) this.#remove(volume);
         return {};
       },
       controllerPublishVolume: ({ volumeId, nodeId }) => {
-        this.#note("ControllerPublishVolume", volumeId);
+        this.#record("ControllerPublishVolume", volumeId);
         if (nodeId !== this.#node) throw new RpcError(Code.NotFound, `no node ${nodeId}`);
         this.#find(volumeId).nodes.add(nodeId);
         return { publishContext: { device: `/dev/${volumeId}` } };
       },
       controllerUnpublishVolume: ({ volumeId, nodeId }) => {
-        this.#note("ControllerUnpublishVolume", volumeId);
+        this.#record("ControllerUnpublishVolume", volumeId);
         const volume = this.volumes.get(volumeId);
         if (volume && volume.staged.size > 0) throw new RpcError(Code.FailedPrecondition, `${volumeId} is in use`);
         volume?.nodes.delete(nodeId);
         return {};
       },
       controllerExpandVolume: ({ volumeId, capacityRange }) => {
-        this.#note("ControllerExpandVolume", volumeId);
+        this.#record("ControllerExpandVolume", volumeId);
         this.#find(volumeId).size = capacityRange!.requiredBytes;
         return { capacityBytes: capacityRange!.requiredBytes, nodeExpansionRequired: true };
       },
@@ -164,21 +167,21 @@ export class TestCsiDriver implements AsyncDisposable {
     const node = service(Node, {
       nodeGetInfo: () => ({
         nodeId: this.#node,
-        maxVolumesPerNode: this.mostVolumes,
+        maxVolumesPerNode: this.maxVolumes,
         accessibleTopology: { segments: { [`topology.${this.name}/node`]: "a" } },
       }),
       nodeGetCapabilities: () => ({
-        capabilities: [NodeCan.STAGE_UNSTAGE_VOLUME, NodeCan.EXPAND_VOLUME, NodeCan.GET_VOLUME_STATS].map(rpc),
+        capabilities: [NodeCapability.STAGE_UNSTAGE_VOLUME, NodeCapability.EXPAND_VOLUME, NodeCapability.GET_VOLUME_STATS].map(rpc),
       }),
       nodeStageVolume: ({ volumeId, stagingTargetPath }) => {
-        this.#note("NodeStageVolume", volumeId);
+        this.#record("NodeStageVolume", volumeId);
         const volume = this.#find(volumeId);
-        if (!volume.staged.has(stagingTargetPath)) this.#bind(this.folder(volumeId), stagingTargetPath);
+        if (!volume.staged.has(stagingTargetPath)) this.#bind(this.directory(volumeId), stagingTargetPath);
         volume.staged.add(stagingTargetPath);
         return {};
       },
       nodeUnstageVolume: ({ volumeId, stagingTargetPath }) => {
-        this.#note("NodeUnstageVolume", volumeId);
+        this.#record("NodeUnstageVolume", volumeId);
         const volume = this.#find(volumeId);
         if (volume.published.size > 0) throw new RpcError(Code.FailedPrecondition, `${volumeId} is published`);
         detachMount(stagingTargetPath);
@@ -187,18 +190,18 @@ export class TestCsiDriver implements AsyncDisposable {
       },
       nodePublishVolume: ({ volumeId, stagingTargetPath, targetPath, readonly, volumeContext: context, secrets, publishContext }) => {
         this.#authenticate(secrets);
-        this.#note("NodePublishVolume", volumeId);
+        this.#record("NodePublishVolume", volumeId);
         const isInline = context["csi.storage.k8s.io/ephemeral"] === "true";
         const volume = this.volumes.get(volumeId) ?? (isInline ? this.make(volumeId) : this.#find(volumeId));
-        if (isInline) writeFileSync(join(this.folder(volumeId), "who"), context["csi.storage.k8s.io/pod.name"]!);
+        if (isInline) writeFileSync(join(this.directory(volumeId), "who"), context["csi.storage.k8s.io/pod.name"]!);
         else if (!volume.staged.has(stagingTargetPath)) throw new RpcError(Code.FailedPrecondition, `${volumeId} is not staged`);
-        if (!volume.published.has(targetPath)) this.#bind(isInline ? this.folder(volumeId) : stagingTargetPath, targetPath, readonly);
+        if (!volume.published.has(targetPath)) this.#bind(isInline ? this.directory(volumeId) : stagingTargetPath, targetPath, readonly);
         volume.published.add(targetPath);
-        this.told.set(volumeId, { context, secrets, publishContext });
+        this.lastPublish.set(volumeId, { context, secrets, publishContext });
         return {};
       },
       nodeUnpublishVolume: ({ volumeId, targetPath }) => {
-        this.#note("NodeUnpublishVolume", volumeId);
+        this.#record("NodeUnpublishVolume", volumeId);
         detachMount(targetPath);
         if (existsSync(targetPath)) rmdirSync(targetPath);
         const volume = this.volumes.get(volumeId);
@@ -217,7 +220,7 @@ export class TestCsiDriver implements AsyncDisposable {
         };
       },
       nodeExpandVolume: ({ volumeId, capacityRange }) => {
-        this.#note("NodeExpandVolume", volumeId);
+        this.#record("NodeExpandVolume", volumeId);
         return { capacityBytes: capacityRange!.requiredBytes };
       },
     });

@@ -1,6 +1,6 @@
-// What is left of good bytes after somebody or something has harmed them.
+// Corrupts valid input for fuzz tests.
 
-/** Changes some bytes, cuts, or puts a part in twice. */
+/** Overwrites a few bytes, truncates, or duplicates a range. */
 export function damaged(bytes: Uint8Array, random: () => number): Uint8Array {
   const at = () => Math.floor(random() * bytes.length);
   const kind = random();

@@ -1,4 +1,4 @@
-// A unix datagram socket, as systemd listens at for how its services are doing; Bun has none.
+// A Unix datagram socket like systemd's NOTIFY_SOCKET. Bun has no API for one.
 import { dlopen, FFIType as T } from "bun:ffi";
 import { closeSync } from "node:fs";
 
@@ -7,7 +7,7 @@ const SOCK_DGRAM = 2;
 const MSG_DONTWAIT = 0x40;
 
 export interface Datagrams extends Disposable {
-  /** The oldest that has come; undefined if there is none. */
+  /** Returns the oldest unread datagram, if any. */
   next(): string | undefined;
 }
 

@@ -1,4 +1,4 @@
-// The driver of examples/devices beside the kubelet's part and a real apiserver.
+// Tests the driver in examples/devices with the kubelet's DRA client and a real API server.
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ import { lacks } from "./needs.ts";
 const DRIVER = "files.example.com";
 
 test.skipIf(lacks("root"))(
-  "the example's driver offers files, and prepares those that a claim was given",
+  "the example driver publishes files as devices, and prepares those allocated to a claim",
   async () => {
     await using server = await startApiServer();
     const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
@@ -29,7 +29,7 @@ test.skipIf(lacks("root"))(
       stderr: "inherit",
     });
     try {
-      // It says so once it has published them.
+      // The driver prints this line after publishing.
       const { value } = await driver.stdout.getReader().read();
       expect(new TextDecoder().decode(value)).toBe("n has 8 devices\n");
       const [slice] = (await resource(api, resourceSlices).list()).items;
@@ -39,8 +39,8 @@ test.skipIf(lacks("root"))(
       const claim = await claims.create({ metadata: { name: "c" }, spec: { devices: { requests } } });
       const allocation = { devices: { results: [{ request: "file", driver: DRIVER, pool: "n", device: "null-3" }] } };
       const { metadata } = await claims.updateStatus({ ...claim, status: { allocation } });
-      const asked = { claims: [{ uid: metadata.uid!, namespace: "default", name: "c" }] };
-      const { claims: prepared } = await drivers.get(DRIVER).nodePrepareResources(asked);
+      const request = { claims: [{ uid: metadata.uid!, namespace: "default", name: "c" }] };
+      const { claims: prepared } = await drivers.get(DRIVER).nodePrepareResources(request);
       expect(prepared[metadata.uid!]?.devices[0]?.cdiDeviceIds).toEqual([`${DRIVER}/file=null-3`]);
     } finally {
       driver.kill();

@@ -1,5 +1,4 @@
-// The embedded runtime for tests: in this process, with a root, bridge and
-// address range of its own.
+// An in-process embedded runtime for tests, with its own root directory, bridge and subnet.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +9,7 @@ import { connect, createClient } from "../rpc/client.ts";
 import { Images } from "../rpc/gen/kubun/runtime/images_pb.ts";
 import { EmbeddedRuntime, removeAll } from "../runtime/mod.ts";
 
-/** @param parent where its folder is made */
+/** @param parent where to create the runtime's directory */
 export async function startEmbedded(parent = tmpdir()): Promise<TestRuntime> {
   const dir = mkdtempSync(join(parent, "ke-"));
   const clusterId = crypto.getRandomValues(new Uint8Array(4)).toHex();

@@ -1,25 +1,25 @@
-// A real etcd, as the outside implementation to compare with.
+// Runs upstream's etcd, as the reference implementation.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EtcdClient } from "../client/etcd-grpc.ts";
 import { freePorts } from "./ports.ts";
 
-/** Ends with this process, however that ends. */
-const withUs = ["setpriv", "--pdeathsig", "KILL"];
+/** A command prefix that kills the child when this process exits. */
+const dieWithParent = ["setpriv", "--pdeathsig", "KILL"];
 
 export interface RealEtcd extends AsyncDisposable {
   /** host:port */
   endpoint: string;
   pid: number;
-  /** A client of its own, closed with the etcd. */
+  /** Creates a client, which is closed when etcd stops. */
   client(): EtcdClient;
 }
 
 /**
- * Starts an etcd in a folder of its own; resolves when it serves.
+ * Starts etcd in a temporary directory, and resolves when it is healthy.
  *
- * @param scheme with "https", `flags` name the certificates
+ * @param scheme with "https", `flags` must name the certificates
  */
 export async function startEtcd(flags: readonly string[] = [], scheme: "http" | "https" = "http"): Promise<RealEtcd> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-etcd-"));
@@ -27,10 +27,10 @@ export async function startEtcd(flags: readonly string[] = [], scheme: "http" | 
   const endpoint = `127.0.0.1:${clientPort}`;
   const child = Bun.spawn(
     [
-      ...withUs,
+      ...dieWithParent,
       "etcd",
       ...["--data-dir", dir, "--listen-client-urls", `${scheme}://${endpoint}`, "--advertise-client-urls", `${scheme}://${endpoint}`],
-      // Its health without a certificate.
+      // Serve /health without TLS.
       ...(scheme === "https" ? ["--listen-metrics-urls", `http://127.0.0.1:${metrics}`] : []),
       ...["--listen-peer-urls", `http://127.0.0.1:${peer}`, "--initial-advertise-peer-urls", `http://127.0.0.1:${peer}`],
       ...["--initial-cluster", `default=http://127.0.0.1:${peer}`, "--logger", "zap", "--log-level", "error"],
@@ -66,11 +66,11 @@ export async function startEtcd(flags: readonly string[] = [], scheme: "http" | 
 }
 
 export interface EtcdMembers extends AsyncDisposable {
-  /** http://host:port of each. */
+  /** The members' client URLs. */
   endpoints: string[];
-  /** Ends a member at once. */
+  /** Kills a member. */
   kill(index: number): Promise<void>;
-  /** Starts it again on its data. */
+  /** Restarts a member with its data. */
   start(index: number): void;
 }
 
@@ -98,7 +98,7 @@ export async function startEtcdMembers(count: number): Promise<EtcdMembers> {
       "log-level": "error",
     };
     const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    children[i] = Bun.spawn([...withUs, "etcd", ...args], { stdout: "ignore", stderr: "ignore" });
+    children[i] = Bun.spawn([...dieWithParent, "etcd", ...args], { stdout: "ignore", stderr: "ignore" });
   };
   const kill = async (i: number) => {
     children[i]!.kill("SIGKILL");

@@ -57,8 +57,8 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
   const certificateOf = (nodeName: string, kubeconfig = join(dir, nodeName, "kubeconfig")) =>
     new ClientCertificate({ nodeName, kubeconfig, bootstrapKubeconfig, certDir: join(dir, nodeName, "pki"), signal: end.signal });
 
-  /** Who has asked for a certificate since the last call. */
-  async function askers(): Promise<string> {
+  /** The users who have created CSRs since the last call. */
+  async function requesters(): Promise<string> {
     const names = await s.kubectl(["get", "csr", "-o", "jsonpath={.items[*].spec.username}"]);
     await s.kubectl(["delete", "csr", "--all"]);
     return names.trim();
@@ -69,16 +69,16 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
     return (await transport.create<{ status: { userInfo: { username: string; extra: object } } }>(reviews, {})).status.userInfo;
   }
 
-  test("a node joins with a token, once, and has a kubeconfig of its own then", async () => {
+  test("a node bootstraps once with a token, and then uses its own kubeconfig", async () => {
     await certificateOf("one").open();
     const again = new HttpTransport(await certificateOf("one").open());
     expect((await userOf(again)).username).toBe("system:node:one");
-    expect(await askers()).toBe("system:bootstrap:abcdef");
+    expect(await requesters()).toBe("system:bootstrap:abcdef");
     expect(await s.kubectl(["auth", "whoami"], { kubeconfig: join(dir, "one/kubeconfig") })).toContain("system:node:one");
     expect(statSync(join(dir, "one/pki/kubelet-client-current.pem")).mode & 0o777).toBe(0o600);
   });
 
-  test("it renews its certificate in the last part of that one's life, and uses the new one at once and after a restart", async () => {
+  test("a node renews its certificate near expiry, and uses the new one immediately and after a restart", async () => {
     const kubeconfig = await s.kubeconfigFor("system:node:two", "system:nodes");
     const certificate = certificateOf("two", kubeconfig);
     const config = await certificate.open();
@@ -86,22 +86,22 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
     const before = await userOf(transport);
     expect(await certificate.renew()).toBeUndefined();
     transport.useCertificate((await certificate.renew(new X509Certificate(config.cert!).validToDate.getTime() - DAY))!);
-    expect(await askers()).toBe("system:node:two");
+    expect(await requesters()).toBe("system:node:two");
     const now = await userOf(transport);
     expect(now.username).toBe(before.username);
     expect(now.extra).not.toEqual(before.extra);
     expect(await userOf(new HttpTransport(await certificateOf("two", kubeconfig).open()))).toEqual(now);
   });
 
-  test("one whose certificate has ended meanwhile joins anew", async () => {
+  test("a node whose certificate has expired bootstraps again", async () => {
     const certificate = certificateOf("three");
     await certificate.open();
     await certificate.renew(Date.now() + 400 * DAY);
     await certificateOf("three").open(Date.now() + 400 * DAY);
-    expect((await askers()).split(" ")).toEqual(Array(3).fill("system:bootstrap:abcdef"));
+    expect((await requesters()).split(" ")).toEqual(Array(3).fill("system:bootstrap:abcdef"));
   });
 
-  test("a request that is denied says so", async () => {
+  test("a denied CSR is reported", async () => {
     const outcome = requestCertificate(
       new HttpTransport({ server: s.server, ca: s.ca, token: "guest" }),
       kubeletRequest("four"),
@@ -110,10 +110,10 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
     const name = await until("the request", async () => (await s.kubectl(["get", "csr", "-o", "name"])).trim());
     await s.kubectl(["certificate", "deny", name]);
     expect(await outcome).toMatch(/CertificateSigningRequest csr-\w+ is Denied/);
-    await askers();
+    await requesters();
   });
 
-  test("the certificate of a kubelet's API is asked for once, and again when it is old or the node has another address", async () => {
+  test("the serving certificate is requested once, and again near expiry or when the node's address changes", async () => {
     const used: KeyPair[] = [];
     const certificate = (...hosts: string[]) =>
       new ServingCertificate({
@@ -125,7 +125,7 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
       const name = await until("the request", async () => (await s.kubectl(["get", "csr", "-o", "name"])).trim());
       await s.kubectl(["certificate", "approve", name]);
       await renewal;
-      expect(await askers()).toBe("system:node:five");
+      expect(await requesters()).toBe("system:node:five");
       return new X509Certificate(used.at(-1)!.cert);
     }
     const first = await approved(certificate("five", "192.0.2.5", "2001:db8::5").renew());

@@ -1,4 +1,4 @@
-// The static policies of CPUs and memory, as containers see it.
+// The static CPU and memory manager policies, as containers see them.
 
 import { expect, test } from "bun:test";
 import { join } from "node:path";
@@ -14,16 +14,16 @@ import { until } from "./until.ts";
 
 const all = machineCpus().map((cpu) => cpu.id);
 
-const TELLS = "trap exit TERM; while :; do grep Cpus_allowed_list /proc/self/status; sleep 0.1; done";
+const PRINT_CPUS = "trap exit TERM; while :; do grep Cpus_allowed_list /proc/self/status; sleep 0.1; done";
 const sized = (cpu: string) => ({ resources: { requests: { cpu, memory: "64Mi" }, limits: { cpu, memory: "64Mi" } } });
 
-async function asked(node: TestNode, ask: (lister: Client<typeof PodResourcesLister>) => Promise<void>): Promise<void> {
+async function queryPodResources(node: TestNode, query: (lister: Client<typeof PodResourcesLister>) => Promise<void>): Promise<void> {
   const channel = connect({ unix: join(node.rootDir, "pod-resources/kubelet.sock") });
-  await ask(createClient(PodResourcesLister, channel)).finally(() => channel.close());
+  await query(createClient(PodResourcesLister, channel)).finally(() => channel.close());
 }
 
 test.skipIf(lacks(...containers, ["two CPUs", all.length >= 2]))(
-  "a guaranteed pod has its CPU for itself, over a restart of the kubelet, until it goes",
+  "a Guaranteed pod keeps its exclusive CPU across a kubelet restart, until it is deleted",
   async () => {
     const [others, last] = [all.slice(0, -1), all.slice(-1)];
     await using runtime = await startEmbedded();
@@ -36,21 +36,21 @@ test.skipIf(lacks(...containers, ["two CPUs", all.length >= 2]))(
       await node.ready(name);
       await until(`${name} to run on ${cpus}`, async () => parseCpus((await node.logs(name)).split(":").at(-1)!).join() === cpus.join());
     };
-    await node.run("shares", TELLS, { resources: { requests: { memory: "1Mi" }, limits: { memory: "64Mi" } } });
+    await node.run("shares", PRINT_CPUS, { resources: { requests: { memory: "1Mi" }, limits: { memory: "64Mi" } } });
     await runsOn("shares", all);
-    await node.run("own", TELLS, sized("1"));
+    await node.run("own", PRINT_CPUS, sized("1"));
     await runsOn("own", last);
     await runsOn("shares", others);
     const summary = await (await node.get("/stats/summary")).json();
     for (const { containers } of summary.pods) expect(containers[0].memory.availableBytes).toBeLessThan(64 << 20);
 
-    await node.run("second", TELLS, sized("1"));
+    await node.run("second", PRINT_CPUS, sized("1"));
     expect((await node.ended("second")).status).toMatchObject({ reason: expect.stringMatching(/^(OutOfcpu|UnexpectedAdmissionError)$/) });
 
     await node.restart();
-    await node.run("later", TELLS);
+    await node.run("later", PRINT_CPUS);
     await runsOn("later", others);
-    await asked(node, async (lister) => {
+    await queryPodResources(node, async (lister) => {
       const { podResources } = await lister.list({});
       const cpus = Object.fromEntries(podResources.map(({ name, containers }) => [name, containers[0]!.cpuIds.map(Number)]));
       expect(cpus).toEqual({ own: last, shares: [], later: [] });
@@ -72,7 +72,7 @@ test.skipIf(lacks(...containers, ["two CPUs", all.length >= 2]))(
 );
 
 test.skipIf(lacks(...containers, ["two CPUs", all.length >= 2]))(
-  "its memory is of the NUMA node of its CPU, and it has no quota of time",
+  "its memory is on its CPU's NUMA node, and it has no CFS quota",
   async () => {
     const last = machineCpus().at(-1)!;
     const nodes = Object.keys(machineMemory().memory!);
@@ -85,9 +85,9 @@ test.skipIf(lacks(...containers, ["two CPUs", all.length >= 2]))(
       reservedMemory: { memory: { [nodes[0]!]: 2 ** 20 } },
       topologyManagerPolicy: "single-numa-node",
     });
-    await node.run("stays", TELLS, sized("100m"));
+    await node.run("stays", PRINT_CPUS, sized("100m"));
     await node.ready("stays");
-    await asked(node, async (lister) => {
+    await queryPodResources(node, async (lister) => {
       const { podResources } = await lister.get({ podNamespace: "default", podName: "stays" });
       expect(podResources?.containers[0]?.memory).toMatchObject([{ memoryType: "memory", size: 64n << 20n, topology: { nodes: [{}] } }]);
       const { memory } = await lister.getAllocatableResources({});

@@ -1,4 +1,4 @@
-// What one pod, the disk or the clock does wrong must not touch the containers of others.
+// A misbehaving pod, disk or clock must not affect other pods' containers.
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, setSystemTime, test } from "bun:test";
 import {
   chmodSync,
@@ -25,12 +25,12 @@ import { containers, lacks } from "./needs.ts";
 setDefaultTimeout(120_000);
 
 const PIDS = 40;
-/** KUBUN_CRASHING has more of them, up to 200: a few seconds of processor time for every ten. */
+/** KUBUN_CRASHING sets the number of crashing pods, up to 200. Every ten cost a few CPU seconds. */
 const crashing = Number(process.env.KUBUN_CRASHING ?? 20);
 
 const openFiles = () => readdirSync("/proc/self/fd").length;
 
-describe.skipIf(lacks(...containers))("containers of other pods go on", () => {
+describe.skipIf(lacks(...containers))("containers of other pods keep running", () => {
   const disk = mkdtempSync(join(tmpdir(), "kubun-small-"));
   let runtime: TestRuntime;
   let node: TestNode;
@@ -66,7 +66,7 @@ describe.skipIf(lacks(...containers))("containers of other pods go on", () => {
     const dir = join(node.rootDir, "pods", metadata.uid!, "volumes/kubernetes.io~empty-dir");
     mkdirSync(join(dir, "below/m"));
     symlinkSync("m", join(dir, "below/link"));
-    // Nobody reads the requests from these.
+    // Nothing reads the requests to these FUSE mounts.
     const servers = ["below/m", "over"].map((point) => {
       const fd = openSync("/dev/fuse", "r+");
       mount("silent", join(dir, point), "fuse.silent", 0, `fd=${fd},rootmode=40000,user_id=0,group_id=0,allow_other`);
@@ -116,7 +116,7 @@ describe.skipIf(lacks(...containers))("containers of other pods go on", () => {
     );
     await eventually("the secret is written", async () => (await node.logs("private")).includes("top-secret"));
     chmodSync(runtime.dir, 0o755);
-    // Names count as known: a directory that others may search is open.
+    // Assume that file names are known, so a searchable directory counts as exposed.
     const exposed = (path: string): string[] => {
       const found = lstatSync(path);
       if (found.isSymbolicLink() || (found.mode & 0o7) === 0) return [];
@@ -145,7 +145,7 @@ describe.skipIf(lacks(...containers))("containers of other pods go on", () => {
     await Promise.all(names.map((name) => node.run(name, "exit 1")));
     for (const name of names) await node.until(name, "backs off", (p) => container(p)?.state?.waiting?.reason === "CrashLoopBackOff");
     await untouched();
-    // Of each the last two are kept, and nothing stays open for those before.
+    // Two containers are kept per pod, and older ones leave no open files.
     const kept = join(runtime.dir, "root/containers");
     await eventually("dead containers are removed", () => readdirSync(kept).length <= 2 * crashing + 1 || undefined);
     await eventually("their files are closed", () => openFiles() <= before + 5 || undefined);
@@ -170,7 +170,7 @@ describe.skipIf(lacks(...containers))("containers of other pods go on", () => {
     }
   });
 
-  test("while the disk is full, and new pods start once it has room again", async () => {
+  test("while the disk is full, and new pods start once space is freed", async () => {
     const filler = join(disk, "filler");
     expect(() => {
       for (;;) writeFileSync(filler, Buffer.alloc(1 << 20), { flag: "a" });

@@ -1,5 +1,4 @@
-// Swap, huge pages and the killing of containers that are out of memory, as the kernel
-// has them. `scripts/machine` has what other machines lack for it.
+// Swap, huge pages and OOM kills, against the real kernel. `scripts/machine` provides the features that other machines lack.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { machine } from "../kubelet/node/machine.ts";
 import { container, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
@@ -23,31 +22,31 @@ describe.skipIf(lacks(...containers))("a container", () => {
     await runtime?.[Symbol.asyncDispose]();
   }, 120_000);
 
-  async function said(...[name, script, own, spec]: Parameters<TestNode["run"]>): Promise<string> {
+  async function outputOf(...[name, script, own, spec]: Parameters<TestNode["run"]>): Promise<string> {
     await node.run(name, script, own, { restartPolicy: "Never", ...spec });
     await node.ended(name);
     return (await node.logs(name)).trim();
   }
 
-  test("that has all of its memory for sure gets no swap", async () => {
+  test("that is Guaranteed gets no swap", async () => {
     const all = { cpu: "100m", memory: "64Mi" };
     const file = isUnified ? "memory.swap.max" : "memory/memory.memsw.limit_in_bytes";
-    expect(await said("sure", `cat /sys/fs/cgroup/${file}`, { resources: { requests: all, limits: all } })).toBe(
+    expect(await outputOf("sure", `cat /sys/fs/cgroup/${file}`, { resources: { requests: all, limits: all } })).toBe(
       isUnified ? "0" : `${64 * MIB}`,
     );
   });
 
   test.skipIf(lacks(["cgroup v2 and swap", isUnified && Boolean(info.swap)]))(
-    "that is burstable goes beyond its limit by its part of the swap",
+    "that is Burstable can exceed its limit by its share of the swap",
     async () => {
       const resources = { requests: { memory: "255Mi" }, limits: { memory: "256Mi" } };
       const script = "dd if=/dev/zero of=/dev/shm/a bs=1M count=60; dd if=/dev/zero of=/dev/null bs=210M count=1";
-      const told = await said(
+      const output = await outputOf(
         "swaps",
         `{ ${script}; } 2>/dev/null; cat /sys/fs/cgroup/memory.swap.max /sys/fs/cgroup/memory.swap.current`,
         { resources },
       );
-      const [limit, used] = told.split("\n").map(Number);
+      const [limit, used] = output.split("\n").map(Number);
       expect(Math.abs(limit! - ((255 * MIB) / memory) * info.swap!.capacity!)).toBeLessThan(65_536);
       expect(used).toBeGreaterThan(0);
     },
@@ -56,7 +55,7 @@ describe.skipIf(lacks(...containers))("a container", () => {
   test.skipIf(lacks(["cgroup v2", isUnified]))("ends as a whole when one of its processes is out of memory", async () => {
     const all = { memory: "32Mi" };
     const script = "dd if=/dev/zero of=/dev/null bs=64M count=1; echo went on";
-    expect(await said("greedy", script, { resources: { requests: all, limits: all } })).not.toContain("went on");
+    expect(await outputOf("greedy", script, { resources: { requests: all, limits: all } })).not.toContain("went on");
     expect(container(await node.pod("greedy")).state?.terminated).toMatchObject({ reason: "OOMKilled", exitCode: 137 });
   });
 
@@ -68,14 +67,14 @@ describe.skipIf(lacks(...containers))("a container", () => {
       const all = { memory: "64Mi", "hugepages-2Mi": "4Mi" };
       const own = { resources: { requests: all, limits: all }, volumeMounts: [{ name: "pages", mountPath: "/pages" }] };
       const script = "for n in 4 6; do busybox fallocate -l $((n << 20)) /pages/$n 2>/dev/null && echo $n; rm -f /pages/$n; done";
-      expect(await said("huge", script, own, { volumes: [{ name: "pages", emptyDir: { medium: "HugePages" } }] })).toBe("4");
-      expect(await said("small", "cat /sys/fs/cgroup/hugetlb.2MB.max")).toBe("0");
+      expect(await outputOf("huge", script, own, { volumes: [{ name: "pages", emptyDir: { medium: "HugePages" } }] })).toBe("4");
+      expect(await outputOf("small", "cat /sys/fs/cgroup/hugetlb.2MB.max")).toBe("0");
     },
   );
 
-  test("has the runtime's profile of seccomp with --seccomp-default, unless it names another", async () => {
+  test("gets the runtime's seccomp profile with --seccomp-default, unless it names another", async () => {
     const script = "grep Seccomp: /proc/self/status";
-    expect(await said("filtered", script)).toBe("Seccomp:\t2");
-    expect(await said("free", script, { securityContext: { seccompProfile: { type: "Unconfined" } } })).toBe("Seccomp:\t0");
+    expect(await outputOf("filtered", script)).toBe("Seccomp:\t2");
+    expect(await outputOf("free", script, { securityContext: { seccompProfile: { type: "Unconfined" } } })).toBe("Seccomp:\t0");
   });
 });

@@ -1,5 +1,4 @@
-// Volumes of NFS, with the kernel's own server. That is one for the whole machine,
-// so this runs on a machine that goes afterwards: `scripts/machine`.
+// NFS volumes, with the kernel's NFS server. That server is machine-wide, so this runs only in the disposable `scripts/machine`.
 import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +22,7 @@ const CUT =
   "nft add table inet cut; nft add chain inet cut in '{ type filter hook input priority 0; }'; nft add rule inet cut in tcp dport 2049 drop";
 
 test.skipIf(lacks(...containers, ["scripts/machine with nfs-kernel-server", Boolean(canServe)]))(
-  "pods share a folder of a server, and while that is away only they wait",
+  "pods share an NFS export, and only they block while its server is down",
   async () => {
     await using runtime = await startEmbedded();
     const share = join(runtime.dir, "share");
@@ -38,13 +37,13 @@ test.skipIf(lacks(...containers, ["scripts/machine with nfs-kernel-server", Bool
         { volumeMounts: [{ name: "v", mountPath: "/v", ...mount }] },
         { volumes: [{ name: "v", nfs: { server: "127.0.0.1", path: "/", ...nfs } }] },
       );
-    const said = (name: string, text: string) =>
+    const untilLogged = (name: string, text: string) =>
       until(`${name} to say ${text}`, async () => (await node.logs(name)).includes(text), 120_000);
 
     await run("writer", "echo of a pod > /v/made; echo done; exec sleep 600", {}, { subPath: "part" });
-    await said("writer", "done");
+    await untilLogged("writer", "done");
     await run("reader", "cat /v/given /v/part/made; touch /v/no; exec sleep 600", { readOnly: true });
-    await said("reader", "Read-only file system");
+    await untilLogged("reader", "Read-only file system");
     expect(await node.logs("reader")).toContain("of the server\nof a pod\n");
     await run("lost", "true", { path: "/nowhere" });
     await until("the reason", async () => (await node.events("lost")).some((e) => /FailedMount.*mount\.nfs: /s.test(e)), 120_000);
@@ -54,7 +53,7 @@ test.skipIf(lacks(...containers, ["scripts/machine with nfs-kernel-server", Bool
     await killCgroup(`${podCgroup(runtime, writer)}/${container(writer).containerID!.split("//")[1]}`);
     await until("the wait to be told", async () => (await node.events("writer")).some((e) => e.includes("did not respond")), 120_000);
     await node.run("other", "echo done; exec sleep 600");
-    await said("other", "done");
+    await untilLogged("other", "done");
     const { pods } = await (await node.get("/stats/summary")).json();
     expect(pods.flatMap((pod: { volume: unknown[] }) => pod.volume)).toEqual([]);
     for (const name of ["writer", "reader"]) await node.delete(name);

@@ -1,4 +1,4 @@
-// Fills a cluster as a platform team's is filled: many CRDs with large schemas, and objects of those and of built-in kinds.
+// Fills a cluster with many large CRDs, custom resources and ConfigMaps.
 import type { KubeObject } from "../api/object.ts";
 import { builtin, configMaps } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";

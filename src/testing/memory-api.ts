@@ -22,9 +22,9 @@ interface Watcher {
 export class MemoryApi implements ApiTransport {
   /** Every write that was accepted, in order. */
   readonly writes: { verb: Verb; target: Target; object: KubeObject }[] = [];
-  /** Called before a write; what it throws is the answer. */
+  /** Called before each write. Throw to reject the write. */
   refuse: ((verb: Verb, target: Target, object?: KubeObject) => void) | undefined;
-  /** Collections that raw() tells of, for discovery. */
+  /** The collections that raw() returns for discovery. */
   readonly resources: (GroupVersionResource & { kind: string; namespaced: boolean })[] = [];
   readonly #clock: Clock;
   readonly #objects = new Map<string, KubeObject>();
@@ -65,52 +65,52 @@ export class MemoryApi implements ApiTransport {
     meta.uid = `uid-${this.#sequence++}`;
     meta.creationTimestamp = timestamp(this.#clock.now());
     meta.generation = 1;
-    const made = this.#store({ ...target, name: meta.name }, { ...given, metadata: meta }, "ADDED");
-    this.writes.push({ verb: "create", target, object: made });
-    return made as T;
+    const created = this.#store({ ...target, name: meta.name }, { ...given, metadata: meta }, "ADDED");
+    this.writes.push({ verb: "create", target, object: created });
+    return created as T;
   }
 
   async update<T>(target: Target & { name: string }, object: object): Promise<T> {
     const given = object as KubeObject;
     this.refuse?.("update", target, given);
-    const present = this.#find(target);
+    const current = this.#find(target);
     const version = given.metadata.resourceVersion;
-    if (version && version !== present.metadata.resourceVersion) {
+    if (version && version !== current.metadata.resourceVersion) {
       throw conflict(target, target.name, "the object has been modified; please apply your changes to the latest version and try again");
     }
-    return this.#write(target, present, given, "update") as T;
+    return this.#write(target, current, given, "update") as T;
   }
 
   async patch<T>(target: Target & { name: string }, type: PatchType, patch: unknown): Promise<T> {
     this.refuse?.("patch", target);
-    const present = this.#find(target);
+    const current = this.#find(target);
     const { uid, resourceVersion } = (patch as KubeObject).metadata ?? {};
-    if (resourceVersion && resourceVersion !== present.metadata.resourceVersion) throw conflict(target, target.name, "the version differs");
-    if (uid && uid !== present.metadata.uid) throw conflict(target, target.name, "the uid in the precondition differs");
-    const next = merge(present as unknown as Json, patch as Json, type === "strategic") as unknown as KubeObject;
-    return this.#write(target, present, next, "patch") as T;
+    if (resourceVersion && resourceVersion !== current.metadata.resourceVersion) throw conflict(target, target.name, "the version differs");
+    if (uid && uid !== current.metadata.uid) throw conflict(target, target.name, "the uid in the precondition differs");
+    const next = merge(current as unknown as Json, patch as Json, type === "strategic") as unknown as KubeObject;
+    return this.#write(target, current, next, "patch") as T;
   }
 
   async delete<T>(target: Target & { name: string }, options: DeleteOptions = {}): Promise<T> {
-    const present = this.#find(target);
-    this.refuse?.("delete", target, present);
+    const current = this.#find(target);
+    this.refuse?.("delete", target, current);
     const { uid, resourceVersion } = options.preconditions ?? {};
-    if (uid && uid !== present.metadata.uid) throw conflict(target, target.name, "the UID in the precondition differs");
-    if (resourceVersion && resourceVersion !== present.metadata.resourceVersion) throw conflict(target, target.name, "the version differs");
-    const finalizers = [...(present.metadata.finalizers ?? [])];
+    if (uid && uid !== current.metadata.uid) throw conflict(target, target.name, "the UID in the precondition differs");
+    if (resourceVersion && resourceVersion !== current.metadata.resourceVersion) throw conflict(target, target.name, "the version differs");
+    const finalizers = [...(current.metadata.finalizers ?? [])];
     if (options.propagationPolicy === "Foreground" && !finalizers.includes("foregroundDeletion")) finalizers.push("foregroundDeletion");
     if (options.propagationPolicy === "Orphan" && !finalizers.includes("orphan")) finalizers.push("orphan");
-    this.writes.push({ verb: "delete", target, object: present });
-    const spec = (present as { spec?: { finalizers?: string[]; terminationGracePeriodSeconds?: number } }).spec;
-    const graceful = target.resource === "pods" && options.gracePeriodSeconds !== 0 && (present as { spec?: Json }).spec?.nodeName;
-    if (finalizers.length === 0 && !spec?.finalizers?.length && !graceful) return this.#drop(target, present) as T;
-    if (present.metadata.deletionTimestamp) return present as T;
+    this.writes.push({ verb: "delete", target, object: current });
+    const spec = (current as { spec?: { finalizers?: string[]; terminationGracePeriodSeconds?: number } }).spec;
+    const graceful = target.resource === "pods" && options.gracePeriodSeconds !== 0 && (current as { spec?: Json }).spec?.nodeName;
+    if (finalizers.length === 0 && !spec?.finalizers?.length && !graceful) return this.#drop(target, current) as T;
+    if (current.metadata.deletionTimestamp) return current as T;
     const metadata = {
-      ...present.metadata,
+      ...current.metadata,
       deletionTimestamp: timestamp(this.#clock.now()),
       deletionGracePeriodSeconds: graceful ? (options.gracePeriodSeconds ?? spec?.terminationGracePeriodSeconds ?? 30) : 0,
     };
-    return this.#store(target, { ...present, metadata: { ...metadata, ...(finalizers.length ? { finalizers } : {}) } }, "MODIFIED") as T;
+    return this.#store(target, { ...current, metadata: { ...metadata, ...(finalizers.length ? { finalizers } : {}) } }, "MODIFIED") as T;
   }
 
   async deleteCollection(target: Target, options: DeleteOptions & ListOptions = {}): Promise<void> {
@@ -129,7 +129,7 @@ export class MemoryApi implements ApiTransport {
     signal.addEventListener("abort", abort);
     try {
       while (!signal.aborted) {
-        // A whole batch at a time, each event through the queue of tasks: caches lag.
+        // Deliver each event in a separate task, so that caches lag.
         while (watcher.queue.length > 0) {
           await new Promise((resolve) => setImmediate(resolve));
           yield watcher.queue.shift() as WatchEvent<T>;
@@ -162,12 +162,12 @@ export class MemoryApi implements ApiTransport {
     return { resources: found };
   }
 
-  /** What a collection holds, as it is at this moment. */
+  /** The current objects of a collection. */
   all<T extends KubeObject>(of: GroupVersionResource & { item?: T }): T[] {
     return [...this.#objects].flatMap(([key, object]) => (key.startsWith(collectionKey(of)) ? [object as T] : []));
   }
 
-  /** Whether every watch has been given all that has happened. */
+  /** Whether all events have been delivered. */
   get drained(): boolean {
     return [...this.#watchers].every((w) => w.queue.length === 0);
   }
@@ -178,24 +178,24 @@ export class MemoryApi implements ApiTransport {
     return found;
   }
 
-  #write(target: Target & { name: string }, present: KubeObject, given: KubeObject, verb: Verb): KubeObject {
+  #write(target: Target & { name: string }, current: KubeObject, given: KubeObject, verb: Verb): KubeObject {
     const next = { ...given } as KubeObject & { status?: unknown; spec?: unknown };
-    const before = present as typeof next;
+    const before = current as typeof next;
     if (target.subresource === "status") {
       next.spec = before.spec;
     } else if ("status" in before && target.subresource !== "finalize") next.status = before.status;
     const changed = target.subresource !== "status" && !deepEqual(next.spec, before.spec);
     next.metadata = {
       ...given.metadata,
-      uid: present.metadata.uid,
-      creationTimestamp: present.metadata.creationTimestamp,
-      deletionTimestamp: present.metadata.deletionTimestamp,
-      deletionGracePeriodSeconds: present.metadata.deletionGracePeriodSeconds,
-      generation: (present.metadata.generation ?? 1) + (changed ? 1 : 0),
+      uid: current.metadata.uid,
+      creationTimestamp: current.metadata.creationTimestamp,
+      deletionTimestamp: current.metadata.deletionTimestamp,
+      deletionGracePeriodSeconds: current.metadata.deletionGracePeriodSeconds,
+      generation: (current.metadata.generation ?? 1) + (changed ? 1 : 0),
     };
     const finalizers = next.metadata.finalizers?.length || (next.spec as { finalizers?: string[] } | undefined)?.finalizers?.length;
-    if (present.metadata.deletionTimestamp && !finalizers && !present.metadata.deletionGracePeriodSeconds)
-      return this.#drop(target, present);
+    if (current.metadata.deletionTimestamp && !finalizers && !current.metadata.deletionGracePeriodSeconds)
+      return this.#drop(target, current);
     const same = deepEqual(
       { ...next, metadata: { ...next.metadata, resourceVersion: "" } },
       {
@@ -203,7 +203,7 @@ export class MemoryApi implements ApiTransport {
         metadata: { ...before.metadata, resourceVersion: "" },
       },
     );
-    if (same) return present;
+    if (same) return current;
     const stored = this.#store(target, next, "MODIFIED");
     this.writes.push({ verb, target, object: stored });
     return stored;
@@ -212,18 +212,18 @@ export class MemoryApi implements ApiTransport {
   #store(target: Target & { name: string }, object: KubeObject, type: "ADDED" | "MODIFIED"): KubeObject {
     const stored = deepFreeze({ ...object, metadata: { ...object.metadata, resourceVersion: String(++this.#version) } });
     this.#objects.set(objectKey(target), stored);
-    this.#tell(target, { type, object: stored });
+    this.#broadcast(target, { type, object: stored });
     return stored;
   }
 
   #drop(target: Target & { name: string }, object: KubeObject): KubeObject {
     this.#objects.delete(objectKey(target));
     const last = deepFreeze({ ...object, metadata: { ...object.metadata, resourceVersion: String(++this.#version) } });
-    this.#tell(target, { type: "DELETED", object: last });
+    this.#broadcast(target, { type: "DELETED", object: last });
     return last;
   }
 
-  #tell(target: Target, event: WatchEvent): void {
+  #broadcast(target: Target, event: WatchEvent): void {
     this.#history.push({ version: this.#version, target, event });
     for (const w of this.#watchers) {
       if (!concerns(w.target, target, event)) continue;
@@ -250,20 +250,20 @@ function matchesFields(object: KubeObject, selector: string | undefined): boolea
     });
 }
 
-/** RFC 7386; owner references, and only they, by uid as a strategic merge does. */
-function merge(present: Json, patch: Json, strategic: boolean): Json {
-  const next: Json = { ...present };
+/** JSON merge patch (RFC 7386). With `strategic`, ownerReferences are merged by UID. */
+function merge(current: Json, patch: Json, strategic: boolean): Json {
+  const next: Json = { ...current };
   for (const [k, v] of Object.entries(patch)) {
     if (v === null) delete next[k];
-    else if (strategic && k === "ownerReferences") next[k] = mergeOwners((present[k] ?? []) as Json[], v as Json[]);
-    else if (typeof v === "object" && !Array.isArray(v)) next[k] = merge((present[k] ?? {}) as Json, v as Json, strategic);
+    else if (strategic && k === "ownerReferences") next[k] = mergeOwners((current[k] ?? []) as Json[], v as Json[]);
+    else if (typeof v === "object" && !Array.isArray(v)) next[k] = merge((current[k] ?? {}) as Json, v as Json, strategic);
     else next[k] = v;
   }
   return next;
 }
 
-function mergeOwners(present: Json[], patch: Json[]): Json[] {
+function mergeOwners(current: Json[], patch: Json[]): Json[] {
   const gone = new Set(patch.filter((p) => p.$patch === "delete").map((p) => p.uid));
   const added = patch.filter((p) => p.$patch !== "delete");
-  return [...present.filter((o) => !gone.has(o.uid) && !added.some((a) => a.uid === o.uid)), ...added];
+  return [...current.filter((o) => !gone.has(o.uid) && !added.some((a) => a.uid === o.uid)), ...added];
 }

@@ -1,4 +1,4 @@
-// A machine that shuts down, with pods on it.
+// Graceful node shutdown.
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { TestLogind } from "../kubelet/testing/logind.ts";
@@ -8,7 +8,7 @@ import { containers, lacks } from "./needs.ts";
 
 setDefaultTimeout(120_000);
 
-/** Takes a second to end, and writes when it has, in seconds since the machine started. */
+/** Takes a second to exit, and then prints the uptime. */
 const SLOW = "trap 'sleep 1; cat /proc/uptime; exit 0' TERM; while :; do sleep 0.1; done";
 const MESSAGE = "Pod was terminated in response to imminent node shutdown.";
 
@@ -38,7 +38,7 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
     await logind?.[Symbol.asyncDispose]();
   });
 
-  test("waits until its pods have ended, one priority after the other", async () => {
+  test("waits for its pods to exit, in order of priority", async () => {
     await eventually("the kubelet has its lock", () => logind.inhibitors === 1 || undefined);
     const spec = { terminationGracePeriodSeconds: 15 };
     await node.run("low", SLOW, {}, spec);
@@ -71,7 +71,7 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
     expect(end! - begin!).toBeGreaterThanOrEqual(1);
   });
 
-  test("takes pods again once that is called off", async () => {
+  test("admits pods again if the shutdown is canceled", async () => {
     logind.prepare(false);
     await eventually("the kubelet has its lock", () => logind.inhibitors === 1 || undefined);
     await eventually("the node is Ready", async () => condition(await node.node(), "Ready")?.status === "True" || undefined);

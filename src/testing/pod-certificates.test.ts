@@ -93,8 +93,8 @@ describe("ClusterTrustBundles", () => {
     [bundle("junk", encodePem("CERTIFICATE", Buffer.from("junk"))), "entry 0 does not parse as X.509"],
     [bundle("a:b", first.cert), 'without signer name must not have ":" in its name'],
     [bundle("plain", first.cert, SIGNER), "must be named with prefix example.com:signer:"],
-  ])("an invalid one is refused (%#)", async (object, why) => {
-    expect(await refusalOf(admin.create(clusterTrustBundles, object))).toContain(why);
+  ])("an invalid one is refused (%#)", async (object, reason) => {
+    expect(await refusalOf(admin.create(clusterTrustBundles, object))).toContain(reason);
   });
 
   test("one with a signer needs the permission to attest for it", async () => {
@@ -207,18 +207,18 @@ describe("pod certificates", () => {
   test("a node may request only for its own pods, and from the signers that they name", async () => {
     const { request } = await requesting("own");
     const elsewhere = await createPod("elsewhere", { podCertificate: projection() }, "n2");
-    const asking = (spec: object) =>
+    const requestError = (spec: object) =>
       refusalOf(
         kubelet.create(
           { ...podCertificateRequests, namespace: NAMESPACE },
           { metadata: { generateName: "r-" }, spec: { ...request.spec, ...spec } },
         ),
       );
-    expect(await asking({})).toBe("accepted");
-    expect(await asking({ nodeName: "n2" })).toContain("not the requesting node");
-    expect(await asking({ podName: "elsewhere", podUID: elsewhere.metadata.uid })).toContain("is not running on node");
-    expect(await asking({ signerName: "example.com/other" })).toContain("does not mount a podCertificate projected volume");
-    expect(await asking({ serviceAccountUID: "x" })).toContain("differs from the running service account");
+    expect(await requestError({})).toBe("accepted");
+    expect(await requestError({ nodeName: "n2" })).toContain("not the requesting node");
+    expect(await requestError({ podName: "elsewhere", podUID: elsewhere.metadata.uid })).toContain("is not running on node");
+    expect(await requestError({ signerName: "example.com/other" })).toContain("does not mount a podCertificate projected volume");
+    expect(await requestError({ serviceAccountUID: "x" })).toContain("differs from the running service account");
     expect(await refusalOf(kubelet.list({ ...podCertificateRequests, namespace: NAMESPACE }))).toContain("with nodeName field selector");
   });
 
@@ -228,8 +228,8 @@ describe("pod certificates", () => {
     [{ keyPath: "bundle.pem" }, "conflicting duplicate paths"],
     [{ keyPath: "../key" }, "must not contain '..'"],
     [{ userAnnotations: { plain: "" } }, "must be a domain-prefixed key"],
-  ])("a projection with %j is refused", async (fields, why) => {
-    expect(await refusalOf(createPod("invalid", { podCertificate: { ...projection(), ...fields } }))).toContain(why);
+  ])("a projection with %j is refused", async (fields, reason) => {
+    expect(await refusalOf(createPod("invalid", { podCertificate: { ...projection(), ...fields } }))).toContain(reason);
   });
 
   test("controllers publish the API server's CA alone, and delete old requests", async () => {

@@ -1,35 +1,35 @@
-// Ports for programs that have to be told theirs before they start.
+// Allocates ports for programs that cannot pick their own.
 import { readFileSync } from "node:fs";
 
-/** Above what programs have by default, and below the NodePorts of a cluster on this machine. */
+/** Above common default ports, and below the NodePort range. */
 const FIRST = 11_000;
 const END = 30_000;
 
-/** Where the kernel's own choices of ports begin: those of connections that other tests make at any moment. */
+/** The start of the ephemeral range, which other tests' connections may use at any time. */
 function firstEphemeral(): number {
   try {
     return Number(readFileSync("/proc/sys/net/ipv4/ip_local_port_range", "utf8").split(/\s+/)[0]);
   } catch {
-    // Another kernel's are those that IANA names dynamic.
+    // Other kernels use IANA's dynamic range.
     return 49_152;
   }
 }
 
-const given = new Set<number>();
+const allocated = new Set<number>();
 
-/** Ports that nobody listens on now, none given twice by this process, and that the kernel gives to nobody else. */
+/** Returns unused, non-ephemeral ports that this process has not recently returned. */
 export function freePorts(count: number): number[] {
   const end = Math.min(END, firstEphemeral());
   if (end - FIRST < 1000) throw new Error(`the kernel gives out ports from ${end} on, so none are left for tests (ip_local_port_range)`);
-  if (given.size > (end - FIRST) / 2) given.clear();
+  if (allocated.size > (end - FIRST) / 2) allocated.clear();
   const ports: number[] = [];
   for (let attempt = 0; ports.length < count; attempt++) {
     const port = FIRST + Math.floor(Math.random() * (end - FIRST));
-    if (given.has(port)) continue;
+    if (allocated.has(port)) continue;
     try {
       Bun.listen({ hostname: "0.0.0.0", port, socket: { data() {} } }).stop(true);
       ports.push(port);
-      given.add(port);
+      allocated.add(port);
     } catch (error) {
       if (attempt > 1000) throw error;
     }

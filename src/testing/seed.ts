@@ -1,14 +1,13 @@
-// Chance in tests follows from one seed, so that a run on one machine is a run on
-// all: `KUBUN_SEED=N npm test -- FOLDER` tries another one. `bun test` loads this
-// file before all tests (bunfig.toml), for fast-check's properties.
+// All randomness in tests comes from one seed, so that runs are reproducible. `KUBUN_SEED=N npm test -- PATH` tries
+// another. bunfig.toml preloads this file, to seed fast-check.
 import fc from "fast-check";
 
 export const seed = Number(process.env.KUBUN_SEED ?? 1);
 
-/** How often a fuzz test tries: `KUBUN_FUZZ=100` makes a hundred times as many. */
+/** Scales a fuzz test's iterations by KUBUN_FUZZ. */
 export const rounds = (usual: number): number => Math.ceil(usual * Number(process.env.KUBUN_FUZZ ?? 1));
 
-/** Numbers from 0 up to 1 that follow from the seed (mulberry32). */
+/** A seeded generator of numbers in [0, 1) (mulberry32). */
 export function seeded(from: number = seed): () => number {
   let state = from;
   return () => {

@@ -1,5 +1,5 @@
-// A storage driver in a cluster with all that has a part in it: the apiserver with
-// what it lets a node do, controllers, the driver's controller, and the kubelet's volumes.
+// A CSI driver with all the components involved: the API server with node authorization, the controllers, the CSI
+// controller and the kubelet's volume manager.
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -86,38 +86,41 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-test.skipIf(lacks("root"))("a pod has a volume of the driver from its claim to its end, by the rights of its node", async () => {
-  const claims = resource(admin, persistentVolumeClaims, "default");
-  const asks = (storage: string) => ({ resources: { requests: { storage } } });
-  await claims.create({
-    metadata: { name: "data", namespace: "default" },
-    spec: { storageClassName: "disk", accessModes: ["ReadWriteOnce"], ...asks("1Gi") },
-  });
-  const bound = await until("a bound claim", async () => {
-    const claim = await claims.get("data");
-    return claim.status?.phase === "Bound" && claim;
-  });
-  const id = bound.spec.volumeName!;
-  const volume: core.Volume = { name: "v", persistentVolumeClaim: { claimName: "data" } };
-  await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
-  const pod = await resource(admin, pods, "default").create({
-    metadata: { name: "p", namespace: "default" },
-    spec: { nodeName: "one", containers: [{ name: "c", image: "i" }], volumes: [volume] },
-  });
-  await volumes.setUp(pod, volume);
-  writeFileSync(join(volumes.volume(pod, "v").path, "file"), "");
-  expect(existsSync(join(driver.folder(id), "file"))).toBe(true);
-  expect(driver.told.get(id)?.publishContext).toEqual({ device: `/dev/${id}` });
+test.skipIf(lacks("root"))(
+  "a PVC's volume is provisioned, mounted and deleted, with only a node's permissions for the kubelet",
+  async () => {
+    const claims = resource(admin, persistentVolumeClaims, "default");
+    const requesting = (storage: string) => ({ resources: { requests: { storage } } });
+    await claims.create({
+      metadata: { name: "data", namespace: "default" },
+      spec: { storageClassName: "disk", accessModes: ["ReadWriteOnce"], ...requesting("1Gi") },
+    });
+    const bound = await until("a bound claim", async () => {
+      const claim = await claims.get("data");
+      return claim.status?.phase === "Bound" && claim;
+    });
+    const id = bound.spec.volumeName!;
+    const volume: core.Volume = { name: "v", persistentVolumeClaim: { claimName: "data" } };
+    await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
+    const pod = await resource(admin, pods, "default").create({
+      metadata: { name: "p", namespace: "default" },
+      spec: { nodeName: "one", containers: [{ name: "c", image: "i" }], volumes: [volume] },
+    });
+    await volumes.setUp(pod, volume);
+    writeFileSync(join(volumes.volume(pod, "v").path, "file"), "");
+    expect(existsSync(join(driver.directory(id), "file"))).toBe(true);
+    expect(driver.lastPublish.get(id)?.publishContext).toEqual({ device: `/dev/${id}` });
 
-  await claims.patch("data", "merge", { spec: asks("2Gi") });
-  await until("a larger volume", async () => (await resource(admin, persistentVolumes).get(id)).spec.capacity?.storage === "2Gi");
-  expect(await volumes.upkeep()).toEqual([]);
-  const { status } = await claims.get("data");
-  expect([status?.capacity, status?.conditions ?? []]).toEqual([{ storage: "2Gi" }, []]);
+    await claims.patch("data", "merge", { spec: requesting("2Gi") });
+    await until("a larger volume", async () => (await resource(admin, persistentVolumes).get(id)).spec.capacity?.storage === "2Gi");
+    expect(await volumes.upkeep()).toEqual([]);
+    const { status } = await claims.get("data");
+    expect([status?.capacity, status?.conditions ?? []]).toEqual([{ storage: "2Gi" }, []]);
 
-  await volumes.tearDown(pod.metadata.uid!, false);
-  await resource(admin, pods, "default").delete("p", { gracePeriodSeconds: 0 });
-  await until("nothing attached", async () => (await resource(admin, volumeAttachments).list()).items.length === 0);
-  await claims.delete("data");
-  await until("the end of its data", async () => !existsSync(driver.folder(id)));
-});
+    await volumes.tearDown(pod.metadata.uid!, false);
+    await resource(admin, pods, "default").delete("p", { gracePeriodSeconds: 0 });
+    await until("nothing attached", async () => (await resource(admin, volumeAttachments).list()).items.length === 0);
+    await claims.delete("data");
+    await until("the end of its data", async () => !existsSync(driver.directory(id)));
+  },
+);

@@ -1,4 +1,4 @@
-// StorageVersionMigrations, by the controller with its own account's rights, seen in the store.
+// Runs StorageVersionMigrations with the controller's own RBAC permissions, and checks the stored bytes.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -64,12 +64,12 @@ async function migrate(group: string, plural: string): Promise<string[]> {
   });
 }
 
-async function stored(folder: string): Promise<string[]> {
-  const { kvs } = await store.range(Buffer.from(`${folder}/`), { end: Buffer.from(`${folder}0`) });
+async function stored(prefix: string): Promise<string[]> {
+  const { kvs } = await store.range(Buffer.from(`${prefix}/`), { end: Buffer.from(`${prefix}0`) });
   return kvs.map(({ value }) => Buffer.from(value).toString("latin1"));
 }
 
-test.skipIf(lacks("kubectl"))("after a migration every Secret lies under the new key, and is as it was", async () => {
+test.skipIf(lacks("kubectl"))("after a migration, every Secret is encrypted with the new key and otherwise unchanged", async () => {
   const under = async (name: string) =>
     (await stored("/registry/secrets")).filter((v) => v.startsWith(`k8s:enc:aesgcm:v1:${name}:`)).length;
   const read = async () =>
@@ -87,7 +87,7 @@ const versions = (storage: string) =>
   ["v1", "v2"].map((name) => ({ name, served: true, storage: name === storage, schema: { openAPIV3Schema: { type: "object" } } }));
 const spec = { group: "example.com", scope: "Cluster", names: { plural: "kits", kind: "Kit" }, versions: versions("v1") };
 
-test("custom objects come to the version that their definition stores by now", async () => {
+test("custom resources are migrated to the CRD's current storage version", async () => {
   await s.call("POST", DEFINITIONS, { metadata: { name: "kits.example.com" }, spec });
   const make = (name: string) =>
     s.call("POST", "/apis/example.com/v1/kits", { apiVersion: "example.com/v1", kind: "Kit", metadata: { name } });
@@ -104,7 +104,7 @@ test("custom objects come to the version that their definition stores by now", a
   expect(await storedIn()).toEqual(["example.com/v2", "example.com/v2"]);
 });
 
-test("a migration of what is never stored fails, and stays so", async () => {
+test("a migration of a resource that is not stored fails permanently", async () => {
   expect(await migrate("authentication.k8s.io", "tokenreviews")).toEqual([
     expect.stringContaining("does not support discovery operations"),
   ]);

@@ -1,5 +1,4 @@
-// What every StoreClient must do, whatever is behind it: the same assertions
-// run against the store in this process, over gRPC, and against a real etcd.
+// The StoreClient contract. The same tests run against the in-process store, over gRPC, and against a real etcd.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type Compare, type StoreClient, StoreError, type WatchEvent, type WatchHandler, type WatchOptions } from "../client/etcd.ts";
 
@@ -16,7 +15,7 @@ const after = (prefix: string) => {
   return b;
 };
 
-/** A watch whose calls are collected, to wait on with a deadline. */
+/** Records a watch's callbacks, so that tests can wait for them. */
 export class Collector implements WatchHandler {
   readonly seen: WatchEvent[] = [];
   readonly batches: { events: WatchEvent[]; revision: number }[] = [];
@@ -125,7 +124,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect((await c.range(k("a"))).kvs[0]).toMatchObject({ createRevision: again, version: 1 });
     });
 
-    contract("a range is in order of bytes, ends before its end, and is limited", async () => {
+    contract("a range is in byte order, excludes its end, and respects the limit", async () => {
       for (const key of ["b", "a", "c", "ab"]) await put(key, key);
       expect(await names()).toEqual(["a=a", "ab=ab", "b=b", "c=c"]);
       const page = await all({ limit: 2 });
@@ -144,7 +143,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect([count.kvs.length, count.count]).toEqual([0, 2]);
     });
 
-    contract("minModRevision leaves out what has not changed since, and count has it all the same", async () => {
+    contract("minModRevision omits older pairs, but count includes them", async () => {
       await put("a", "1");
       const second = await put("b", "2");
       await put("c", "3");
@@ -154,7 +153,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect((await all({ minModRevision: second + 1 })).kvs).toEqual([]);
     });
 
-    contract("a range as of a revision shows what was there then", async () => {
+    contract("a range at a past revision returns that state", async () => {
       const first = await put("a", "1");
       await put("b", "2");
       const third = await remove("a");
@@ -226,7 +225,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect(gone.results[0]).toMatchObject({ deleted: 2, prevKvs: [{ version: 2 }, { version: 1 }] });
     });
 
-    contract("values of any bytes come back as they were", async () => {
+    contract("binary keys and values round-trip", async () => {
       const value = Uint8Array.from({ length: 100_000 }, (_, i) => (i * 7919) % 256);
       const key = Uint8Array.of(...bytes(prefix), 0, 255, 128);
       await c.txn([], [{ type: "put", key, value }]);
@@ -235,7 +234,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect(Buffer.compare(kvs[0]!.key, key)).toBe(0);
     });
 
-    contract("a watch reports what comes after it was made", async () => {
+    contract("a watch reports changes after its creation", async () => {
       await put("before", "x");
       const w = watch();
       await w.until((s) => s.createdAt !== undefined);
@@ -255,7 +254,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       other.handle.cancel();
     });
 
-    contract("a watch from a past revision replays, then follows, with what was before", async () => {
+    contract("a watch from a past revision replays, then follows, with previous values", async () => {
       const start = await put("a", "1");
       for (let i = 2; i <= 50; i++) await put("a", String(i));
       const w = watch({ startRevision: start, prevKv: true });
@@ -302,7 +301,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       w.handle.cancel();
     });
 
-    contract("progress tells the revision up to which all was reported", async () => {
+    contract("progress reports the revision up to which all events were delivered", async () => {
       const w = watch();
       await w.until((s) => s.createdAt !== undefined);
       const revision = await put("a", "1");
@@ -312,7 +311,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       w.handle.cancel();
     });
 
-    contract("keys go with their lease, and a revocation is one revision", async () => {
+    contract("keys are deleted with their lease, and a revocation is one revision", async () => {
       const lease = await c.leaseGrant(60);
       expect(lease.ttl).toBe(60);
       await put("a", "1", lease.id);
@@ -332,7 +331,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect((await refusal(put("d", "x", lease.id))).reason).toBe("lease-not-found");
     });
 
-    contract("a put without the lease takes the key off it", async () => {
+    contract("a put without the lease detaches the key from it", async () => {
       const { id } = await c.leaseGrant(60, 987_654_321n + BigInt(n));
       await put("a", "1", id);
       await put("a", "2");
@@ -343,7 +342,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
     contract("a lease that nobody keeps alive expires, with its keys", async () => {
       const w = watch();
       await w.until((s) => s.createdAt !== undefined);
-      // Long enough for the write to find it.
+      // The TTL must outlast the following put.
       const { id, ttl } = await c.leaseGrant(2);
       expect(ttl).toBeGreaterThanOrEqual(2);
       await put("a", "1", id);
@@ -352,7 +351,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       w.handle.cancel();
     });
 
-    contract("compaction ends what was before it", async () => {
+    contract("compaction makes earlier revisions unavailable", async () => {
       const first = await put("a", "1");
       await put("b", "1");
       const at = await put("a", "2");
@@ -373,7 +372,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       ok.handle.cancel();
     });
 
-    contract("status tells the revision and that nothing is wrong", async () => {
+    contract("status reports the revision and no errors", async () => {
       const revision = await put("a", "1");
       const status = await c.status();
       expect(status.revision).toBe(revision);

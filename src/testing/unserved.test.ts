@@ -7,7 +7,7 @@ import { MemoryStore } from "../store/memory.ts";
 import { startApiServer } from "./api-server.ts";
 import { until } from "./until.ts";
 
-test("only those wait that read such a resource, and the manager is ready", async () => {
+test("only controllers that need a disabled resource wait, and the manager is ready", async () => {
   await using s = await startApiServer({ runtimeConfig: runtimeConfig.parse("batch/v1/cronjobs=false,autoscaling/v2=false") });
   const transport = s.api.transport({ name: "admin", groups: ["system:masters"] });
   const waiting: unknown[] = [];

@@ -4,12 +4,12 @@ import { until } from "./until.ts";
 
 const missing = notFound({ group: "", resource: "endpoints" }, "back");
 
-test("an object that is not there yet is waited for", async () => {
-  let looks = 0;
-  expect(await until("endpoints", () => (++looks < 3 ? Promise.reject(missing) : "there"))).toBe("there");
+test("NotFound is retried", async () => {
+  let attempts = 0;
+  expect(await until("endpoints", () => (++attempts < 3 ? Promise.reject(missing) : "there"))).toBe("there");
 });
 
-test("one that never comes is named when the time is over", async () => {
+test("the timeout's error names the condition", async () => {
   const waiting = until("endpoints", () => Promise.reject(missing), 5);
   await expect(waiting).rejects.toMatchObject({ message: "not within 5 ms: endpoints", cause: missing });
 });

@@ -1,33 +1,32 @@
-// How tests wait: for a state, with a deadline.
+// Lets tests wait for a condition, with a timeout.
 import { isNotFound } from "../api/status.ts";
 
-type Look<T> = () => T | undefined | false | Promise<T | undefined | false>;
+type Condition<T> = () => T | undefined | false | Promise<T | undefined | false>;
 
-/** Milliseconds between two looks at most. The first ones follow each other sooner. */
-const LONGEST_PAUSE = 10;
+/** The maximum poll interval in milliseconds. The first polls are faster. */
+const MAX_INTERVAL = 10;
 
 /**
- * Looks until something is found, and gives that. An object that the API does not have yet
- * counts as nothing found; every other error ends the wait.
+ * Polls until `condition` returns a truthy value, and returns it. NotFound is retried; other errors propagate.
  *
- * @param limit milliseconds, after which it throws
+ * @param limit the timeout in milliseconds
  */
-export async function until<T>(what: string, look: Look<T>, limit = 30_000): Promise<T> {
-  const began = performance.now();
+export async function until<T>(description: string, condition: Condition<T>, limit = 30_000): Promise<T> {
+  const startedAt = performance.now();
   for (;;) {
     let cause: unknown;
     try {
-      const found = await look();
+      const found = await condition();
       if (found) return found;
     } catch (error) {
       if (!isNotFound(error)) throw error;
       cause = error;
     }
-    const waited = performance.now() - began;
-    if (waited > limit) throw new Error(`not within ${limit} ms: ${what}`, { cause });
-    await new Promise((resolve) => setTimeout(resolve, Math.min(LONGEST_PAUSE, 1 + waited / 50)));
+    const waited = performance.now() - startedAt;
+    if (waited > limit) throw new Error(`not within ${limit} ms: ${description}`, { cause });
+    await new Promise((resolve) => setTimeout(resolve, Math.min(MAX_INTERVAL, 1 + waited / 50)));
   }
 }
 
-/** `until`, for a condition whose own text says what is waited for. */
-export const untilTrue = (holds: Look<boolean>): Promise<boolean> => until(String(holds), holds);
+/** Like `until`, with the condition's source text as its description. */
+export const untilTrue = (condition: Condition<boolean>): Promise<boolean> => until(String(condition), condition);

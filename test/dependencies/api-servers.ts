@@ -3,7 +3,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { Authentication } from "../../src/apiserver/auth/tokens/mod.ts";
 import { Encryption } from "../../src/apiserver/encryption/mod.ts";
 import { type RawRequest, type RawResponse, send } from "../../src/apiserver/testing/raw-requests.ts";
-import { TurnableClock } from "../../src/client/turnable-clock.ts";
+import { OffsetClock } from "../../src/client/offset-clock.ts";
 import { startApiServer } from "../../src/testing/api-server.ts";
 import { testPki } from "../../src/testing/certificates.ts";
 import type { RealEtcd } from "../../src/testing/etcd.ts";
@@ -20,7 +20,7 @@ export interface Server extends AsyncDisposable {
 export type Serve = (etcd: RealEtcd, files: { encryption?: string; authentication?: string }) => Promise<Server>;
 
 export const serveKubun: Serve = async (etcd, { encryption, authentication }) => {
-  const timing = { clock: new TurnableClock(), interval: 50 };
+  const timing = { clock: new OffsetClock(), interval: 50 };
   const server = await startApiServer({
     store: etcd.client(),
     encryption: encryption ? await Encryption.open({ path: encryption, reload: true, ...timing }) : undefined,

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { EtcdClient } from "../../src/client/etcd-grpc.ts";
-import { etcdTls, storeThere } from "../../src/client/external-etcd.ts";
+import { etcdTls, waitForStore } from "../../src/client/external-etcd.ts";
 import { openLocation } from "../../src/cluster/backup/location.ts";
 import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
 import { testPki } from "../../src/testing/certificates.ts";
@@ -28,7 +28,7 @@ export const externalEtcd: Row["start"] = async (scene) => {
   scene.defer(() => store.close());
   const ended = scene.adopt(Promise.withResolvers<void>(), ({ resolve }) => resolve());
   let api: TestApiServer | undefined;
-  const started = storeThere(store, ended.promise).then(async (isThere) => {
+  const started = waitForStore(store, ended.promise).then(async (isThere) => {
     if (isThere) api = scene.use(await startApiServer({ store }));
   });
   const acknowledged: string[] = [];

@@ -5,7 +5,7 @@ import type { Node } from "../../api/gen/core/v1.ts";
 import type { NodeMetrics } from "../../api/gen/metrics/v1beta1.ts";
 import { machinesOf, totalOf, usageOf } from "../../api/rules/machines.ts";
 import type { StoreClient } from "../../client/etcd.ts";
-import { askStore } from "../../client/external-etcd.ts";
+import { pingStore } from "../../client/external-etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { logger } from "../../platform/log.ts";
 
@@ -43,7 +43,7 @@ const MOST_NODES = 50;
 export async function readLatency(store: StoreClient): Promise<number | undefined> {
   const start = performance.now();
   try {
-    await askStore(store);
+    await pingStore(store);
     return performance.now() - start;
   } catch {
     // How the store is, /readyz says.

@@ -1,5 +1,5 @@
 // Runs BFD on its own thread, so that packets are sent on time while the main thread processes routes.
-import { bindNearUdp } from "../../platform/linux/near-datagrams.ts";
+import { bindGtsmUdp } from "../../platform/linux/gtsm.ts";
 import type { UdpSocket } from "../../platform/sockets.ts";
 import { type BfdNeighbor, BfdSessions } from "./sessions.ts";
 
@@ -76,12 +76,12 @@ class BfdServer {
       this.#scheduleTick();
     });
     try {
-      return await bindNearUdp({ host: IPV6_ANY, port: PORT }, take);
+      return await bindGtsmUdp({ host: IPV6_ANY, port: PORT }, take);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "EADDRINUSE")
         throw new Error(`UDP port ${PORT} is in use by another program`, { cause: error });
       // A kernel without IPv6.
-      return await bindNearUdp({ host: IPV4_ANY, port: PORT }, take);
+      return await bindGtsmUdp({ host: IPV4_ANY, port: PORT }, take);
     }
   }
 
@@ -118,7 +118,7 @@ async function openSender({ address, source = familyOf(address) }: BfdNeighbor):
   const start = Math.floor(Math.random() * count);
   for (let i = 0; ; i++) {
     try {
-      return await bindNearUdp(
+      return await bindGtsmUdp(
         { host: source, port: sourcePorts.first + ((start + i) % count) },
         handler(() => undefined),
       );

@@ -1,7 +1,7 @@
 // Manages the speaker's TCP sockets.
 
 import { bytesOf, parseAddress } from "../../api/rules/ip.ts";
-import { answerWithAllHops, connectPeer, listenForPeers, type PeerListener, setHops, setPassword } from "../../platform/linux/tcp-peers.ts";
+import { connectPeer, listenForPeers, type PeerListener, sendWithMaxTtl, setHops, setPassword } from "../../platform/linux/tcp-peers.ts";
 import { logger } from "../../platform/log.ts";
 import type { TcpHandler, TcpSocket } from "../../platform/sockets.ts";
 import type { Transport } from "./speaker/config.ts";
@@ -60,7 +60,7 @@ export class Connections {
       const width = address.includes(":") ? 16 : 4;
       try {
         const listener = listenForPeers(address, port, this.#handler);
-        answerWithAllHops(listener, width);
+        sendWithMaxTtl(listener, width);
         this.#listeners.push({ width, listener });
       } catch (error) {
         const { code, message } = error as NodeJS.ErrnoException;

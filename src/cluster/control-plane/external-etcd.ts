@@ -2,7 +2,7 @@
 // and neither started nor ended.
 import type { StoreClient } from "../../client/etcd.ts";
 import { EtcdClient } from "../../client/etcd-grpc.ts";
-import { askStore, etcdTls } from "../../client/external-etcd.ts";
+import { etcdTls, pingStore } from "../../client/external-etcd.ts";
 import type { Component } from "../../platform/component.ts";
 import type { EtcdSettings } from "../model/spec.ts";
 
@@ -73,7 +73,7 @@ export class ExternalEtcd implements Component {
       connectTimeout: requestTimeout,
     });
     try {
-      await askStore(client);
+      await pingStore(client);
       const { version, errors } = await client.status();
       this.#version = version;
       this.#problem = errors[0];

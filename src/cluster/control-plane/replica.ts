@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { featuresOf } from "../../api/features/gates.ts";
 import type { StoreClient } from "../../client/etcd.ts";
-import { askStore, storeThere } from "../../client/external-etcd.ts";
+import { pingStore, waitForStore } from "../../client/external-etcd.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { followApiServerCertificates } from "../certificates/api-server.ts";
@@ -96,7 +96,7 @@ export interface Plane {
 
 async function rowsOf(name: string, components: readonly Component[], store: StoreClient): Promise<ComponentStatus[]> {
   const problem = await Promise.race([
-    askStore(store).then(
+    pingStore(store).then(
       () => undefined,
       (error: Error) => error.message,
     ),
@@ -142,7 +142,7 @@ export async function startPlane(
           client,
         ),
     };
-    if (!(await storeThere(client, ended))) return running;
+    if (!(await waitForStore(client, ended))) return running;
     const host = plane.hosts[plane.index]!;
     const pki = followApiServerCertificates(renewal, Pki.open(dir.file("pki")), dir);
     await controlPlane({ ...cluster, ...featuresOf(plane) }, pki, client, {

@@ -2,12 +2,12 @@
 import type { TestControls } from "../../apiserver/faults/controls.ts";
 import { FaultInjector } from "../../apiserver/faults/injector.ts";
 import type { StoreClient } from "../../client/etcd.ts";
-import { TurnableClock } from "../../client/turnable-clock.ts";
+import { OffsetClock } from "../../client/offset-clock.ts";
 
 export interface TestParts {
   /** To be used in place of the store that was given. */
   store: StoreClient;
-  clock: TurnableClock | undefined;
+  clock: OffsetClock | undefined;
   testing: TestControls;
 }
 
@@ -33,6 +33,6 @@ export function testParts(store: StoreClient, { hasRealNodes }: { hasRealNodes: 
       return isTracked ? (...args: unknown[]) => track(member.apply(target, args)) : member.bind(target);
     },
   });
-  const clock = new TurnableClock(() => (pending.size > 0 ? Promise.all(pending) : undefined));
+  const clock = new OffsetClock(() => (pending.size > 0 ? Promise.all(pending) : undefined));
   return { store: tracked, clock, testing: { faults, clock } };
 }

@@ -19,7 +19,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
-import { openWithoutLinks } from "../../platform/linux/inside.ts";
+import { openWithoutLinks } from "../../platform/linux/secure-join.ts";
 import { identify } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";

@@ -3,7 +3,7 @@
 import { chownSync, existsSync, fchownSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { allowUser } from "../../platform/linux/acl.ts";
-import { openWithoutLinks } from "../../platform/linux/inside.ts";
+import { openWithoutLinks } from "../../platform/linux/secure-join.ts";
 import { mustRun, runSync } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { isRoot, type Owner, sudoUser } from "./user.ts";
@@ -54,7 +54,7 @@ export function makeDirectories(path: string, user?: Owner): void {
   const isShared = above.mode & 0o002 || (above.mode & 0o020 && above.gid !== 0);
   const { uid, gid } = user && isShared ? user : above;
   // Other users have to pass through root's, to reach what is shared with them.
-  using made = parent.folder(basename(path), uid === 0 ? 0o755 : 0o750);
+  using made = parent.ensureDirectory(basename(path), uid === 0 ? 0o755 : 0o750);
   if (isRoot()) chownSync(made.path, uid, gid);
 }
 

@@ -11,7 +11,7 @@ const entries: readonly string[] = ["main.ts", ...threadFiles].map((file) => joi
 
 /** In chunks, so that a command reads only its own. */
 const bytecodeFlags: readonly string[] = ["--minify-syntax", "--minify-whitespace", "--bytecode", "--format=esm", "--splitting"];
-/** See `ownSettings` of src/platform/program.ts. */
+/** See `noAutoloadFlags` of src/platform/program.ts. */
 const noAutoloadFlags: readonly string[] = ["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"];
 /** For the imports of a user's scheduler plugin. */
 const resolverFlags: readonly string[] = ["--compile-autoload-package-json", "--compile-autoload-tsconfig"];

@@ -108,7 +108,7 @@ class UdpWorker {
       const data = batch.datagram(i);
       const cached = this.#cache.get(data.toString("latin1", 2));
       if (cached) {
-        const answer = batch.answer(i, cached.answers[cached.rotation++ % cached.answers.length]!);
+        const answer = batch.reply(i, cached.answers[cached.rotation++ % cached.answers.length]!);
         answer[0] = data[0]!;
         answer[1] = data[1]!;
         countAnswer(counts, cached.count, data.length, answer.length);

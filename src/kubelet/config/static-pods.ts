@@ -20,7 +20,7 @@ import { pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
-import { watchFolder } from "../../platform/watch-folder.ts";
+import { watchDirectory } from "../../platform/watch-directory.ts";
 import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../model/labels.ts";
 
 /** The file is read this often even when no change was noticed, in milliseconds. */
@@ -91,7 +91,7 @@ export class StaticPods {
   async start(): Promise<void> {
     await this.#read();
     try {
-      this.#watcher = watchFolder(this.#o.path, () => this.#soon(SETTLE));
+      this.#watcher = watchDirectory(this.#o.path, () => this.#soon(SETTLE));
     } catch (error) {
       this.#o.log.warn("Failed to watch the static pod path; falling back to polling", { path: this.#o.path, err: error });
     }

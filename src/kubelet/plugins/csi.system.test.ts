@@ -111,7 +111,7 @@ test.skipIf(lacks("root"))("a volume waits to be attached, is staged once for al
   await ready;
   await manager.setUp(b, claimed);
   expect(driver.calls).toEqual(["NodeStageVolume v1", "NodePublishVolume v1", "NodeStageVolume v1", "NodePublishVolume v1"]);
-  expect(driver.told.get("v1")).toMatchObject({
+  expect(driver.lastPublish.get("v1")).toMatchObject({
     context: { kind: "fast", "csi.storage.k8s.io/pod.name": "b" },
     publishContext: { device: "/dev/v1" },
   });
@@ -133,7 +133,7 @@ test.skipIf(lacks("root"))("a volume waits to be attached, is staged once for al
   expect(driver.calls.slice(1)).toEqual(["NodeUnpublishVolume v1", "NodeUnstageVolume v1"]);
   expect(readdirSync(join(rootDir, "pods"))).toEqual([]);
   expect(readdirSync(join(rootDir, "plugins/kubernetes.io/csi", driver.name))).toEqual([]);
-  expect(existsSync(join(driver.folder("v1"), "file"))).toBe(true);
+  expect(existsSync(join(driver.directory("v1"), "file"))).toBe(true);
 });
 
 test.skipIf(lacks("root"))("a volume that has grown grows on the node too, and its claim says so", async () => {
@@ -203,7 +203,7 @@ test.skipIf(lacks("root"))(
   async () => {
     const count = async () => (await resource(api, csiNodes).get("n1")).spec.drivers?.[0]?.allocatable?.count;
     await api.patch({ ...csiDrivers, name: driver.name }, "merge", { spec: { nodeAllocatableUpdatePeriodSeconds: 600 } });
-    driver.mostVolumes = 4n;
+    driver.maxVolumes = 4n;
     await drivers.upkeep();
     expect(await count()).toBe(5);
     await drivers.upkeep(performance.now() + 600_000);
@@ -213,7 +213,7 @@ test.skipIf(lacks("root"))(
     await api.patch(attachment, "merge", {
       status: { attached: false, attachError: { message: "full", errorCode: Code.ResourceExhausted } },
     });
-    driver.mostVolumes = 3n;
+    driver.maxVolumes = 3n;
     await expect(volumeManager().setUp(podWith("one-more", claimed), claimed)).rejects.toBeInstanceOf(AttachLimitError);
     expect(await count()).toBe(3);
     await api.patch(attachment, "merge", { status: { attached: true, attachError: null } });

@@ -6,7 +6,7 @@ import { lstat, mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/wait.ts";
-import { watchFolder } from "../../platform/watch-folder.ts";
+import { watchDirectory } from "../../platform/watch-directory.ts";
 import { Registration } from "../../rpc/gen/kubelet/registration_pb.ts";
 import { rpcMessage } from "../cri/client.ts";
 import type { NodePaths } from "../model/node-paths.ts";
@@ -73,7 +73,7 @@ export class PluginRegistry {
   async start(): Promise<void> {
     await mkdir(this.#dir, { recursive: true, mode: 0o750 });
     try {
-      this.#watcher = watchFolder(this.#dir, () => void this.look());
+      this.#watcher = watchDirectory(this.#dir, () => void this.look());
     } catch (error) {
       // Such as where the machine has no more watches to give.
       this.#o.log.warn("Failed to watch the plugin registration directory; falling back to polling", { path: this.#dir, err: error });

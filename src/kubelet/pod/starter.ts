@@ -3,8 +3,8 @@
 import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { withPathInside } from "../../platform/linux/inside.ts";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { withPathInside } from "../../platform/linux/secure-join.ts";
 import { unlessAborted } from "../../platform/wait.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type DockerConfig, dockerConfig } from "../images/credentials.ts";

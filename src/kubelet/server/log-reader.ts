@@ -3,7 +3,7 @@
 import type { FSWatcher } from "node:fs";
 import { type FileHandle, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { watchFolder } from "../../platform/watch-folder.ts";
+import { watchDirectory } from "../../platform/watch-directory.ts";
 import { openLog } from "../cri/log-file.ts";
 import { parseLogLines } from "../cri/log-format.ts";
 
@@ -69,7 +69,7 @@ class Waker {
       this.#pending = true;
       this.#wake?.();
     };
-    this.#watcher = watchFolder(dirname(source.path), () => {
+    this.#watcher = watchDirectory(dirname(source.path), () => {
       this.#changed = performance.now();
       fire();
     });

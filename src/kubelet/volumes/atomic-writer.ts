@@ -7,7 +7,7 @@ import { closeSync, fchmodSync, fchownSync, openSync, writeFileSync } from "node
 import { chown, lstat, readdir, readFile, readlink, rename, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
-import { Place } from "../../platform/linux/inside.ts";
+import { PathHandle } from "../../platform/linux/secure-join.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 
 export interface FileContent {
@@ -88,10 +88,10 @@ export interface Ownership {
   fsGroup?: number;
 }
 
-async function writeInside(folder: Place, [name, ...rest]: string[], content: FileContent, ownership: Ownership): Promise<void> {
+async function writeInside(folder: PathHandle, [name, ...rest]: string[], content: FileContent, ownership: Ownership): Promise<void> {
   const { fsGroup } = ownership;
   if (rest.length > 0) {
-    using child = folder.folder(name!, 0o755);
+    using child = folder.ensureDirectory(name!, 0o755);
     if (fsGroup !== undefined) await chown(child.path, 0, fsGroup);
     return writeInside(child, rest, content, ownership);
   }
@@ -117,13 +117,13 @@ export async function writeAtomically(dir: string, payload: Payload, ownership: 
   }
   if (payload.values().reduce((bytes, { data }) => bytes + data.length, 0) > MAX_PAYLOAD)
     throw new RangeError(`the files of the volume exceed the limit of ${MAX_PAYLOAD >> 20} MiB`);
-  using top = new Place(dir);
+  using top = new PathHandle(dir);
   const before = await current(dir);
   // A writer that was killed may have come to the swap and no further.
   if (before !== undefined && (await same(join(dir, before), payload))) return await link(dir, payload);
 
   const name = timeName(new Date());
-  using root = top.folder(name, ownership.fsGroup === undefined ? 0o755 : 0o2775);
+  using root = top.ensureDirectory(name, ownership.fsGroup === undefined ? 0o755 : 0o2775);
   if (ownership.fsGroup !== undefined) await chown(root.path, 0, ownership.fsGroup);
   let since = performance.now();
   for (const [path, content] of payload) {

@@ -4,9 +4,9 @@
 import { chmod, mkdir, open, realpath, stat, writeFile } from "node:fs/promises";
 import { dirname, join, relative, resolve } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { makeFoldersInside, withPathInside } from "../../platform/linux/inside.ts";
 import { bindMount, detachAllUnder } from "../../platform/linux/mount.ts";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { mkdirInside, withPathInside } from "../../platform/linux/secure-join.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
@@ -85,7 +85,7 @@ async function subPathMount(input: MountInput, volume: string, asked: string, in
   const [root, subPath] = subPathRoot(input.volume(volume), asked, input.paths);
   await orRefuse(input, volume, "reach subPath", () => checkResponsive(join(root, subPath)));
   if (!(await exists(join(root, subPath))))
-    await orRefuse(input, volume, "create subPath directory", async () => makeFoldersInside(root, subPath));
+    await orRefuse(input, volume, "create subPath directory", async () => mkdirInside(root, subPath));
   const target = join(input.podDir, "volume-subpaths", volume, input.container.name, String(index));
   await orRefuse(input, volume, "prepare subPath", async () => {
     // The container that is started again may have had a file where now a folder is.

@@ -2,7 +2,7 @@
 // place there: upstream's pkg/volume/util/nested_volumes.go.
 import { open, stat } from "node:fs/promises";
 import { posix } from "node:path";
-import { makeFoldersInside, withPathInside } from "../../platform/linux/inside.ts";
+import { mkdirInside, withPathInside } from "../../platform/linux/secure-join.ts";
 
 export interface Placed {
   hostPath: string;
@@ -22,11 +22,11 @@ export function nested(outer: Placed, mounts: readonly Placed[]): { path: string
 export async function makeMountPoints(outer: Placed, mounts: readonly Placed[]): Promise<void> {
   for (const { path, mount } of nested(outer, mounts)) {
     if ((await stat(mount.hostPath)).isDirectory()) {
-      makeFoldersInside(outer.hostPath, path);
+      mkdirInside(outer.hostPath, path);
       continue;
     }
     const folder = posix.dirname(path);
-    makeFoldersInside(outer.hostPath, folder);
+    mkdirInside(outer.hostPath, folder);
     await withPathInside(outer.hostPath, folder, async (at) => {
       const file = await open(`${at}/${posix.basename(path)}`, "wx").catch((error: NodeJS.ErrnoException) => {
         if (error.code !== "EEXIST") throw error;

@@ -15,7 +15,7 @@ const CTRL_ATTR_FAMILY_NAME = 2;
 
 function familyId(socket: Netlink): number {
   const body = Buffer.concat([Uint8Array.of(CTRL_CMD_GETFAMILY, 1, 0, 0), attribute(CTRL_ATTR_FAMILY_NAME, Buffer.from("wireguard\0"))]);
-  const answer = socket.ask({ type: GENL_ID_CTRL, flags: 0, body });
+  const answer = socket.get({ type: GENL_ID_CTRL, flags: 0, body });
   if (!answer) throw new Error("the kernel has no WireGuard netlink interface");
   return attributesOf(answer.body).get(CTRL_ATTR_FAMILY_ID)!.readUInt16LE();
 }

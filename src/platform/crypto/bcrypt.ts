@@ -1,4 +1,4 @@
-// bcrypt, on threads of the runtime's, so that a hash made to be slow holds up nobody.
+// bcrypt on the runtime's thread pool, so that hashing does not block the event loop.
 import { runtime } from "../runtime/runtime.ts";
 
 /** @param cost the binary logarithm of its rounds, 4 to 31 */

@@ -14,7 +14,7 @@ const granted: Granted = {
   notBefore: new Date(Date.now() - 60_000),
   notAfter: new Date(Date.now() + 86_400_000),
 };
-const authority = issue({ commonName: "signer", authority: true, notBefore: granted.notBefore, notAfter: granted.notAfter });
+const ca = issue({ commonName: "signer", authority: true, notBefore: granted.notBefore, notAfter: granted.notAfter });
 
 function openssl(dir: string, ...args: string[]): string {
   const { stdout, stderr } = Bun.spawnSync(["openssl", ...args], { cwd: dir, stdout: "pipe", stderr: "pipe" });
@@ -28,30 +28,27 @@ const keys = [
   ["an Ed25519 key", ["-newkey", "ed25519"]],
 ] as const;
 
-test.skipIf(lacks("openssl")).each(keys)(
-  "a request of OpenSSL's for %s is read, and answered with a certificate that it verifies",
-  (_, key) => {
-    const dir = mkdtempSync(join(tmpdir(), "kubun-csr-"));
-    try {
-      const subject = ["-subj", "/O=système/O=people/CN=db", "-utf8"];
-      const request = openssl(dir, "req", "-new", ...key, "-nodes", "-keyout", "key.pem", ...subject, "-addext", `subjectAltName=${NAMES}`);
-      expect(readRequest(request)).toEqual({
-        ...{ commonName: "db", organizations: ["système", "people"], dnsNames: ["db.example"], emailAddresses: ["db@example.com"] },
-        ...{ uris: ["spiffe://example/db"], ipAddresses: ["10.0.0.7", "fd00::7"] },
-      });
-      const made = signRequest(request, granted, authority);
-      writeFileSync(join(dir, "ca.pem"), authority.cert);
-      writeFileSync(join(dir, "made.pem"), made);
-      expect(openssl(dir, "verify", "-x509_strict", "-purpose", "sslserver", "-CAfile", "ca.pem", "made.pem")).toBe("made.pem: OK\n");
-      expect(openssl(dir, "x509", "-in", "made.pem", "-noout", "-pubkey")).toBe(openssl(dir, "pkey", "-in", "key.pem", "-pubout"));
-      expect(new X509Certificate(made).subjectAltName).toContain("IP Address:FD00:0:0:0:0:0:0:7");
-    } finally {
-      rmSync(dir, { recursive: true, force: true });
-    }
-  },
-);
+test.skipIf(lacks("openssl")).each(keys)("an OpenSSL CSR for %s is parsed and signed, and OpenSSL verifies the certificate", (_, key) => {
+  const dir = mkdtempSync(join(tmpdir(), "kubun-csr-"));
+  try {
+    const subject = ["-subj", "/O=système/O=people/CN=db", "-utf8"];
+    const request = openssl(dir, "req", "-new", ...key, "-nodes", "-keyout", "key.pem", ...subject, "-addext", `subjectAltName=${NAMES}`);
+    expect(readRequest(request)).toEqual({
+      ...{ commonName: "db", organizations: ["système", "people"], dnsNames: ["db.example"], emailAddresses: ["db@example.com"] },
+      ...{ uris: ["spiffe://example/db"], ipAddresses: ["10.0.0.7", "fd00::7"] },
+    });
+    const issued = signRequest(request, granted, ca);
+    writeFileSync(join(dir, "ca.pem"), ca.cert);
+    writeFileSync(join(dir, "made.pem"), issued);
+    expect(openssl(dir, "verify", "-x509_strict", "-purpose", "sslserver", "-CAfile", "ca.pem", "made.pem")).toBe("made.pem: OK\n");
+    expect(openssl(dir, "x509", "-in", "made.pem", "-noout", "-pubkey")).toBe(openssl(dir, "pkey", "-in", "key.pem", "-pubout"));
+    expect(new X509Certificate(issued).subjectAltName).toContain("IP Address:FD00:0:0:0:0:0:0:7");
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+});
 
-test.skipIf(lacks("openssl"))("a request that was changed, cut off or is none is refused", () => {
+test.skipIf(lacks("openssl"))("a modified, truncated or malformed CSR is rejected", () => {
   const request = openssl(tmpdir(), "req", "-new", "-newkey", "rsa:2048", "-nodes", "-keyout", "/dev/null", "-subj", "/CN=me").replace(
     /^[^-]*(?=-----BEGIN)/,
     "",
@@ -60,7 +57,7 @@ test.skipIf(lacks("openssl"))("a request that was changed, cut off or is none is
   const pem = (b: Buffer) => `-----BEGIN CERTIFICATE REQUEST-----\n${b.toString("base64")}\n-----END CERTIFICATE REQUEST-----\n`;
   const changed = Buffer.from(bytes);
   changed[changed.indexOf("me")]! ^= 1;
-  expect(() => signRequest(pem(changed), granted, authority)).toThrow("signature does not match");
+  expect(() => signRequest(pem(changed), granted, ca)).toThrow("signature does not match");
   expect(() => readRequest(pem(bytes.subarray(0, 90)))).toThrow("malformed DER");
   expect(() => readRequest(pem(Buffer.alloc(0)))).toThrow();
   expect(() => readRequest("nothing")).toThrow("CERTIFICATE REQUEST");

@@ -1,14 +1,13 @@
-// Requests for certificates (PKCS #10, RFC 2986): what they ask for, and the
-// certificate that an authority answers with.
+// Creates, parses and signs certificate signing requests (PKCS #10, RFC 2986).
 
 import { createPrivateKey, createPublicKey, generateKeyPair, type KeyObject, X509Certificate } from "node:crypto";
 import { promisify } from "node:util";
 import { type KeyPair, newKeys, privatePem } from "./certificate.ts";
 import { isSignedBy, requestSignerOf, signerOf } from "./x509/algorithms.ts";
 import {
-  authorityOf,
   extensionIn,
   extensions,
+  issuerOf,
   type KeyUsage,
   SUBJECT_ALTERNATIVE_NAME,
   signCertificate,
@@ -16,12 +15,12 @@ import {
   signedPem,
   spkiOf,
 } from "./x509/certificate.ts";
-import { der, type Element, elements, oid, oidOf, parts, partsOf, sequence, Tag } from "./x509/der.ts";
-import { hostNames, type OtherNames, readOtherNames } from "./x509/names.ts";
+import { constructedTag, der, type Element, elements, oid, oidOf, parts, sequence, Tag } from "./x509/der.ts";
+import { type AltNames, hostNames, readAltNames } from "./x509/names.ts";
 import { encodeSubject, issuedSubject, readSubject, type Subject } from "./x509/subject.ts";
 
-/** Whom a request is about. */
-export type Requested = Subject & OtherNames;
+/** The subject and alternative names in a CSR. */
+export type Requested = Subject & AltNames;
 
 export interface Granted {
   keyUsages: readonly KeyUsage[];
@@ -31,10 +30,10 @@ export interface Granted {
   notAfter: Date;
 }
 
-/** The attribute of a request that has what its certificate is to say (PKCS #9). */
+/** The extensionRequest attribute (PKCS #9). */
 const EXTENSION_REQUEST = "1.2.840.113549.1.9.14";
 
-/** The parts of a request that count here, most of them in DER. */
+/** Parses the fields of a CSR that are used here, mostly leaving them in DER. */
 function parse(pem: string) {
   const [, base64] = /-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----([^-]*)-----END (?:NEW )?CERTIFICATE REQUEST-----/.exec(pem) ?? [];
   if (!base64) throw new Error("PEM block type must be CERTIFICATE REQUEST");
@@ -53,25 +52,25 @@ function parseDer(bytes: Uint8Array) {
   if (duplicate) throw new Error(`duplicate extension ${SUBJECT_ALTERNATIVE_NAME}`);
   return {
     ...{ info, algorithm, signature, name, publicKey },
-    names: names ? readOtherNames(names) : { emailAddresses: [], dnsNames: [], uris: [], ipAddresses: [], known: [] },
+    names: names ? readAltNames(names) : { emailAddresses: [], dnsNames: [], uris: [], ipAddresses: [], known: [] },
   };
 }
 
 /**
- * A new key, and the request for its certificate, both in PEM.
- * @param hosts DNS names and IP addresses of a server
+ * Generates a key and a CSR, both in PEM.
+ * @param hosts a server's DNS names and IP addresses
  */
 export function newRequest(name: Subject, hosts: readonly string[] = []): { request: string; key: string } {
   const { publicKey, privateKey } = newKeys();
   const wanted = () => sequence(oid(EXTENSION_REQUEST), der(Tag.set, sequence(extensions.subjectAlternativeName(hostNames(hosts)))));
-  const attributes = der(partsOf(0), ...(hosts.length > 0 ? [wanted()] : []));
+  const attributes = der(constructedTag(0), ...(hosts.length > 0 ? [wanted()] : []));
   const info = sequence(der(Tag.integer, Uint8Array.of(0)), encodeSubject(name), spkiOf(publicKey), attributes);
   return { request: signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey)), key: privatePem(privateKey) };
 }
 
 const generate = promisify(generateKeyPair);
 
-/** By the names of a podCertificate projection's keyType. In another thread, as an RSA key can take seconds. */
+/** By the keyType of a podCertificate projection. They are asynchronous, because an RSA key can take seconds. */
 const keyGenerators: Readonly<Record<string, () => Promise<{ publicKey: KeyObject; privateKey: KeyObject }>>> = {
   RSA3072: () => generate("rsa", { modulusLength: 3072 }),
   RSA4096: () => generate("rsa", { modulusLength: 4096 }),
@@ -85,11 +84,11 @@ const keyGenerators: Readonly<Record<string, () => Promise<{ publicKey: KeyObjec
 export async function newStubRequest(keyType: string): Promise<{ key: string; request: Buffer }> {
   if (!Object.hasOwn(keyGenerators, keyType)) throw new Error(`unknown key type ${JSON.stringify(keyType)}`);
   const { publicKey, privateKey } = await keyGenerators[keyType]!();
-  const info = sequence(der(Tag.integer, Uint8Array.of(0)), sequence(), spkiOf(publicKey), der(partsOf(0)));
+  const info = sequence(der(Tag.integer, Uint8Array.of(0)), sequence(), spkiOf(publicKey), der(constructedTag(0)));
   return { key: String(privateKey.export({ type: "pkcs8", format: "pem" })), request: signed(info, requestSignerOf(privateKey)) };
 }
 
-/** The key of a request in DER, and whether the request is signed with it. Throws if it is no request. */
+/** Returns the key of a CSR in DER, and a check of its signature. Throws if the CSR is malformed. */
 export function keyOfRequest(bytes: Uint8Array): { key: KeyObject; isSelfSigned(): boolean } {
   const { info, algorithm, signature, publicKey } = parseDer(bytes);
   const key = createPublicKey({ key: Buffer.from(publicKey.whole), format: "der", type: "spki" });
@@ -106,7 +105,7 @@ export function keyOfRequest(bytes: Uint8Array): { key: KeyObject; isSelfSigned(
   };
 }
 
-/** Reads a request in PEM. Throws where it is none. */
+/** Parses a CSR in PEM. Throws if it is malformed. */
 export function readRequest(pem: string): Requested {
   const { name, names } = parse(pem);
   const { known: _, ...others } = names;
@@ -114,14 +113,14 @@ export function readRequest(pem: string): Requested {
 }
 
 /**
- * The certificate that an authority answers a request with, in PEM. It ends with the authority's own, at the latest.
- * Throws where the request is not signed by the key that it is for, or the authority's certificate has ended.
+ * Signs a CSR and returns the certificate in PEM. It expires no later than the CA. Throws if the CSR's signature is
+ * invalid or the CA has expired.
  */
 export function signRequest(pem: string, granted: Granted, issuer: KeyPair): string {
   const { info, algorithm, signature, name, publicKey, names } = parse(pem);
   const key = createPublicKey({ key: Buffer.from(publicKey.whole), format: "der", type: "spki" });
   if (!isSignedBy(key, info.whole, algorithm, signature)) throw new Error("the request's signature does not match its key");
-  const parent = authorityOf(issuer.cert);
+  const parent = issuerOf(issuer.cert);
   if (parent.notAfter <= new Date()) throw new Error(`the signer has expired: NotAfter=${parent.notAfter.toISOString()}`);
   const contents = {
     ...{ subject: issuedSubject(name), issuer: parent.name, publicKey: publicKey.whole, notBefore: granted.notBefore },
@@ -137,7 +136,7 @@ export function signRequest(pem: string, granted: Granted, issuer: KeyPair): str
   return signCertificate(contents, createPrivateKey(issuer.key));
 }
 
-/** When a certificate ends; undefined where the text holds none. */
+/** When a certificate expires; undefined if it cannot be parsed. */
 export function endOf(pem: string): Date | undefined {
   try {
     return new X509Certificate(pem).validToDate;

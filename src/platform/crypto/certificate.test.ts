@@ -8,7 +8,7 @@ import { type CertificateSpec, issue, type KeyPair } from "./certificate.ts";
 
 const DAY = 86_400_000;
 const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 30 * DAY) };
-const authority = () => issue({ commonName: "kubernetes", authority: true, hosts: ["kubernetes"], ...times });
+const newCa = () => issue({ commonName: "kubernetes", authority: true, hosts: ["kubernetes"], ...times });
 const leafSpec: CertificateSpec = {
   commonName: "system:node:a",
   organizations: ["system:nodes", "Straße"],
@@ -28,8 +28,8 @@ function openssl(files: Record<string, string>, ...args: string[]): { code: numb
   }
 }
 
-test("a leaf is what was asked for, and its authority's key verifies it", async () => {
-  const ca = await authority();
+test("a leaf matches its spec, and the CA's key verifies it", async () => {
+  const ca = await newCa();
   const leaf = issue(leafSpec, ca);
   const [parsed, parent] = [new X509Certificate(leaf.cert), new X509Certificate(ca.cert)];
   expect(parsed.verify(parent.publicKey)).toBe(true);
@@ -50,7 +50,7 @@ test("a leaf is what was asked for, and its authority's key verifies it", async 
 test.skipIf(lacks("openssl"))(
   "OpenSSL verifies the chain in its strict mode, for the purpose that was asked for and no other",
   async () => {
-    const ca = await authority();
+    const ca = await newCa();
     const files = { "ca.pem": ca.cert, "leaf.pem": issue(leafSpec, ca).cert };
     const verify = (purpose: string) => openssl(files, "verify", "-x509_strict", "-purpose", purpose, "-CAfile", "ca.pem", "leaf.pem");
     expect(verify("sslserver")).toEqual({ code: 0, out: "leaf.pem: OK\n" });
@@ -62,17 +62,17 @@ test.skipIf(lacks("openssl"))(
   },
 );
 
-test.skipIf(lacks("openssl"))("an RSA authority that somebody else made signs too", async () => {
+test.skipIf(lacks("openssl"))("an external RSA CA can sign", async () => {
   const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   const key = String(privateKey.export({ type: "pkcs8", format: "pem" }));
-  const made = openssl({ "ca.key": key }, "req", "-x509", "-new", "-key", "ca.key", "-subj", "/O=elsewhere/CN=own ca", "-days", "3");
-  const ca: KeyPair = { cert: made.out.slice(made.out.indexOf("-----BEGIN")), key };
+  const created = openssl({ "ca.key": key }, "req", "-x509", "-new", "-key", "ca.key", "-subj", "/O=elsewhere/CN=own ca", "-days", "3");
+  const ca: KeyPair = { cert: created.out.slice(created.out.indexOf("-----BEGIN")), key };
   const leaf = issue(leafSpec, ca);
   expect(openssl({ "ca.pem": ca.cert, "leaf.pem": leaf.cert }, "verify", "-CAfile", "ca.pem", "leaf.pem").out).toBe("leaf.pem: OK\n");
 });
 
-test("a server's TLS is trusted by who trusts the authority, under the names of the certificate", async () => {
-  const ca = await authority();
+test("a TLS client that trusts the CA accepts the server under the certificate's names", async () => {
+  const ca = await newCa();
   using server = Bun.serve({
     port: 0,
     hostname: "127.0.0.1",
@@ -84,7 +84,7 @@ test("a server's TLS is trusted by who trusts the authority, under the names of 
 });
 
 test("a key is written as Java's clients read it: SEC 1, with the curve's name and the public point", async () => {
-  const { key } = issue({ ...leafSpec, usages: ["clientAuth"], hosts: [] }, await authority());
+  const { key } = issue({ ...leafSpec, usages: ["clientAuth"], hosts: [] }, await newCa());
   const [, label, body] = /^-----BEGIN (.+)-----\n([\s\S]+)-----END \1-----\n$/.exec(key)!;
   expect(label).toBe("EC PRIVATE KEY");
   const der = Buffer.from(body!, "base64");

@@ -1,6 +1,6 @@
-// Makes keys and X.509 certificates as a cluster's authority issues them.
+// Generates keys and issues X.509 certificates.
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from "node:crypto";
-import { authorityOf, extensions, keyIdentifier, signCertificate, spkiOf } from "./x509/certificate.ts";
+import { extensions, issuerOf, keyIdentifier, signCertificate, spkiOf } from "./x509/certificate.ts";
 import { hostNames } from "./x509/names.ts";
 import { encodeSubject } from "./x509/subject.ts";
 
@@ -17,9 +17,9 @@ export interface CertificateSpec {
   uids?: readonly string[];
   notBefore: Date;
   notAfter: Date;
-  /** May sign other certificates. */
+  /** Whether this is a CA certificate. */
   authority?: boolean;
-  /** What else than signing and key exchange it is for. */
+  /** Extended key usages. */
   usages?: readonly ("serverAuth" | "clientAuth")[];
   /** DNS names and IP addresses. */
   hosts?: readonly string[];
@@ -33,8 +33,8 @@ export const newKeys = (): { privateKey: KeyObject; publicKey: KeyObject } => ge
 const keyFormats: Readonly<Record<string, string>> = { ec: "sec1", rsa: "pkcs1" };
 
 /**
- * An EC key as SEC 1 (`BEGIN EC PRIVATE KEY`, RFC 5915), as kubeadm writes it: Java's
- * clients take any other text for an RSA key. An RSA key as PKCS#1, and other keys as PKCS#8.
+ * Encodes EC keys as SEC 1 (RFC 5915), like kubeadm, because Java clients read any other format as RSA. RSA keys are
+ * PKCS #1, and others PKCS #8.
  */
 export const privatePem = (key: KeyObject) =>
   String(key.export({ type: keyFormats[key.asymmetricKeyType!] ?? "pkcs8", format: "pem" } as { type: "sec1"; format: "pem" }));
@@ -44,12 +44,12 @@ export const publicPem = (key: KeyObject) => String(key.export({ type: "spki", f
 export const certificatesIn = (bundle: string): string[] =>
   bundle.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 
-/** Makes a key and its certificate, signed by the issuer, or by itself where there is none. */
+/** Generates a key and a certificate. Without an issuer, it is self-signed. */
 export function issue(spec: CertificateSpec, issuer?: KeyPair, keys = newKeys()): KeyPair {
   const { commonName, organizations = [], uids, authority = false, usages = [], hosts = [], notBefore, notAfter } = spec;
   const publicKey = spkiOf(keys.publicKey);
   const name = encodeSubject({ commonName, organizations, uids });
-  const parent = issuer && authorityOf(issuer.cert);
+  const parent = issuer && issuerOf(issuer.cert);
   const contents = {
     ...{ subject: name, issuer: parent?.name ?? name, notBefore, notAfter, publicKey },
     extensions: [

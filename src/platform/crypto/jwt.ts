@@ -1,9 +1,9 @@
-// How tokens of service accounts are signed (RFC 7518).
+// The signing algorithms of service account tokens (RFC 7518).
 import type { KeyObject } from "node:crypto";
 
 const curves: Readonly<Record<string, string>> = { prime256v1: "ES256", secp384r1: "ES384", secp521r1: "ES512" };
 
-/** The algorithm of tokens that a key signs. Throws for a key of another kind. */
+/** The JWS algorithm for a key. Throws if the key type is unsupported. */
 export function signingAlgorithm(key: KeyObject): string {
   if (key.asymmetricKeyType === "rsa") return "RS256";
   const algorithm = curves[key.asymmetricKeyDetails?.namedCurve ?? ""];

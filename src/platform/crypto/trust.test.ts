@@ -13,17 +13,17 @@ import { systemCAs, trusting } from "./trust.ts";
 
 const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
 
-test("a cluster's authority may be one that a company's has signed, and nobody needs that one's certificate", async () => {
+test("a cluster CA may be an intermediate, and clients do not need its root", async () => {
   const company = issue({ commonName: "company", authority: true, ...times });
-  const authority = issue({ commonName: "cluster", authority: true, ...times }, company);
+  const clusterCa = issue({ commonName: "cluster", authority: true, ...times }, company);
   const [serving, admin, other] = await Promise.all([
-    issue({ commonName: "apiserver", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, authority),
-    issue({ commonName: "admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, authority),
+    issue({ commonName: "apiserver", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, clusterCa),
+    issue({ commonName: "admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, clusterCa),
     issue({ commonName: "admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, company),
   ]);
-  await using s = await startApiServer({ tls: { ...serving, clientCa: authority.cert } });
+  await using s = await startApiServer({ tls: { ...serving, clientCa: clusterCa.cert } });
   const namespaces = { group: "", version: "v1", resource: "namespaces" };
-  const listed = async (pair: typeof admin, ca = authority.cert) => {
+  const listed = async (pair: typeof admin, ca = clusterCa.cert) => {
     const transport = new HttpTransport({ server: s.server, ca, ...pair });
     try {
       return (await transport.list(namespaces)).items.length > 0;
@@ -32,7 +32,7 @@ test("a cluster's authority may be one that a company's has signed, and nobody n
     }
   };
   expect(await listed(admin)).toBe(true);
-  // The company's other certificates count for nothing here.
+  // Other certificates from the same root are not trusted.
   await expect(listed(other)).rejects.toThrow("Unauthorized");
   await expect(listed(admin, admin.cert)).rejects.toThrow();
 });
@@ -71,7 +71,7 @@ describe("the machine's CAs", () => {
       fetch: () => Response.json({ items: [], metadata: {} }),
     });
 
-  test("are those of the bundle and of every directory, once each, without what is malformed", () => {
+  test("come from the bundle and every directory, without duplicates or malformed entries", () => {
     const malformed = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     const at = store({ bundle: `# A\n${malformed}${a.cert}`, "one/a.pem": a.cert, "one/sub/c.pem": c.cert, "two/b": b.cert + b.key });
     const pem = systemCAs({ SSL_CERT_FILE: at("bundle"), SSL_CERT_DIR: `${at("one")}:${at("missing")}:${at("two")}` });

@@ -12,7 +12,7 @@ function bind() {
     proc_listallpids: { args: [T.ptr, T.i32], returns: T.i32 },
     proc_pidinfo: { args: [T.i32, T.i32, T.u64, T.ptr, T.i32], returns: T.i32 },
     sigaction: { args: [T.i32, T.ptr, T.ptr], returns: T.i32 },
-    // It returns nothing.
+    // sync(2) returns void.
     sync: { args: [], returns: T.i32 },
     sysctl: { args: [T.ptr, T.u32, T.ptr, T.ptr, T.ptr, T.u64], returns: T.i32 },
     utimensat: { args: [T.i32, T.ptr, T.ptr, T.i32], returns: T.i32 },
@@ -27,7 +27,7 @@ export function libSystem(): ReturnType<typeof bind> {
   return loaded;
 }
 
-/** errno numbers of macOS (sys/errno.h), those that callers tell apart. */
+/** The macOS errno values that callers check (sys/errno.h). */
 export const DarwinErrno = { EINVAL: 22, ENOTTY: 25, EAGAIN: 35, ENOTSUP: 45, ENOSYS: 78, EOPNOTSUPP: 102 } as const;
 
 /** errno of the calling thread's last failed call. */

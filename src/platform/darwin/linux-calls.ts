@@ -13,7 +13,7 @@ const linuxErrnos = new Map<number, number>([
   [DarwinErrno.ENOSYS, ENOSYS],
 ]);
 
-/** Unlike Linux's, it goes on while the machine sleeps (clock_gettime(3)). */
+/** Unlike on Linux, this clock advances during sleep (clock_gettime(3)). */
 const CLOCK_MONOTONIC = 6;
 const AT_FDCWD = -2;
 const AT_SYMLINK_NOFOLLOW = 0x20;

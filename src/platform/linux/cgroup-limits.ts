@@ -113,7 +113,7 @@ export async function limitCgroup(path: string, limits: CgroupLimits): Promise<v
   for (const [file, value] of filesOf(path, limits)) writeFileSync(file, value);
 }
 
-/** Those of the limits that are higher than what the group has now. */
+/** Returns the limits that are higher than the cgroup's current ones. */
 export function raisedLimits(path: string, limits: CgroupLimits): CgroupLimits {
   const isHigher = ([file, value]: [string, string]) => {
     // "max" and -1 mean no limit, which nothing exceeds.
@@ -125,7 +125,7 @@ export function raisedLimits(path: string, limits: CgroupLimits): CgroupLimits {
 
 /** Removes a group that `limitCgroup` created, if it exists. Its processes must have exited. */
 export async function releaseCgroup(path: string): Promise<void> {
-  // The error is that no such unit is loaded. Anything worse makes the removal fail.
+  // Ignore the error, which normally means that the unit is not loaded. Any other cause also fails the removal.
   if (isSlice(path) && cgroupDirs(path).some((dir) => existsSync(dir))) await callSystemd("StopUnit", "ss", basename(path), "replace");
   await removeCgroup(path);
 }

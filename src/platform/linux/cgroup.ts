@@ -1,11 +1,10 @@
-// Control groups, v1 (one hierarchy a controller, hybrid layouts too) and v2.
+// cgroup v1 (including hybrid layouts) and v2.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { retry } from "../wait.ts";
 
 const ROOT = "/sys/fs/cgroup";
 
 export interface Hierarchy {
-  /** Where it is mounted. */
   mountPoint: string;
   /** cpu, memory, name=systemd, …; empty for v2. */
   controllers: readonly string[];
@@ -18,11 +17,11 @@ export interface CgroupMounts {
   options: readonly string[];
 }
 
-let found: CgroupMounts | undefined;
+let cachedMounts: CgroupMounts | undefined;
 
-/** What is mounted. Version 2 only where the unified hierarchy stands alone. */
+/** The mounted hierarchies. The version is 2 only in unified mode. */
 export function cgroups(): CgroupMounts {
-  if (found) return found;
+  if (cachedMounts) return cachedMounts;
   const hierarchies: Hierarchy[] = [];
   let unified: string[] | undefined;
   for (const line of readFileSync("/proc/self/mountinfo", "utf8").split("\n")) {
@@ -38,33 +37,33 @@ export function cgroups(): CgroupMounts {
       hierarchies.push({ mountPoint, controllers });
     }
   }
-  found = { version: unified ? 2 : 1, hierarchies, options: unified ?? [] };
-  return found;
+  cachedMounts = { version: unified ? 2 : 1, hierarchies, options: unified ?? [] };
+  return cachedMounts;
 }
 
-/** The folder of a group in the hierarchy that has a controller; undefined where it isn't mounted. */
+/** A cgroup's directory for a controller; undefined if the controller is not mounted. */
 export function cgroupDir(controller: string, path: string): string | undefined {
   const { version, hierarchies } = cgroups();
   const h = version === 2 ? hierarchies.find((x) => x.mountPoint === ROOT) : hierarchies.find((x) => x.controllers.includes(controller));
   return h === undefined ? undefined : `${h.mountPoint}/${path.replace(/^\/+/, "")}`;
 }
 
-/** Whether groups can be limited by a controller here. */
+/** Whether a controller is available. */
 export function hasController(name: string): boolean {
   if (cgroups().version === 1) return cgroupDir(name, "") !== undefined;
   return readFileSync(`${ROOT}/cgroup.controllers`, "utf8").trim().split(" ").includes(name);
 }
 
-/** The group's folder in every hierarchy, whether it exists or not. */
+/** The cgroup's directory in every hierarchy, whether or not it exists. */
 export const cgroupDirs = (path: string): string[] => cgroups().hierarchies.map((h) => `${h.mountPoint}/${path.replace(/^\/+/, "")}`);
 
-/** What a group that may go at any moment holds, or nothing once it is gone. */
-function unlessGone<T>(read: () => T, nothing: T): T {
+/** Returns `fallback` if the cgroup or process disappears during the read. */
+function unlessGone<T>(read: () => T, fallback: T): T {
   try {
     return read();
   } catch (error) {
-    // A file of a group that goes while it is open reads as ENODEV, and one of a process as ESRCH.
-    if (["ENOENT", "ENODEV", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return nothing;
+    // Reading an open file fails with ENODEV after its cgroup is removed, and with ESRCH after its process exits.
+    if (["ENOENT", "ENODEV", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return fallback;
     throw error;
   }
 }
@@ -104,7 +103,7 @@ export async function killCgroup(path: string, timeout = 5000): Promise<void> {
   await retry(kill, { interval: 5, timeout });
 }
 
-/** Removes a group with all below it in every hierarchy. Processes must have ended; waits for the kernel to notice. */
+/** Removes a cgroup and its descendants in every hierarchy. Its processes must have exited; EBUSY is retried. */
 export async function removeCgroup(path: string, timeout = 2000): Promise<void> {
   const remove = (): void => {
     for (const top of cgroupDirs(path)) while (existsSync(top)) for (const dir of tree(top)) rmdirSync(dir);
@@ -121,7 +120,7 @@ export function createCgroup(path: string): void {
   for (const dir of cgroupDirs(path)) mkdirSync(dir, { recursive: true });
 }
 
-function number(file: string): bigint | undefined {
+function readNumber(file: string): bigint | undefined {
   try {
     const text = readFileSync(file, "utf8").trim();
     return /^\d+$/.test(text) ? BigInt(text) : undefined;
@@ -131,7 +130,7 @@ function number(file: string): bigint | undefined {
   }
 }
 
-function table(file: string): Map<string, bigint> {
+function readStats(file: string): Map<string, bigint> {
   const values = new Map<string, bigint>();
   for (const line of unlessGone(() => readFileSync(file, "utf8"), "").split("\n")) {
     const [key, value] = line.split(" ");
@@ -154,7 +153,7 @@ export interface CgroupUsage {
   /** Bytes that can't be reclaimed at once: memory without inactive file cache. */
   workingSet: bigint;
   rss: bigint;
-  /** Bytes of files. */
+  /** Bytes of page cache. */
   cache: bigint;
   pageFaults: bigint;
   majorPageFaults: bigint;
@@ -164,13 +163,13 @@ export interface CgroupUsage {
   swap: bigint;
 }
 
-/** A limit at or above this is v1's way to say that there is none. */
+/** In cgroup v1, a value this large means no limit. */
 const NO_LIMIT = 1n << 62n;
 
 function usageV2(dir: string): CgroupUsage {
-  const cpu = table(`${dir}/cpu.stat`);
-  const stat = table(`${dir}/memory.stat`);
-  const memory = number(`${dir}/memory.current`) ?? 0n;
+  const cpu = readStats(`${dir}/cpu.stat`);
+  const stat = readStats(`${dir}/memory.stat`);
+  const memory = readNumber(`${dir}/memory.current`) ?? 0n;
   const inactive = stat.get("inactive_file") ?? 0n;
   return {
     cpu: (cpu.get("usage_usec") ?? 0n) * 1000n,
@@ -180,19 +179,19 @@ function usageV2(dir: string): CgroupUsage {
     cache: stat.get("file") ?? 0n,
     pageFaults: stat.get("pgfault") ?? 0n,
     majorPageFaults: stat.get("pgmajfault") ?? 0n,
-    memoryLimit: number(`${dir}/memory.max`),
-    processes: number(`${dir}/pids.current`) ?? 0n,
-    swap: number(`${dir}/memory.swap.current`) ?? 0n,
+    memoryLimit: readNumber(`${dir}/memory.max`),
+    processes: readNumber(`${dir}/pids.current`) ?? 0n,
+    swap: readNumber(`${dir}/memory.swap.current`) ?? 0n,
   };
 }
 
 function usageV1(path: string): CgroupUsage {
   const at = (controller: string, file: string) => {
     const dir = cgroupDir(controller, path);
-    return dir === undefined ? undefined : number(`${dir}/${file}`);
+    return dir === undefined ? undefined : readNumber(`${dir}/${file}`);
   };
   const memoryDir = cgroupDir("memory", path);
-  const stat = memoryDir === undefined ? new Map<string, bigint>() : table(`${memoryDir}/memory.stat`);
+  const stat = memoryDir === undefined ? new Map<string, bigint>() : readStats(`${memoryDir}/memory.stat`);
   const memory = at("memory", "memory.usage_in_bytes") ?? 0n;
   const inactive = stat.get("total_inactive_file") ?? 0n;
   const limit = at("memory", "memory.limit_in_bytes");
@@ -218,7 +217,7 @@ export function memoryOfProcesses(pids: readonly number[]): Pick<CgroupUsage, "m
   return { memory: resident, workingSet: resident, rss: sum(/^RssAnon:\s+(\d+)/m) };
 }
 
-/** What a group and those below it use; undefined once it is gone. */
+/** The usage of a cgroup and its descendants; undefined if it was removed. */
 export function cgroupUsage(path: string): CgroupUsage | undefined {
   const { version } = cgroups();
   const dir = cgroupDir(version === 2 ? "" : "cpuacct", path) ?? cgroupDir("memory", path);
@@ -230,21 +229,21 @@ export function cgroupUsage(path: string): CgroupUsage | undefined {
   };
 }
 
-/** Periods in which a group with a quota of CPU time ran, those in which that was used up, and the seconds that it waited then. */
+/** CFS bandwidth statistics: elapsed periods, throttled periods, and throttled seconds. */
 export function cgroupThrottling(path: string): { periods: number; throttled: number; seconds: number } {
   const dir = cgroupDir("cpu", path);
-  const stat = dir === undefined ? new Map<string, bigint>() : table(`${dir}/cpu.stat`);
-  const told = (name: string) => Number(stat.get(name) ?? 0n);
+  const stat = dir === undefined ? new Map<string, bigint>() : readStats(`${dir}/cpu.stat`);
+  const counter = (name: string) => Number(stat.get(name) ?? 0n);
   return {
-    periods: told("nr_periods"),
-    throttled: told("nr_throttled"),
-    seconds: told("throttled_usec") / 1e6 + told("throttled_time") / 1e9,
+    periods: counter("nr_periods"),
+    throttled: counter("nr_throttled"),
+    seconds: counter("throttled_usec") / 1e6 + counter("throttled_time") / 1e9,
   };
 }
 
-/** How many processes of a group the kernel killed for want of memory; 0 once the group is gone. */
+/** The number of OOM kills in a cgroup; 0 if it was removed. */
 export function oomKills(path: string): bigint {
   const dir = cgroupDir("memory", path);
   const file = cgroups().version === 2 ? "memory.events" : "memory.oom_control";
-  return (dir && table(`${dir}/${file}`).get("oom_kill")) || 0n;
+  return (dir && readStats(`${dir}/${file}`).get("oom_kill")) || 0n;
 }

@@ -1,16 +1,16 @@
-// Many datagrams in one system call: those that came to a socket, and an answer to each.
+// Receives datagrams and replies to them in batches, with recvmmsg(2) and sendmmsg(2).
 import { Errno, errno, libc, ptr } from "../ffi.ts";
 
-/** struct mmsghdr: msghdr, and how long the datagram is. */
+/** The size of struct mmsghdr, and the offset of its msg_len. */
 const HEADER = 64;
 const LENGTH = 56;
 const ADDRESS = 28;
 const MSG_DONTWAIT = 0x40;
-/** Calls for one datagram: each can be told of one that came to nothing before. */
+/** A send can fail with an earlier datagram's ICMP error, so it is retried. */
 const TRIES = 3;
 
-/** Places for datagrams, with the addresses of who they are from or for. */
-class Places {
+/** An array of mmsghdr, with a data buffer and an address for each. */
+class MessageVector {
   readonly bytes: Buffer;
   readonly addresses: Buffer;
   readonly #headers: Buffer;
@@ -29,12 +29,12 @@ class Places {
       this.#headers.writeBigUInt64LE(at(this.addresses, i * ADDRESS), i * HEADER);
       this.#headers.writeBigUInt64LE(at(this.#vectors, i * 16), i * HEADER + 16);
       this.#headers.writeBigUInt64LE(1n, i * HEADER + 24);
-      this.room(i, size, ADDRESS);
+      this.setLengths(i, size, ADDRESS);
     }
   }
 
-  /** How long a datagram, and its address, is or may be. */
-  room(i: number, length: number, address: number): void {
+  /** Sets a slot's iov_len and msg_namelen. */
+  setLengths(i: number, length: number, address: number): void {
     this.#vectors[2 * i + 1] = BigInt(length);
     this.#headers.writeUInt32LE(address, i * HEADER + 8);
   }
@@ -49,7 +49,7 @@ class Places {
     return i * this.#size;
   }
 
-  /** The headers from one on, for a system call. */
+  /** A pointer to the header of slot `i`. */
   from(i: number) {
     return ptr(i === 0 ? this.#headers : this.#headers.subarray(i * HEADER));
   }
@@ -57,48 +57,51 @@ class Places {
 
 export class DatagramBatch {
   readonly #count: number;
-  readonly #in: Places;
-  readonly #out: Places;
-  #answers = 0;
+  readonly #in: MessageVector;
+  readonly #out: MessageVector;
+  #replies = 0;
 
-  /** @param count of datagrams in a call @param size of the longest; what is longer is cut */
+  /**
+   * @param count the maximum datagrams per call
+   * @param size the maximum datagram size; longer ones are truncated
+   */
   constructor(count: number, size: number) {
     this.#count = count;
-    this.#in = new Places(count, size);
-    this.#out = new Places(count, size);
+    this.#in = new MessageVector(count, size);
+    this.#out = new MessageVector(count, size);
   }
 
-  /** Takes what has come to a socket. @returns how many datagrams */
+  /** Receives without blocking, and returns the number of datagrams. */
   receive(fd: number): number {
     return Math.max(0, libc().recvmmsg(fd, this.#in.from(0), this.#count, MSG_DONTWAIT, null));
   }
 
-  /** One that came; only valid until the next call of `receive`. */
+  /** A received datagram, valid until the next `receive`. */
   datagram(i: number): Buffer {
     const start = this.#in.startOf(i);
     return this.#in.bytes.subarray(start, start + this.#in.lengthOf(i));
   }
 
-  /** Who sent it, as the kernel writes addresses. */
+  /** The sender's sockaddr. */
   sender(i: number): Buffer {
     return this.#in.addressOf(i);
   }
 
-  /** Notes an answer to a datagram, which goes out with the next `send`, and gives the place where it stands. */
-  answer(i: number, bytes: Uint8Array): Buffer {
-    const to = this.#answers++;
+  /** Queues a reply for the next `send`. Returns the queued copy, which the caller may modify. */
+  reply(i: number, bytes: Uint8Array): Buffer {
+    const to = this.#replies++;
     const sender = this.#in.addressOf(i);
     const start = this.#out.startOf(to);
     this.#out.bytes.set(bytes, start);
     this.#out.addresses.set(sender, to * ADDRESS);
-    this.#out.room(to, bytes.length, sender.length);
+    this.#out.setLengths(to, bytes.length, sender.length);
     return this.#out.bytes.subarray(start, start + bytes.length);
   }
 
-  /** Sends the answers; waits where the socket takes no more. One that the network refuses is lost. */
+  /** Sends the replies, blocking if the socket is full. A reply that keeps failing is dropped. */
   send(fd: number): void {
-    const count = this.#answers;
-    this.#answers = 0;
+    const count = this.#replies;
+    this.#replies = 0;
     for (let sent = 0, tries = 0; sent < count; ) {
       const n = libc().sendmmsg(fd, this.#out.from(sent), count - sent, 0);
       if (n > 0) {
@@ -112,14 +115,14 @@ export class DatagramBatch {
   }
 }
 
-let single: Places | undefined;
+let single: MessageVector | undefined;
 
-/** Sends one datagram. False where the socket takes no more for now; what the network refuses is lost. */
+/** Sends one datagram. Returns false if the socket is full. Other errors drop the datagram. */
 export function sendDatagram(fd: number, to: Uint8Array, bytes: Uint8Array): boolean {
-  single ??= new Places(1, 65_535);
+  single ??= new MessageVector(1, 65_535);
   single.bytes.set(bytes);
   single.addresses.set(to);
-  single.room(0, bytes.length, to.length);
+  single.setLengths(0, bytes.length, to.length);
   for (let tries = 0; tries < TRIES; tries++) {
     if (libc().sendmmsg(fd, single.from(0), 1, MSG_DONTWAIT) === 1) return true;
     if (errno() === Errno.EAGAIN) return false;
@@ -129,7 +132,7 @@ export function sendDatagram(fd: number, to: Uint8Array, bytes: Uint8Array): boo
 
 const POLLIN = 1;
 
-/** Waits for descriptors that something is to be read from. */
+/** poll(2) for readable descriptors. */
 export class Poll {
   readonly #entries: Int32Array;
 
@@ -137,12 +140,12 @@ export class Poll {
     this.#entries = new Int32Array(fds.flatMap((fd) => [fd, POLLIN]));
   }
 
-  /** Blocks until there is something at any of them. */
+  /** Blocks until any descriptor is readable. */
   wait(): void {
     libc().poll(ptr(this.#entries), BigInt(this.#entries.length / 2), -1);
   }
 
-  /** Whether there was, at the one of that place. */
+  /** Whether descriptor `i` had an event in the last `wait`. */
   has(i: number): boolean {
     return this.#entries[2 * i + 1]! >> 16 !== 0;
   }

@@ -1,4 +1,4 @@
-// Sockets of UDP for those who carry many datagrams in one system call.
+// UDP sockets as raw descriptors, for batched system calls.
 import { closeSync } from "node:fs";
 import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 
@@ -24,18 +24,17 @@ export function socketAddress(ip: Uint8Array, port: number): Buffer {
 }
 
 export interface DatagramSocket {
-  /** Blocks where a call doesn't say MSG_DONTWAIT. */
+  /** Blocking, unless a call passes MSG_DONTWAIT. */
   fd: number;
-  /** Where it listens. */
   port: number;
-  /** It takes UDP_SEGMENT: one call sends many datagrams of one size. */
+  /** Whether the socket supports UDP_SEGMENT (GSO). */
   segments: boolean;
 }
 
 /**
- * Binds a socket in the network namespace of the calling thread. Throws an Error with a code, such as EADDRINUSE.
- * @param buffer bytes of datagrams that may wait in each direction
- * @param offload send and receive many datagrams as one, where the kernel has it
+ * Binds a socket in the calling thread's network namespace. Throws an Error with a code, such as EADDRINUSE.
+ * @param buffer the size of the send and receive buffers
+ * @param offload enable GSO and GRO if the kernel supports them
  */
 export function openDatagramSocket(address: Buffer, buffer: number, offload: boolean): DatagramSocket {
   const fd = check(libc().socket(address.readUInt16LE(0), SOCK_DGRAM | SOCK_CLOEXEC, 0), "socket");

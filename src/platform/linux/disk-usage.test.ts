@@ -7,7 +7,7 @@ import { diskUsage } from "./disk-usage.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-disk-usage-"));
 afterAll(() => rmSync(dir, { recursive: true }));
 
-test("counts a file with several names once, and follows no link", async () => {
+test("counts hard links once, and follows no symbolic link", async () => {
   mkdirSync(join(dir, "a/b"), { recursive: true });
   writeFileSync(join(dir, "a/b/file"), Buffer.alloc(100_000, 1));
   const before = await diskUsage(join(dir, "a"));
@@ -20,11 +20,11 @@ test("counts a file with several names once, and follows no link", async () => {
   expect(after.bytes - before.bytes).toBeLessThan(10_000);
 });
 
-test("finds nothing where nothing is", async () => {
+test("a missing path has no usage", async () => {
   expect(await diskUsage(join(dir, "none"))).toEqual({ bytes: 0, inodes: 0 });
 });
 
-test("directories nested deeper than a path can say do not fail the count", async () => {
+test("directories nested beyond PATH_MAX do not fail the count", async () => {
   const chain = `${"d".repeat(99)}/`.repeat(30);
   for (const top of ["deep", "deeper"]) mkdirSync(join(dir, top, chain), { recursive: true });
   renameSync(join(dir, "deeper"), join(dir, "deep", chain, "deeper"));

@@ -1,4 +1,4 @@
-// What folders take up on the disk, as du(1) counts it.
+// Disk usage of directories, as du(1) counts it.
 
 import { type BigIntStats, lstatSync, readdirSync } from "node:fs";
 import { readdir } from "node:fs/promises";
@@ -10,27 +10,27 @@ export interface DiskUsage {
   inodes: number;
 }
 
-/** Milliseconds that others in the process wait at most while a large folder is counted. */
+/** Milliseconds after which the count yields to the event loop. */
 const SLICE = 4;
 
-/** Bytes of a directory's own blocks above which reading it takes more than a slice. */
+/** A directory above this size in bytes is read asynchronously. */
 const LARGE_DIRECTORY = 1 << 17;
 const slash = Buffer.from("/");
 
-/** What goes while it is looked at counts as nothing, and so does what is nested deeper than a path can say. */
+/** Files that are deleted during the count, or nested beyond PATH_MAX, are skipped. */
 function ignoreMissing(error: unknown): void {
   if (!["ENOENT", "ENOTDIR", "ENAMETOOLONG", "ELOOP"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
 }
 
-/** Names are bytes: a container's need not be UTF-8. */
+/** Names are bytes, because a container's file names need not be UTF-8. */
 async function namesOf(dir: Buffer, { size }: BigIntStats): Promise<Buffer[]> {
   const options = { encoding: "buffer" } as const;
   return (size > LARGE_DIRECTORY ? await readdir(dir, options) : readdirSync(dir, options)) as unknown as Buffer[];
 }
 
 /**
- * Blocks and inodes of a file, or of a folder with all that is in it on the same file system. Files with several names count once.
- * @param path without symbolic links, so that mounts that may not answer are recognized and left untouched
+ * The blocks and inodes of a file or directory tree, within one file system. Hard links count once.
+ * @param path without symbolic links, so that remote mounts, which may hang, are recognized and skipped
  */
 export async function diskUsage(path: string): Promise<DiskUsage> {
   const total = { bytes: 0, inodes: 0 };

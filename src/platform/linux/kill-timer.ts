@@ -2,11 +2,14 @@
 import { addressOf, check, libc, ptr } from "../ffi.ts";
 
 const calls = process.arch === "arm64" ? { create: 107, settime: 110 } : { create: 222, settime: 223 };
-/** It stands still while the machine is suspended. */
+/** This clock does not advance during suspend. */
 const CLOCK_MONOTONIC = 1;
 const SIGKILL = 9;
 
-/** Creates a timer that kills this process, even a blocked or stopped one. Returns what sets the seconds until then; 0 disarms it. */
+/**
+ * Creates a timer that kills this process, even if it is blocked or stopped. Returns a function that arms it in
+ * seconds; 0 disarms it.
+ */
 export function killTimer(): (seconds: number) => void {
   // struct sigevent, whose sigev_notify of 0 is SIGEV_SIGNAL.
   const event = new Int32Array(16);

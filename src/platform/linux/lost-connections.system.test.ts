@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 
-/** Runs in a network of its own, where it may take addresses away. */
+/** Runs in a new network namespace, where it can remove addresses. */
 const program = `
 const { connect, createServer } = await import("node:net");
 const { endLostConnections } = await import(${JSON.stringify(join(import.meta.dir, "lost-connections.ts"))});
@@ -27,8 +27,8 @@ console.log(JSON.stringify({ before, lost, closed: closed.sort() }));
 process.exit();
 `;
 
-test.skipIf(lacks("root"))("connections end with the address that they come from, and others stay", async () => {
+test.skipIf(lacks("root"))("only connections whose local address was removed are closed", async () => {
   const child = Bun.spawn(["unshare", "--net", process.execPath, "-e", program], { stdout: "pipe", stderr: "inherit", timeout: 10_000 });
-  // Both ends are this process' own.
+  // This process holds both ends of each connection.
   expect(JSON.parse(await new Response(child.stdout).text())).toEqual({ before: 0, lost: 4, closed: ["gone", "goneV6"] });
 });

@@ -1,6 +1,4 @@
-// Connections from an address that the machine has no more, as after another
-// DHCP lease: nothing comes on them again, and TCP takes a quarter of an hour to
-// say so. Whoever waits for an answer there has to hear of it at once.
+// Closes connections whose local address was removed, for example by a new DHCP lease. TCP would take 15 minutes to time them out.
 import { readdirSync, readlinkSync } from "node:fs";
 import { BlockList } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -10,7 +8,7 @@ const AF_INET = 2;
 const AF_INET6 = 10;
 const SHUT_RDWR = 2;
 
-/** Where the socket's packets come from; undefined for one that is not connected, or not by IP. */
+/** The socket's local IP; undefined if it is not a connected IP socket. */
 function localAddress(fd: number): string | undefined {
   const [address, length] = [Buffer.alloc(128), Uint32Array.of(128)];
   if (libc().getpeername(fd, ptr(address), ptr(length)) !== 0) return undefined;
@@ -31,14 +29,14 @@ function sockets(): number[] {
       try {
         return readlinkSync(`/proc/self/fd/${fd}`).startsWith("socket:");
       } catch (error) {
-        // The folder's own descriptor is closed by now, as others may be.
+        // The descriptor was closed in the meantime, as readdir's own always is.
         if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
         throw error;
       }
     });
 }
 
-/** Ends this process' connections that have lost their address; their owners see them closed. Returns how many there were. */
+/** Shuts down this process's connections whose local address is gone, and returns their number. */
 export function endLostConnections(): number {
   const own = new BlockList();
   own.addSubnet("127.0.0.0", 8, "ipv4");

@@ -13,7 +13,7 @@ const table = mountTable(
   ].join("\n"),
 );
 
-test("a path is on the file system that was mounted last on its way", () => {
+test("a path is on its deepest and most recent mount", () => {
   expect(mountOf("/data/volumes/pvc", table)).toEqual({
     device: "/dev/mapper/my disk",
     type: "xfs",
@@ -23,7 +23,7 @@ test("a path is on the file system that was mounted last on its way", () => {
   expect(mountOf("/dat", table)?.device).toBe("/dev/sda1");
 });
 
-test("a mount tells whether others see what is mounted below it", () => {
+test("a mount's propagation type is parsed", () => {
   const propagation = (path: string) => mountOf(path, table)?.propagation;
   expect(["/", "/data2", "/taken/a", "/alone"].map(propagation)).toEqual(["shared", "private", "slave", "unbindable"]);
 });

@@ -1,7 +1,7 @@
-// What is mounted where, and whether others see what is mounted below it: /proc/self/mountinfo (proc(5)).
+// Parses /proc/self/mountinfo (proc(5)).
 import { readFileSync } from "node:fs";
 
-/** A field of mountinfo, whose spaces and the like are written in octal (proc(5)). */
+/** Decodes the octal escapes in a mountinfo field. */
 export const unescaped = (field: string): string =>
   field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 
@@ -9,10 +9,7 @@ export interface Mounted {
   device: string;
   type: string;
   mountPoint: string;
-  /**
-   * "shared" passes mounts below it on to its copies and takes theirs, "slave" only takes those of its master, and
-   * "private" and "unbindable" do neither (mount_namespaces(7)). One that is both shared and a slave is "shared".
-   */
+  /** The propagation type (mount_namespaces(7)). A mount that is both shared and a slave is "shared". */
   propagation: "shared" | "slave" | "private" | "unbindable";
 }
 
@@ -22,7 +19,7 @@ const propagationOf = (tags: readonly string[]): Mounted["propagation"] => {
   return tags.includes("unbindable") ? "unbindable" : "private";
 };
 
-/** All mounts of this process' namespace, in the order of their mounting. */
+/** All mounts in this process's namespace, oldest first. */
 export function mountTable(mountinfo: string = readFileSync("/proc/self/mountinfo", "utf8")): Mounted[] {
   return mountinfo
     .split("\n")
@@ -38,6 +35,6 @@ export function mountTable(mountinfo: string = readFileSync("/proc/self/mountinf
 /** The mount that a path is on. @param path without links */
 export function mountOf(path: string, table: readonly Mounted[] = mountTable()): Mounted | undefined {
   const above = table.filter(({ mountPoint: p }) => p === "/" || path === p || path.startsWith(`${p}/`));
-  // The last one that was mounted there hides those before.
+  // A later mount on the same mount point hides earlier ones.
   return above.reduce<Mounted | undefined>((found, m) => (m.mountPoint.length >= (found?.mountPoint.length ?? 0) ? m : found), undefined);
 }

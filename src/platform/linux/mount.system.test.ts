@@ -3,12 +3,12 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 import { bindMount, detachAllUnder, MountFlag, mount, mountOverlay, mountsUnder } from "./mount.ts";
-import { places } from "./testing.ts";
+import { tempDirectories } from "./testing.ts";
 
-const place = places("mount-");
+const makeDir = tempDirectories("mount-");
 
-test.skipIf(lacks("root"))("mounts are found and undone by any path of their folder, whatever its name", () => {
-  const top = place("found", "real ü,:\\ \n#/a", "plain");
+test.skipIf(lacks("root"))("mounts are found and unmounted through any path to their directory, whatever its name", () => {
+  const top = makeDir("found", "real ü,:\\ \n#/a", "plain");
   const real = join(top, "real ü,:\\ \n#");
   symlinkSync(real, join(top, "link"));
   mount("tmpfs", join(real, "a"), "tmpfs", 0);
@@ -20,13 +20,13 @@ test.skipIf(lacks("root"))("mounts are found and undone by any path of their fol
   expect(mountsUnder(real)).toEqual([]);
 });
 
-test.skipIf(lacks("root"))("a user's disk stays mounted where a folder that showed it too is taken away", () => {
-  const top = place("shared");
+test.skipIf(lacks("root"))("a user's disk stays mounted when a bind mount that includes it is removed", () => {
+  const top = makeDir("shared");
   mount("tmpfs", top, "tmpfs", 0);
-  // As systemd does it for the whole machine.
+  // systemd makes all mounts shared like this.
   mount(null, top, null, MountFlag.SHARED);
-  place("shared/user/disk");
-  place("shared/pod/volume");
+  makeDir("shared/user/disk");
+  makeDir("shared/pod/volume");
   mount("tmpfs", join(top, "user/disk"), "tmpfs", 0);
   writeFileSync(join(top, "user/disk/file"), "theirs");
   bindMount(join(top, "user"), join(top, "pod/volume"), { recursive: true });
@@ -36,8 +36,8 @@ test.skipIf(lacks("root"))("a user's disk stays mounted where a folder that show
   expect(readFileSync(join(top, "user/disk/file"), "utf8")).toBe("theirs");
 });
 
-test.skipIf(lacks("root"))("an overlay takes layers of any name, and more of them than their paths fit the options", () => {
-  const top = place("overlay:a,b\\c%", "upper", "work", "merged");
+test.skipIf(lacks("root"))("an overlay accepts any layer names, and more paths than fit in the mount options", () => {
+  const top = makeDir("overlay:a,b\\c%", "upper", "work", "merged");
   const lower = Array.from({ length: 60 }, (_, i) => {
     const layer = join(top, `${i} ${"long".repeat(40)}`);
     mkdirSync(layer);
@@ -52,7 +52,7 @@ test.skipIf(lacks("root"))("an overlay takes layers of any name, and more of the
 });
 
 test.skipIf(lacks("root"))("an overlay takes as many layers as the kernel does", () => {
-  const top = place("tall", "upper", "work", "merged");
+  const top = makeDir("tall", "upper", "work", "merged");
   const lower = Array.from({ length: 501 }, (_, i) => {
     const layer = join(top, String(i));
     mkdirSync(layer);

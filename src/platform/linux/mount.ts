@@ -1,4 +1,4 @@
-// mount(2), umount2(2) and what is mounted.
+// Mounts and unmounts file systems.
 
 import { closeSync, openSync, readFileSync, readlinkSync } from "node:fs";
 import { resolve } from "node:path";
@@ -35,7 +35,7 @@ export function mount(source: string | null, target: string, type: string | null
   check(libc().mount(s ?? null, t ?? null, f ?? null, BigInt(flags), d ?? null), `mount ${type ?? source ?? ""} on ${target}`);
 }
 
-/** Binds a file or folder to another place. */
+/** Bind-mounts a file or directory. */
 export function bindMount(source: string, target: string, options: { recursive?: boolean; readonly?: boolean } = {}): void {
   const bind = MountFlag.BIND | (options.recursive ? MountFlag.REC : 0);
   mount(source, target, null, bind);
@@ -43,7 +43,7 @@ export function bindMount(source: string, target: string, options: { recursive?:
   if (options.readonly) mount(null, target, null, bind | MountFlag.REMOUNT | MountFlag.RDONLY);
 }
 
-/** A path that stands between the separators of overlayfs's options as it is. */
+/** A path that needs no escaping in overlayfs options. */
 const PLAIN = /^[^\\,:]+$/;
 /** Mount options fill one page at most; the kernel cuts the rest off silently. */
 const PAGE = 4095;
@@ -51,9 +51,8 @@ const PAGE = 4095;
 const MAX_LAYERS = 500;
 
 /**
- * Mounts an overlay; `lower` goes from the top layer down. Where paths are too
- * long together, or have characters that kernels split and unescape differently,
- * descriptors stand for them.
+ * Mounts an overlay; `lower` is ordered from the top down. Paths that are too long together, or that need escaping, are
+ * passed as descriptors.
  */
 export function mountOverlay(target: string, lower: readonly string[], upper: string, work: string): void {
   if (lower.length > MAX_LAYERS) throw new Error(`too many image layers (${lower.length}): overlayfs takes at most ${MAX_LAYERS}`);
@@ -92,63 +91,62 @@ export function detachMount(target: string | Buffer): boolean {
   throw new SystemError(`umount ${target}`, e);
 }
 
-/** Mount points at or below a folder, in the order of their mounting, a byte a character. */
+/** The mount points at or below a path, oldest first, in Latin-1. */
 function pointsUnder(path: string): string[] {
-  const folder = Buffer.from(isRemoteMountPoint(path) ? path : realPath(path)).toString("latin1");
+  const directory = Buffer.from(isRemoteMountPoint(path) ? path : realPath(path)).toString("latin1");
   const points: string[] = [];
   for (const line of readFileSync("/proc/self/mountinfo", "latin1").split("\n")) {
     const raw = line.split(" ")[4];
     if (raw === undefined) continue;
     const point = unescaped(raw);
-    if (point === folder || point.startsWith(folder === "/" ? folder : `${folder}/`)) points.push(point);
+    if (point === directory || point.startsWith(directory === "/" ? directory : `${directory}/`)) points.push(point);
   }
   return points;
 }
 
-/** Mount points at or below a path, deepest last mounted first. */
+/** The mount points at or below a path, newest first. */
 export const mountsUnder = (path: string): string[] =>
   pointsUnder(path)
     .map((point) => Buffer.from(point, "latin1").toString())
     .reverse();
 
-/** Milliseconds that umount(8) has to take a mount off the table, and between two looks at that. */
-const unmounting = { patience: 5000, pause: 2 };
+/** How long to poll for umount(8) to remove a mount from the table, in milliseconds. */
+const unmounting = { timeout: 5000, pause: 2 };
 
-const isShare = (point: string): boolean => remoteMountPoints().has(point);
+const isRemote = (point: string): boolean => remoteMountPoints().has(point);
 
-/** Who takes the last mount of a share away waits for its server, after the mount is gone: so a program does, which nobody waits for. */
-function detachShare(point: string): boolean {
+/** The last unmount of a remote file system blocks on its server after the mount is gone, so a background process does it. */
+function detachRemote(point: string): boolean {
   const path = Buffer.from(point, "latin1").toString();
   runSync(["sh", "-c", 'umount --lazy --internal-only --no-canonicalize "$0" >/dev/null 2>&1 &', path]);
-  const deadline = performance.now() + unmounting.patience;
-  while (isShare(point) && performance.now() < deadline) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, unmounting.pause);
-  return !isShare(point);
+  const deadline = performance.now() + unmounting.timeout;
+  while (isRemote(point) && performance.now() < deadline) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, unmounting.pause);
+  return !isRemote(point);
 }
 
-/** Unmounts one with all that is mounted in it; false where nothing is, any more. */
+/** Unmounts a mount and its submounts. Returns false if nothing is mounted there. */
 function detachTree(point: string): boolean {
   const target = Buffer.from(point, "latin1");
   const name = Buffer.concat([target, Buffer.alloc(1)]);
-  // Where mounts are shared (systemd's default), an unmount within this one would reach the other places that show it.
+  // With shared propagation (systemd's default), unmounting a submount would also unmount its peers.
   if (libc().mount(null, ptr(name), null, BigInt(MountFlag.REC | MountFlag.PRIVATE), null) !== 0 && errno() !== Errno.EINVAL) {
     throw new SystemError(`mount --make-rprivate ${target}`, errno());
   }
-  return isShare(point) ? detachShare(point) : detachMount(target);
+  return isRemote(point) ? detachRemote(point) : detachMount(target);
 }
 
 /**
- * Unmounts all at or below a path; returns how many there were. A sub-path of a
- * user's folder comes with the disks that are mounted in it: those stay where
- * the user has them.
+ * Unmounts everything at or below a path, and returns the number of mounts. A user's disks that were bind-mounted there
+ * stay mounted in their original location.
  */
 export function detachAllUnder(path: string): number {
   const found = pointsUnder(path);
   for (let left = found; left.length > 0; left = pointsUnder(path)) {
-    // The shortest first: what stands below another goes with that one.
+    // Only the outermost mounts need unmounting, which takes their submounts along.
     const outermost = [...new Set(left)]
       .sort((a, b) => a.length - b.length)
       .filter((p, i, all) => !all.slice(0, i).some((q) => p.startsWith(`${q}/`)));
-    // What stays is told by who wants to delete the folder.
+    // Remaining mounts are reported when the caller deletes the directory.
     if (!outermost.map(detachTree).includes(true)) break;
   }
   return found.length;

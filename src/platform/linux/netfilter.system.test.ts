@@ -9,10 +9,10 @@ import { createNamespaces, inNamespace, removeNamespace } from "./netns.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-netfilter-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-/** Where the system shows a socket, and which one it is. */
+/** The socket's path in /proc, and its identity. */
 const socket = () => withNetfilter((fd) => ({ at: `/proc/self/fd/${fd}`, is: readlinkSync(`/proc/self/fd/${fd}`) }));
 
-test.skipIf(lacks("root"))("a socket is kept for the next use, but not after a failure, and goes when it is idle", async () => {
+test.skipIf(lacks("root"))("a socket is reused, but closed after a failure or when idle", async () => {
   const pin = join(dir, "net");
   createNamespaces({ net: pin });
   try {
@@ -29,11 +29,11 @@ test.skipIf(lacks("root"))("a socket is kept for the next use, but not after a f
     expect(fail).toThrow("no answer");
     expect(socket().is).not.toBe(own.is);
 
-    // A socket would keep the namespace, and all links in it.
-    const isThere = () => existsSync(other.at) && readlinkSync(other.at) === other.is;
+    // An open socket would keep the namespace and its links alive.
+    const isOpen = () => existsSync(other.at) && readlinkSync(other.at) === other.is;
     const deadline = performance.now() + 20_000;
-    while (isThere() && performance.now() < deadline) await Bun.sleep(50);
-    expect(isThere()).toBe(false);
+    while (isOpen() && performance.now() < deadline) await Bun.sleep(50);
+    expect(isOpen()).toBe(false);
   } finally {
     removeNamespace(pin);
   }

@@ -1,7 +1,6 @@
-// Sockets to the kernel's netfilter (netlink(7)). Closing one takes until the kernel
-// has forgotten all that was deleted before, tens of milliseconds on a busy machine, and
-// holds back every change of nftables in the namespace. So a socket stays open while it
-// is used, and whoever closes it at last is not the thread that has other things to do.
+// Cached netfilter netlink sockets (netlink(7)). Closing one waits until the kernel has freed deleted objects, which
+// can take tens of milliseconds and blocks all nftables changes in the namespace. So sockets are reused, and closed on
+// the thread pool.
 import { close, readlinkSync } from "node:fs";
 import { check, libc } from "../ffi.ts";
 
@@ -11,7 +10,7 @@ const SOCK_NONBLOCK = 0o4000;
 const SOCK_CLOEXEC = 0o2000000;
 const NETLINK_NETFILTER = 12;
 
-/** Milliseconds without a use after which a socket goes: it keeps its network namespace alive. */
+/** Milliseconds after which an idle socket is closed, because it keeps its network namespace alive. */
 const IDLE = 1000;
 
 interface Socket {
@@ -19,7 +18,7 @@ interface Socket {
   idle: ReturnType<typeof setTimeout>;
 }
 
-/** By network namespace, as the system names it. */
+/** By network namespace. */
 const sockets = new Map<string, Socket>();
 
 function open(namespace: string): Socket {
@@ -35,13 +34,13 @@ function drop(namespace: string): void {
   if (!socket) return;
   sockets.delete(namespace);
   clearTimeout(socket.idle);
-  // Nothing can be done about a failure, and none is known.
+  // There is no way to recover from a failed close.
   close(socket.fd, () => undefined);
 }
 
 /**
- * Asks or tells the kernel something in the network namespace of the calling thread.
- * @param use gets a socket that doesn't block, and reads all that it has asked for: the kernel has answered when a write returns
+ * Calls `use` with a non-blocking socket in the calling thread's network namespace. It must read all replies, which are
+ * available as soon as a write returns.
  */
 export function withNetfilter<R>(use: (fd: number) => R): R {
   const namespace = readlinkSync("/proc/thread-self/ns/net");
@@ -51,7 +50,7 @@ export function withNetfilter<R>(use: (fd: number) => R): R {
     socket.idle.refresh();
     return result;
   } catch (error) {
-    // It may have answers that nobody has read.
+    // The socket may hold unread replies.
     drop(namespace);
     throw error;
   }

@@ -1,5 +1,4 @@
-// Requests to the kernel's routing tables (rtnetlink(7)): thousands of changes in a
-// system call, where programs would take one for each.
+// An rtnetlink(7) client. It makes thousands of changes in one system call, without running `ip`.
 import { closeSync } from "node:fs";
 import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 
@@ -30,12 +29,12 @@ export interface Request {
   body: Uint8Array;
 }
 
-export interface Answer {
+export interface Reply {
   type: number;
   body: Buffer;
 }
 
-/** An attribute, filled up to a multiple of four bytes. */
+/** Encodes an attribute, padded to a multiple of four bytes. */
 export function attribute(type: number, ...values: Uint8Array[]): Buffer {
   const length = values.reduce((sum, value) => sum + value.length, 4);
   const bytes = Buffer.alloc((length + 3) & ~3);
@@ -54,16 +53,16 @@ export class Netlink implements Disposable {
   readonly #buffer = Buffer.alloc(1 << 18);
   #sequence = 0;
 
-  /** Speaks to the network namespace of the calling thread. */
+  /** Opens a socket in the calling thread's network namespace. */
   constructor(protocol: number = NETLINK_ROUTE) {
     this.#fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol), "socket");
     const set = (level: number, option: number, value: number) => libc().setsockopt(this.#fd, level, option, ptr(Int32Array.of(value)), 4);
-    // An older kernel doesn't choose what it lists: callers have to look anyway.
+    // Older kernels ignore dump filters, so callers must filter too.
     set(SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);
     for (const option of [SO_SNDBUFFORCE, SO_RCVBUFFORCE]) set(SOL_SOCKET, option, BUFFER);
   }
 
-  /** By which others are told whose change something was. */
+  /** The netlink port ID, which identifies this socket's changes in notifications. */
   get port(): number {
     const address = Buffer.alloc(12);
     check(libc().getsockname(this.#fd, ptr(address), ptr(Uint32Array.of(address.length))), "getsockname");
@@ -71,45 +70,44 @@ export class Netlink implements Disposable {
   }
 
   /**
-   * Carries out changes, each whatever becomes of the others. Together they have to
-   * be shorter than a few megabytes.
-   * @returns errno of each that failed, by its place
+   * Applies independent changes, up to a few megabytes in total.
+   * @returns the errno of each failed request, by index
    */
   change(requests: readonly Request[]): Map<number, number> {
     const failed = new Map<number, number>();
     if (requests.length === 0) return failed;
     const first = this.#sequence + 1;
-    // Errors come in any case; the last answer says that there are no more.
+    // Errors are always reported, so only the last request needs an ACK to mark the end.
     this.#send(requests.map((r, i) => (i === requests.length - 1 ? { ...r, flags: r.flags | NLM_F_ACK } : r)));
     this.#receive((type, sequence, body) => {
       if (type !== NLMSG_ERROR) return false;
-      const why = -body.readInt32LE(0);
-      if (why !== 0) failed.set(sequence - first, why);
+      const code = -body.readInt32LE(0);
+      if (code !== 0) failed.set(sequence - first, code);
       return sequence === this.#sequence;
     });
     return failed;
   }
 
-  /** Asks for one thing. Undefined: the kernel says that there is none. */
-  ask(request: Request): Answer | undefined {
+  /** Gets one object, or undefined if the kernel returns an error. */
+  get(request: Request): Reply | undefined {
     this.#send([request]);
-    let answer: Answer | undefined;
+    let reply: Reply | undefined;
     this.#receive((type, sequence, body) => {
       if (sequence !== this.#sequence) return false;
-      if (type !== NLMSG_ERROR) answer = { type, body: Buffer.from(body) };
+      if (type !== NLMSG_ERROR) reply = { type, body: Buffer.from(body) };
       return true;
     });
-    return answer;
+    return reply;
   }
 
-  /** Lists things; each answer's body is only valid within the call. */
-  list(request: Request, take: (answer: Answer) => void): void {
+  /** Dumps objects. Each body is valid only during the callback. */
+  list(request: Request, handle: (reply: Reply) => void): void {
     this.#send([{ ...request, flags: request.flags | NLM_F_DUMP }]);
     this.#receive((type, sequence, body) => {
       if (sequence !== this.#sequence) return false;
       if (type === NLMSG_ERROR && body.readInt32LE(0) !== 0) throw new SystemError("listing of rtnetlink", -body.readInt32LE(0));
       if (type === NLMSG_DONE || type === NLMSG_ERROR) return true;
-      take({ type, body });
+      handle({ type, body });
       return false;
     });
   }
@@ -129,8 +127,8 @@ export class Netlink implements Disposable {
     check(libc().write(this.#fd, ptr(messages), BigInt(messages.length)), "write to rtnetlink");
   }
 
-  /** Reads answers until `take` says that there are no more to come. */
-  #receive(take: (type: number, sequence: number, body: Buffer) => boolean): void {
+  /** Reads replies until `handle` returns true. */
+  #receive(handle: (type: number, sequence: number, body: Buffer) => boolean): void {
     for (let done = false; !done; ) {
       const length = libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length));
       if (length === -1) {
@@ -140,7 +138,7 @@ export class Netlink implements Disposable {
       for (let at = 0; at + HEADER <= length; ) {
         const size = this.#buffer.readUInt32LE(at);
         const body = this.#buffer.subarray(at + HEADER, at + size);
-        if (take(this.#buffer.readUInt16LE(at + 4), this.#buffer.readUInt32LE(at + 8), body)) done = true;
+        if (handle(this.#buffer.readUInt16LE(at + 4), this.#buffer.readUInt32LE(at + 8), body)) done = true;
         at += Math.max(HEADER, (size + 3) & ~3);
       }
     }

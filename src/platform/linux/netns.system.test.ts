@@ -14,7 +14,7 @@ afterEach(() => {
 });
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-test.skipIf(lacks("root"))("a pinned namespace is visited, and the thread comes back to its own", () => {
+test.skipIf(lacks("root"))("a thread enters a pinned namespace, and returns to its own", () => {
   const pins = { net: join(dir, "net"), uts: join(dir, "uts"), ipc: join(dir, "ipc") };
   const before = readlinkSync("/proc/thread-self/ns/net");
   const host = hostname();
@@ -40,7 +40,7 @@ test.skipIf(lacks("root"))("a pinned namespace is visited, and the thread comes 
   for (const pin of Object.values(pins)) removeNamespace(pin);
 });
 
-test.skipIf(lacks("root"))("a kernel parameter that can't be set is named with its value", () => {
+test.skipIf(lacks("root"))("the error for a sysctl names it and its value", () => {
   const set = (values: Record<string, string>) => () => createNamespaces({ net: join(dir, "net3") }, (own) => setSysctls(values, own));
   expect(set({ "net.ipv4.tcp_fin_timeout": "soon" })).toThrow(
     'can\'t set sysctl "net.ipv4.tcp_fin_timeout" to "soon": EINVAL: invalid argument',
@@ -76,7 +76,7 @@ test.skipIf(lacks("root"))("a socket made inside a namespace reaches its loopbac
   removeNamespace(pin);
 });
 
-test.skipIf(lacks("root"))("a process with a host name of its own gives it to what it starts, and leaves the machine's", () => {
+test.skipIf(lacks("root"))("renameHost affects the process and its children, but not the machine", () => {
   const before = hostname();
   const code = `import { renameHost } from "${join(import.meta.dirname, "netns.ts")}";
     renameHost("another");

@@ -1,6 +1,5 @@
-// Namespaces pinned to files, and short synchronous visits to them. A thread
-// that changes its namespaces gets its own ones back before the visit returns,
-// so no other code ever runs in a foreign one.
+// Creates namespaces, pins them to files, and enters them briefly. All switches are synchronous and undone before
+// returning, so other code never runs in the wrong namespace.
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -13,7 +12,7 @@ export type NamespaceKind = keyof typeof flags;
 
 const own = (kind: NamespaceKind) => `/proc/thread-self/ns/${kind}`;
 
-/** A thread left in a foreign namespace would do harm everywhere, so nothing may go on. */
+/** Aborts the process on failure, because continuing in the wrong namespace is unsafe. */
 function mustReturn(fd: number, kind: NamespaceKind): void {
   if (libc().setns(fd, flags[kind]) === 0) return;
   process.stderr.write(`fatal: can't return to the ${kind} namespace: errno ${errno()}\n`);
@@ -21,14 +20,13 @@ function mustReturn(fd: number, kind: NamespaceKind): void {
 }
 
 /**
- * Makes new namespaces and pins each to a file, which is created. `inside`
- * runs synchronously in them first, such as to set the host name; it is told
- * which are new, for all others are still the machine's.
+ * Creates namespaces and pins each to a new file. `inside` first runs in them, for example to set the host name. It
+ * gets the kinds that are new; the others are still the host's.
  */
 export function createNamespaces(pins: Partial<Record<NamespaceKind, string>>, inside?: (own: ReadonlySet<NamespaceKind>) => void): void {
   const kinds = (Object.keys(flags) as NamespaceKind[]).filter((k) => pins[k] !== undefined);
   const before = kinds.map((kind) => [kind, openSync(own(kind), "r")] as const);
-  const made: string[] = [];
+  const created: string[] = [];
   try {
     check(libc().unshare(kinds.reduce((bits, k) => bits | flags[k], 0)), "unshare");
     try {
@@ -38,20 +36,20 @@ export function createNamespaces(pins: Partial<Record<NamespaceKind, string>>, i
         mkdirSync(dirname(pin), { recursive: true });
         writeFileSync(pin, "");
         bindMount(own(kind), pin);
-        made.push(pin);
+        created.push(pin);
       }
     } finally {
       for (const [kind, fd] of before) mustReturn(fd, kind);
     }
   } catch (error) {
-    for (const pin of made) removeNamespace(pin);
+    for (const pin of created) removeNamespace(pin);
     throw error;
   } finally {
     for (const [, fd] of before) closeSync(fd);
   }
 }
 
-/** Lets go of a pinned namespace; fine if it is gone. */
+/** Unpins a namespace. Idempotent. */
 export function removeNamespace(pin: string): void {
   detachMount(pin);
   rmSync(pin, { force: true });
@@ -61,11 +59,11 @@ export function removeNamespace(pin: string): void {
 export function inNamespace<R>(kind: NamespaceKind, pin: string, visit: () => R): R {
   const before = openSync(own(kind), "r");
   try {
-    const there = openSync(pin, "r");
+    const target = openSync(pin, "r");
     try {
-      check(libc().setns(there, flags[kind]), `setns ${pin}`);
+      check(libc().setns(target, flags[kind]), `setns ${pin}`);
     } finally {
-      closeSync(there);
+      closeSync(target);
     }
     try {
       return visit();
@@ -83,7 +81,7 @@ export function setHostname(name: string): void {
   if (bytes.length > 0) check(libc().sethostname(ptr(bytes), BigInt(bytes.length)), "sethostname");
 }
 
-/** Gives this process another host name than the machine's, from now on and for all that it starts. */
+/** Moves this process and its future children to a new UTS namespace with the given host name. */
 export function renameHost(name: string): void {
   check(libc().unshare(flags.uts), "unshare");
   setHostname(name);
@@ -99,7 +97,7 @@ const SIOCGIFFLAGS = 0x8913n;
 const SIOCSIFFLAGS = 0x8914n;
 const IFF_UP = 1;
 
-/** Brings a link of the network namespace this is called in up (netdevice(7)). */
+/** Brings a link up in the current network namespace (netdevice(7)). */
 export function linkUp(name: string): void {
   const fd = check(libc().socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "socket");
   try {
@@ -128,7 +126,7 @@ function loopbackAddress(family: 4 | 6, port: number): Buffer {
   return address;
 }
 
-/** Milliseconds between looks at a connection that isn't made at once; on a loopback that is rare. */
+/** The poll interval for a pending connect, in milliseconds. That is rare on loopback. */
 const CONNECT_POLL = 5;
 
 /**
@@ -144,7 +142,7 @@ export async function connectLoopback(pin: string, family: 4 | 6, port: number, 
   const address = loopbackAddress(family, port);
   const deadline = Date.now() + timeout;
   try {
-    // A second connect(2) tells how the first one went.
+    // Repeating connect(2) returns the result of the first call.
     while (libc().connect(fd, ptr(address), address.length) !== 0) {
       const e = errno();
       if (e === Errno.EISCONN) break;
@@ -187,9 +185,8 @@ export function linkCounters(pin: string): LinkCounters[] {
 }
 
 /**
- * Sets kernel parameters of the namespaces this is called in, `own`:
- * {"net.core.somaxconn": "128"}. Throws before it writes anything if one
- * of them is the machine's.
+ * Sets sysctls such as {"net.core.somaxconn": "128"} in the current namespaces. Throws before writing anything if one
+ * is outside the namespaces in `own`.
  */
 export function setSysctls(values: Readonly<Record<string, string>>, own: ReadonlySet<NamespaceKind>): void {
   checkSysctls(Object.keys(values), own);
@@ -197,8 +194,8 @@ export function setSysctls(values: Readonly<Record<string, string>>, own: Readon
     try {
       writeFileSync(sysctlFile(name), value);
     } catch (error) {
-      const [why] = (error as Error).message.split(", ");
-      throw new Error(`can't set sysctl ${JSON.stringify(dottedSysctl(name))} to ${JSON.stringify(value)}: ${why}`, { cause: error });
+      const [reason] = (error as Error).message.split(", ");
+      throw new Error(`can't set sysctl ${JSON.stringify(dottedSysctl(name))} to ${JSON.stringify(value)}: ${reason}`, { cause: error });
     }
   }
 }

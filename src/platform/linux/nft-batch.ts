@@ -1,5 +1,4 @@
-// Changes of nftables straight to the kernel. A batch of messages is a transaction,
-// of which it carries out all or nothing (linux/netfilter/nfnetlink.h).
+// Sends nftables changes over netlink. A batch is an atomic transaction (linux/netfilter/nfnetlink.h).
 import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { withNetfilter } from "./netfilter.ts";
 
@@ -15,28 +14,28 @@ const BATCH_END = 17;
 const NFTABLES = 10;
 const NLM_F_REQUEST = 1;
 const NLM_F_ACK = 4;
-/** Of an answer: it has attributes of its own. */
+/** Set in an ACK that has extended attributes. */
 const NLM_F_ACK_TLVS = 0x200;
 const NLMSGERR_ATTR_OFFS = 2;
 /** The length of a message's header. */
 const HEADER = 16;
-/** What the kernel takes off a socket's buffer. */
-const SPARE = 64;
+/** Covers the bytes that the kernel reserves in the send buffer. */
+const BUFFER_OVERHEAD = 64;
 
 export interface NftMessage {
-  /** As linux/netfilter/nf_tables.h numbers it. */
+  /** A message type from linux/netfilter/nf_tables.h. */
   type: number;
   flags: number;
   /** What follows the header: the family, then attributes. A multiple of four bytes. */
   body: Uint8Array;
 }
 
-/** Why nothing of a batch was carried out. */
+/** Why a batch was rejected. */
 export interface NftRefusal {
   errno: number;
-  /** The place of the first message that was refused; undefined where it is not about one. */
+  /** The index of the first rejected message; undefined if the error concerns the whole batch. */
   message: number | undefined;
-  /** Where in that message's body the attribute is that the kernel has something against, if it says so. */
+  /** The offset of the offending attribute in that message's body, if the kernel reports it. */
   offset: number | undefined;
 }
 
@@ -48,7 +47,7 @@ function write(messages: readonly NftMessage[]): Buffer {
   all.forEach(({ type, flags, body }, sequence) => {
     batch.writeUInt32LE(HEADER + body.length, at);
     batch.writeUInt16LE(type, at + 4);
-    // Errors come in any case. That of the last change says that there are no more.
+    // Errors are always reported, so only the last change needs an ACK to mark the end.
     batch.writeUInt16LE(flags | NLM_F_REQUEST | (sequence === messages.length ? NLM_F_ACK : 0), at + 6);
     batch.writeUInt32LE(sequence, at + 8);
     batch.writeUInt32LE(0, at + 12);
@@ -58,16 +57,16 @@ function write(messages: readonly NftMessage[]): Buffer {
   return batch;
 }
 
-/** An answer's word on where the fault is, from the start of the message that it is about. */
-function offsetIn(answer: Buffer): number | undefined {
-  if ((answer.readUInt16LE(6) & NLM_F_ACK_TLVS) === 0) return undefined;
-  // Behind the error's number there is the header of that message.
-  for (let at = HEADER + 4 + HEADER; at + 8 <= answer.length; at += Math.max(4, (answer.readUInt16LE(at) + 3) & ~3))
-    if (answer.readUInt16LE(at + 2) === NLMSGERR_ATTR_OFFS) return answer.readUInt32LE(at + 4);
+/** Reads NLMSGERR_ATTR_OFFS, the error's offset within the rejected message. */
+function offsetIn(response: Buffer): number | undefined {
+  if ((response.readUInt16LE(6) & NLM_F_ACK_TLVS) === 0) return undefined;
+  // Skip the errno and the rejected message's header.
+  for (let at = HEADER + 4 + HEADER; at + 8 <= response.length; at += Math.max(4, (response.readUInt16LE(at) + 3) & ~3))
+    if (response.readUInt16LE(at + 2) === NLMSGERR_ATTR_OFFS) return response.readUInt32LE(at + 4);
   return undefined;
 }
 
-/** Reads what the kernel says of a batch: it has said all when the write returns. */
+/** Reads the replies to a batch, which are all available once the write returns. */
 function refusal(fd: number, changes: number): NftRefusal | undefined {
   const buffer = Buffer.allocUnsafe(1 << 16);
   let first: NftRefusal | undefined;
@@ -80,16 +79,16 @@ function refusal(fd: number, changes: number): NftRefusal | undefined {
       throw new SystemError("answer to a change of nftables", errno());
     }
     for (let at = 0; at + HEADER + 4 <= length; ) {
-      const answer = buffer.subarray(at, at + buffer.readUInt32LE(at));
-      at += Math.max(HEADER, (answer.length + 3) & ~3);
-      if (answer.readUInt16LE(4) !== NLMSG_ERROR) continue;
+      const response = buffer.subarray(at, at + buffer.readUInt32LE(at));
+      at += Math.max(HEADER, (response.length + 3) & ~3);
+      if (response.readUInt16LE(4) !== NLMSG_ERROR) continue;
       answered = true;
-      const why = -answer.readInt32LE(HEADER);
-      if (why === 0 || first) continue;
-      const message = answer.readUInt32LE(8) - 1;
-      const offset = offsetIn(answer);
+      const code = -response.readInt32LE(HEADER);
+      if (code === 0 || first) continue;
+      const message = response.readUInt32LE(8) - 1;
+      const offset = offsetIn(response);
       first = {
-        errno: why,
+        errno: code,
         message: message >= 0 && message < changes ? message : undefined,
         offset: offset === undefined ? undefined : offset - HEADER,
       };
@@ -98,17 +97,16 @@ function refusal(fd: number, changes: number): NftRefusal | undefined {
 }
 
 /**
- * Carries out all of the changes, in order, or none of them, in the network
- * namespace of the calling thread. Throws a SystemError where the kernel can't
- * be asked, such as for want of the right to it.
+ * Applies the changes atomically in the calling thread's network namespace. Throws a SystemError if the netlink call
+ * itself fails, for example without privileges.
  */
 export function changeNftables(messages: readonly NftMessage[]): NftRefusal | undefined {
   if (messages.length === 0) return undefined;
   return withNetfilter((fd) => {
     const batch = write(messages);
     const set = (level: number, option: number, value: number) => libc().setsockopt(fd, level, option, ptr(Int32Array.of(value)), 4);
-    set(SOL_SOCKET, SO_SNDBUFFORCE, batch.length + SPARE);
-    // Older kernels answer with the whole message, and don't say where the fault is.
+    set(SOL_SOCKET, SO_SNDBUFFORCE, batch.length + BUFFER_OVERHEAD);
+    // Older kernels ignore these options: they echo the whole message, and report no offset.
     set(SOL_NETLINK, NETLINK_CAP_ACK, 1);
     set(SOL_NETLINK, NETLINK_EXT_ACK, 1);
     check(libc().write(fd, ptr(batch), BigInt(batch.length)), "change of nftables");

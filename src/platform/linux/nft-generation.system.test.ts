@@ -9,7 +9,7 @@ import { nftablesGeneration } from "./nft-generation.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-generation-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-test.skipIf(lacks("root"))("the number of nftables' state changes with a table, and with nothing else", () => {
+test.skipIf(lacks("root"))("the nftables generation changes only when a table does", () => {
   const pin = join(dir, "net");
   createNamespaces({ net: pin });
   try {

@@ -1,5 +1,4 @@
-// The kernel's number for the state of nftables, which every change of any table
-// raises. Who asks for it need not list rules only to find them as they were.
+// The nftables generation ID, which every change increments. Checking it avoids listing unchanged rules.
 import { readSync, writeSync } from "node:fs";
 import { withNetfilter } from "./netfilter.ts";
 
@@ -7,10 +6,10 @@ import { withNetfilter } from "./netfilter.ts";
 const NEW_GENERATION = (10 << 8) | 15;
 const GET_GENERATION = (10 << 8) | 16;
 const REQUEST = 1;
-/** Bytes of nlmsghdr and nfgenmsg, after which the first attribute is the number. */
+/** The size of nlmsghdr and nfgenmsg. The generation is the first attribute after them. */
 const HEADERS = 20;
 
-/** That of this process' network namespace; undefined where the kernel doesn't tell it, as without root. */
+/** The generation in this process's network namespace; undefined if the kernel refuses, as it does without root. */
 export function nftablesGeneration(): number | undefined {
   return withNetfilter((fd) => {
     const request = Buffer.alloc(HEADERS);
@@ -18,9 +17,9 @@ export function nftablesGeneration(): number | undefined {
     request.writeUInt16LE(GET_GENERATION, 4);
     request.writeUInt16LE(REQUEST, 6);
     writeSync(fd, request);
-    // The kernel has answered when the write returns.
-    const answer = Buffer.alloc(256);
-    readSync(fd, answer);
-    return answer.readUInt16LE(4) === NEW_GENERATION ? answer.readUInt32BE(HEADERS + 4) : undefined;
+    // The reply is available as soon as the write returns.
+    const response = Buffer.alloc(256);
+    readSync(fd, response);
+    return response.readUInt16LE(4) === NEW_GENERATION ? response.readUInt32BE(HEADERS + 4) : undefined;
   });
 }

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { run } from "../process.ts";
 import { adoptOrphans } from "./orphans.ts";
 
-test("what children leave behind is reaped, and each child's exit code reaches who started it, however busy the loop", async () => {
+test("orphans are reaped, and direct children's exit codes are preserved, even on a busy event loop", async () => {
   adoptOrphans();
   const busy = setInterval(() => {
     for (const end = performance.now() + 10; performance.now() < end; );

@@ -1,6 +1,5 @@
-// A process whose parent has ended goes to PID 1, which in a container is often
-// a program that reaps nobody. What stays a zombie there is more than untidy:
-// if it is in another PID namespace, that one can't end (pid_namespaces(7)).
+// Makes this process a subreaper. Otherwise orphans go to PID 1, which in a container often does not reap them, and a
+// zombie prevents its PID namespace from exiting (pid_namespaces(7)).
 import { closeSync } from "node:fs";
 import { setImmediate as turn } from "node:timers/promises";
 import { check, libc, ptr } from "../ffi.ts";
@@ -11,17 +10,17 @@ const P_ALL = 0;
 const WNOHANG = 1;
 const WEXITED = 4;
 const WNOWAIT = 0x0100_0000;
-/** Leaves out children of other threads. Orphans go to the first one, which is ours. */
+/** Excludes other threads' children. Orphans are assigned to the main thread. */
 const __WNOTHREAD = 0x2000_0000;
 
-/** siginfo_t, and where a 64-bit machine has si_pid in it. */
+/** A siginfo_t, and the index of si_pid on 64-bit machines. */
 const info = new Int32Array(32);
 const SI_PID = 4;
 
-/** In so many turns of the event loop Bun has surely reaped a child of its own: its pidfd is readable by the first poll. */
+/** Bun reaps its own children within this many event loop turns, as it polls their pidfds. */
 const TURNS = 5;
 
-/** The oldest child that has ended and is still a zombie. It stays one. */
+/** Returns the oldest zombie child without reaping it. */
 function zombie(): number | undefined {
   info.fill(0);
   // -1 is ECHILD: there are no children.
@@ -29,17 +28,17 @@ function zombie(): number | undefined {
   return found && info[SI_PID] !== 0 ? info[SI_PID] : undefined;
 }
 
-const take = (pid: number): boolean => libc().waitpid(pid, null, WNOHANG) === pid;
+const reapOne = (pid: number): boolean => libc().waitpid(pid, null, WNOHANG) === pid;
 
 let reaping = false;
 
-/** Leaves to Bun those that it started: who reaps a child takes its exit code. */
+/** Gives Bun time to reap the children that it started, because reaping consumes the exit code. */
 async function reap(): Promise<void> {
   if (reaping) return;
   reaping = true;
   for (let pid = zombie(); pid !== undefined; pid = zombie()) {
     for (let i = 0; i < TURNS; i++) await turn();
-    if (zombie() === pid && !take(pid)) break;
+    if (zombie() === pid && !reapOne(pid)) break;
   }
   reaping = false;
 }
@@ -53,16 +52,16 @@ function hasPidfds(): boolean {
 
 let adopting = false;
 
-/** From now on this process is the parent of what its descendants leave behind, and reaps it (prctl(2)). For the main thread. */
+/** Makes this process adopt and reap its orphaned descendants (prctl(2)). Call it on the main thread. */
 export function adoptOrphans(): void {
   if (adopting || !hasPidfds()) return;
   check(libc().prctl(PR_SET_CHILD_SUBREAPER, 1n, 0n, 0n, 0n), "prctl");
   process.on("SIGCHLD", () => void reap());
-  // What is left then would go on to PID 1, and nobody asks for exit codes any more.
+  // On exit, reap everything: the zombies would go to PID 1, and exit codes no longer matter.
   process.on("exit", () => {
-    for (let pid = zombie(); pid !== undefined && take(pid); ) pid = zombie();
+    for (let pid = zombie(); pid !== undefined && reapOne(pid); ) pid = zombie();
   });
   adopting = true;
-  // Where this process is PID 1 itself, there may be some.
+  // If this process is PID 1, it may already have zombies.
   void reap();
 }

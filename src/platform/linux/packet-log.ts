@@ -46,18 +46,18 @@ export class PacketLog implements Disposable {
   /** Listens in the network namespace of the calling thread. Throws a SystemError without CONFIG_NETFILTER_NETLINK_LOG. */
   constructor() {
     this.#fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), "socket");
-    // The second fails in a user namespace.
+    // SO_RCVBUFFORCE fails in a user namespace.
     for (const option of [SO_RCVBUF, SO_RCVBUFFORCE])
       libc().setsockopt(this.#fd, SOL_SOCKET, option, ptr(Int32Array.of(RECEIVE_BUFFER)), 4);
-    let why = 0;
+    let code = 0;
     for (let group = FIRST_GROUP; group < FIRST_GROUP + GROUPS; group++) {
-      why = this.#bind(group);
-      if (why !== 0) continue;
+      code = this.#bind(group);
+      if (code !== 0) continue;
       this.group = group;
       return;
     }
     this[Symbol.dispose]();
-    throw new SystemError("bind to an nflog group", why);
+    throw new SystemError("bind to an nflog group", code);
   }
 
   /** Returns the errno, or 0. */
@@ -81,17 +81,17 @@ export class PacketLog implements Disposable {
   }
 
   /**
-   * Reads what waits, but stops after about `max` packets.
-   * @param take gets the rule's prefix and the packet from its IP header on, which is valid only within the call
+   * Reads pending packets, up to about `max`.
+   * @param take gets the rule's prefix and the IP packet, which is valid only during the call
    */
   read(max: number, take: (prefix: string, packet: Buffer) => void): void {
     for (let count = 0; count < max; ) {
       const length = libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length));
       if (length < 0) {
-        const why = errno();
-        if (why === Errno.EAGAIN) return;
-        if (why === Errno.EINTR || why === ENOBUFS) continue;
-        throw new SystemError("read of nflog", why);
+        const code = errno();
+        if (code === Errno.EAGAIN) return;
+        if (code === Errno.EINTR || code === ENOBUFS) continue;
+        throw new SystemError("read of nflog", code);
       }
       for (let at = 0; at + HEADERS <= length; count++) {
         const size = this.#buffer.readUInt32LE(at);
@@ -119,7 +119,7 @@ export class PacketLog implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    // Not on this thread: see netfilter.ts.
+    // Close asynchronously: see netfilter.ts.
     close(this.#fd, () => undefined);
   }
 }

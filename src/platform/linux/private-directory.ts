@@ -1,13 +1,13 @@
 import { chmodSync, lstatSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { Place } from "./inside.ts";
+import { PathHandle } from "./secure-join.ts";
 
-/** Creates a directory that only its owner can enter, or closes one that an earlier version left open. */
+/** Creates a directory with mode 0700, or restricts one that an earlier version created. */
 export function makePrivateDirectory(path: string): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o711 });
   mkdirSync(path, { recursive: true, mode: 0o700 });
-  // A link is the user's way to put it on another disk, whose permissions stay the user's choice.
+  // Users move the directory to another disk with a symbolic link. Leave the target's permissions alone.
   if (lstatSync(path).isSymbolicLink()) return;
-  using place = new Place(path);
-  chmodSync(place.path, 0o700);
+  using handle = new PathHandle(path);
+  chmodSync(handle.path, 0o700);
 }

@@ -1,5 +1,4 @@
-// Sizes of folders, held by the project quotas of ext4 and XFS (quotactl(2),
-// ioctl_fsgetxattr(2)): all that is made in a folder counts for its project.
+// Limits the size of directories with ext4 and XFS project quotas (quotactl(2), ioctl_fsgetxattr(2)).
 import { closeSync, openSync } from "node:fs";
 import { check, cstring, libc, ptr, SystemError } from "../ffi.ts";
 import { realPath } from "../real-path.ts";
@@ -10,7 +9,7 @@ const command = (number: number): number => (number << 8) | PRJQUOTA;
 const getQuota = command(0x800007);
 const setQuota = command(0x800008);
 
-/** struct if_dqblk (linux/quota.h): nine numbers, of which the first is the hard limit in blocks of 1 KiB, and what of them holds. */
+/** The layout of struct if_dqblk (linux/quota.h). Its first field is the hard limit, in 1 KiB blocks. */
 const DQBLK_SIZE = 72;
 const DQBLK_VALID = 64;
 const QIF_BLIMITS = 1;
@@ -25,7 +24,7 @@ const FS_XFLAG_PROJINHERIT = 0x200;
 
 function quota(call: number, device: string, project: number, limits: Buffer): void {
   const special = cstring(device);
-  // The kernel has the project's number without a sign.
+  // The ID is passed as an int, which the kernel reads as unsigned.
   check(libc().quotactl(call, ptr(special), project | 0, ptr(limits)), `quotactl ${device}`);
 }
 
@@ -35,7 +34,7 @@ const hardLimit = (device: string, project: number): bigint => {
   return limits.readBigUInt64LE(0);
 };
 
-/** Makes a folder a project: what is made in it from now on counts for that. */
+/** Assigns a directory to a project, which new files in it inherit. */
 function setProject(path: string, project: number): void {
   const fd = openSync(path, "r");
   try {
@@ -49,18 +48,17 @@ function setProject(path: string, project: number): void {
   }
 }
 
-const able = ["ext4", "xfs"];
+const supportedTypes = ["ext4", "xfs"];
 
 /**
- * Holds all that is in a folder to so many bytes; 0 is for as many as there
- * are. `project` is a number that no other folder of the file system has.
- * Returns why it can't be held to that, or undefined where it is.
+ * Limits a directory to `bytes`; 0 is unlimited. `project` must be unique on the file system. Returns the reason if the
+ * limit cannot be enforced.
  */
-export function limitFolder(path: string, project: number, bytes: number): string | undefined {
+export function limitDirectory(path: string, project: number, bytes: number): string | undefined {
   const real = realPath(path);
-  const on = mountOf(real);
-  if (on === undefined || !able.includes(on.type)) return `${on?.type ?? "its file system"} has no project quotas`;
-  const { device, type, mountPoint } = on;
+  const mounted = mountOf(real);
+  if (mounted === undefined || !supportedTypes.includes(mounted.type)) return `${mounted?.type ?? "its file system"} has no project quotas`;
+  const { device, type, mountPoint } = mounted;
   try {
     hardLimit(device, project);
   } catch (error) {

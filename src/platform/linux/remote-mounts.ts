@@ -1,6 +1,6 @@
-// Mounts whose system calls wait for a server: FUSE and network file systems. While the server is
-// silent, a call on one blocks its thread, also one of the few in the pool behind node:fs/promises.
-// So the mount table says where they are, and only a child process finds out whether one answers.
+// FUSE and network mounts. While a server is unresponsive, any call on its mount blocks a thread, including those of
+// the small pool behind node:fs/promises. So these mounts are found through the mount table, and probed only from a
+// child process.
 import { lstatSync, openSync, readFileSync, readlinkSync, type StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { dirname, isAbsolute, join, resolve } from "node:path";
@@ -10,7 +10,7 @@ import { mountTable } from "./mount-table.ts";
 
 const REMOTE = /^(fuse(blk)?(\..+)?|nfs4?|cifs|smb3|ceph|lustre|9p|virtiofs|afs)$/;
 const POLLPRI = 2;
-/** What the kernel follows in one path before it returns ELOOP. */
+/** The kernel's limit on symbolic links in one path. */
 const MAX_LINKS = 40;
 /** Milliseconds that a server has to answer. */
 const TIMEOUT = 3000;
@@ -34,7 +34,7 @@ export function isRemoteMountPoint(path: string | Buffer): boolean {
   return all.size > 0 && all.has(Buffer.from(path).toString("latin1"));
 }
 
-/** Whether a path leads onto such a mount, also through symbolic links. Touches none. */
+/** Whether a path is on a remote mount, following symbolic links. It never accesses such a mount. */
 function isRemote(path: string): boolean {
   if (remoteMountPoints().size === 0) return false;
   const names = (isAbsolute(path) ? path : resolve(path)).split("/");
@@ -62,13 +62,13 @@ class NoAnswerError extends Error {
   override name = "NoAnswerError";
 }
 
-/** By path, until the child has exited: a blocked one may survive SIGKILL, and gets no company. */
+/** One probe per path until its process exits, because a blocked one may survive SIGKILL. */
 const probes = new Map<string, Promise<FileSystemStats>>();
 
 function probe(path: string): Promise<FileSystemStats> {
   const running = probes.get(path);
   if (running !== undefined) return running;
-  const { promise, resolve: answer, reject } = Promise.withResolvers<FileSystemStats>();
+  const { promise, resolve: succeed, reject } = Promise.withResolvers<FileSystemStats>();
   const timer = setTimeout(
     () => reject(new NoAnswerError(`the file system of ${path} did not respond within ${TIMEOUT / 1000} s`)),
     TIMEOUT,
@@ -79,7 +79,7 @@ function probe(path: string): Promise<FileSystemStats> {
     .then(({ code, stdout, stderr }) => {
       if (code !== 0) throw new Error(stderr.trim());
       const [bsize = 0, blocks = 0, bfree = 0, bavail = 0, files = 0, ffree = 0] = stdout.split(" ").map(Number);
-      answer({ bsize, blocks, bfree, bavail, files, ffree });
+      succeed({ bsize, blocks, bfree, bavail, files, ffree });
     })
     .catch(reject)
     .finally(() => {
@@ -96,7 +96,7 @@ export const fileSystemStats = (path: string): Promise<FileSystemStats> => (isRe
 export async function checkResponsive(path: string): Promise<void> {
   if (!isRemote(path)) return;
   await probe(path).catch((error: unknown) => {
-    // Any other error is an answer.
+    // Any other error means that the server responded.
     if (error instanceof NoAnswerError) throw error;
   });
 }

@@ -4,7 +4,7 @@ import { mustRun } from "../process.ts";
 import { inNamespace } from "./netns.ts";
 import { RouteEvents } from "./route-events.ts";
 
-test.skipIf(lacks("root"))("changes of links, addresses, routes and fixed neighbours are told, and nothing else", async () => {
+test.skipIf(lacks("root"))("only changes to links, addresses, routes and permanent neighbors are reported", async () => {
   const name = `kbre-${process.pid}`;
   await mustRun(["ip", "netns", "add", name]);
   try {
@@ -14,7 +14,7 @@ test.skipIf(lacks("root"))("changes of links, addresses, routes and fixed neighb
       return events.changed();
     };
     expect(events.changed()).toBe(false);
-    const told: Record<string, boolean> = {};
+    const reported: Record<string, boolean> = {};
     for (const [command, expected] of [
       ["ip link add eth0 type veth peer name eth1", true],
       ["ip link show", false],
@@ -29,9 +29,9 @@ test.skipIf(lacks("root"))("changes of links, addresses, routes and fixed neighb
       ["bridge fdb append 02:00:00:00:00:02 dev vx0 dst 10.1.0.2 self permanent", true],
       ["bridge fdb delete 02:00:00:00:00:02 dev vx0 dst 10.1.0.2 self", true],
     ] as const) {
-      told[command] = (await after(...command.split(" "))) === expected;
+      reported[command] = (await after(...command.split(" "))) === expected;
     }
-    expect(Object.entries(told).filter(([, right]) => !right)).toEqual([]);
+    expect(Object.entries(reported).filter(([, right]) => !right)).toEqual([]);
   } finally {
     await mustRun(["ip", "netns", "delete", name]);
   }

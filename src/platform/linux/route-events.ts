@@ -1,6 +1,5 @@
-// Whether somebody has changed links, addresses, routes or fixed neighbours of a
-// network namespace (rtnetlink(7)), for those who keep some of them as they have
-// to be: to ask costs a system call, and a look at all of them processes.
+// Detects changes to links, addresses, routes and permanent neighbors (rtnetlink(7)). Checking costs one system call,
+// so reconcilers can skip listing them.
 import { closeSync } from "node:fs";
 import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 
@@ -21,14 +20,14 @@ const NTF_SELF = 0x02;
 const NUD_FAILED = 0x20;
 const NUD_PERMANENT = 0x80;
 
-/** Neighbours that the kernel finds and forgets by itself change all the time. */
+/** Ignores dynamically learned neighbors, which change constantly. */
 function matters(message: Buffer): boolean {
   const type = message.readUInt16LE(4);
   if (type !== RTM_NEWNEIGH && type !== RTM_DELNEIGH) return true;
   // ndmsg: the family, three bytes, the link, the state, and flags.
   const [family, state, flags] = [message.readUInt8(16), message.readUInt16LE(24), message.readUInt8(26)];
   if (family === AF_BRIDGE) return (flags & NTF_SELF) !== 0;
-  // One that is deleted has failed by then.
+  // A deleted entry is reported in the FAILED state.
   return state === NUD_PERMANENT || (type === RTM_DELNEIGH && state === NUD_FAILED);
 }
 
@@ -38,8 +37,8 @@ export class RouteEvents implements Disposable {
   readonly #own: number | undefined;
 
   /**
-   * Listens in the network namespace of the calling thread.
-   * @param own the port of a netlink socket whose changes are no news
+   * Listens in the calling thread's network namespace.
+   * @param own the port ID of a netlink socket whose changes are ignored
    */
   constructor(own?: number) {
     this.#own = own;
@@ -55,17 +54,17 @@ export class RouteEvents implements Disposable {
     }
   }
 
-  /** Whether there were any since the last call. */
+  /** Whether anything has changed since the last call. */
   changed(): boolean {
     let found = false;
     for (;;) {
       const length = libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length));
       if (length < 0) {
-        const why = errno();
-        if (why === Errno.EAGAIN) return found;
-        if (why === Errno.EINTR) continue;
-        // More came than the kernel keeps.
-        if (why !== ENOBUFS) throw new SystemError("read of rtnetlink", why);
+        const code = errno();
+        if (code === Errno.EAGAIN) return found;
+        if (code === Errno.EINTR) continue;
+        // ENOBUFS means that notifications were lost.
+        if (code !== ENOBUFS) throw new SystemError("read of rtnetlink", code);
         found = true;
         continue;
       }

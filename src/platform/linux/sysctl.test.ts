@@ -10,7 +10,7 @@ test("a name means the same file with either separator", () => {
   expect(dottedSysctl("net/ipv4/conf/eth0.1/rp_filter")).toBe("net.ipv4.conf.eth0/1.rp_filter");
 });
 
-test("a name that leads out of its folder is none", () => {
+test("a name with path traversal is rejected", () => {
   for (const name of ["net/../vm/swappiness", "net.//.vm.swappiness", "net/./x", "net..x", "/net/x", "net/", "", "net.x\0"])
     expect(() => sysctlFile(name)).toThrow("is not a name");
 });
@@ -23,7 +23,7 @@ test("a parameter belongs to a namespace or to the whole machine", () => {
   expect(of("vm.swappiness kernel.msgmaxima kernel.hostname fs.file-max network.x net")).toEqual(Array(6).fill(undefined));
 });
 
-test("only parameters of one's own namespaces may be set", () => {
+test("only parameters of the given namespaces may be set", () => {
   const check = (name: string, ...own: ("net" | "ipc" | "uts")[]) => checkSysctls([name], new Set(own));
   check("net/core/somaxconn", "net");
   expect(() => check("vm.swappiness", "net", "ipc", "uts")).toThrow('sysctl "vm.swappiness" is not in a separate kernel namespace');

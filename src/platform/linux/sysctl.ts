@@ -1,14 +1,12 @@
-// Which kernel parameters belong to a namespace, so that setting them there
-// changes nothing for the rest of the machine (namespaces(7)).
+// Determines which sysctls are namespaced, and so can be set without affecting the host (namespaces(7)).
 
-/** Those of System V shared memory, semaphores and message queues that the kernel keeps an IPC namespace. */
+/** The System V IPC parameters that are per IPC namespace. */
 const ipc: ReadonlySet<string> = new Set(
   ["msgmax", "msgmnb", "msgmni", "sem", "shmall", "shmmax", "shmmni", "shm_rmid_forced"].map((name) => `kernel.${name}`),
 );
 
 /**
- * The name with dots between its parts. As in sysctl(8) the first separator
- * says which of the two stands between parts; the other belongs to a part:
+ * Converts a name to dotted form. As in sysctl(8), the first separator decides which character separates components:
  * "net/ipv4/conf/eth0.1/rp_filter" is "net.ipv4.conf.eth0/1.rp_filter".
  */
 export function dottedSysctl(name: string): string {
@@ -16,7 +14,7 @@ export function dottedSysctl(name: string): string {
   return name.replace(/[./]/g, (c) => (c === "/" ? "." : "/"));
 }
 
-/** The parameter's file. Throws an Error for a name that would lead elsewhere. */
+/** The parameter's path. Throws on path traversal. */
 export function sysctlFile(name: string): string {
   const parts = dottedSysctl(name)
     .split(".")
@@ -26,7 +24,7 @@ export function sysctlFile(name: string): string {
   return `/proc/sys/${parts.join("/")}`;
 }
 
-/** The namespace that a parameter belongs to; undefined where it is the whole machine's. */
+/** The namespace of a parameter; undefined if it is global. */
 export function sysctlNamespace(name: string): "net" | "ipc" | "uts" | "user" | undefined {
   const dotted = dottedSysctl(name);
   if (dotted.startsWith("net.")) return "net";
@@ -35,7 +33,7 @@ export function sysctlNamespace(name: string): "net" | "ipc" | "uts" | "user" | 
   return dotted === "kernel.domainname" ? "uts" : undefined;
 }
 
-/** Throws an Error, in runc's words, for a parameter that is not of one of these namespaces. */
+/** Throws runc's error for a parameter outside the given namespaces. */
 export function checkSysctls(names: Iterable<string>, own: ReadonlySet<string>): void {
   for (const name of names) {
     sysctlFile(name);

@@ -6,7 +6,7 @@ import { listenDatagrams } from "../../testing/datagrams.ts";
 import { setLogWriter } from "../log.ts";
 import { notify } from "./systemd.ts";
 
-test("a state comes to the socket that systemd names, in the file system or an abstract one", () => {
+test("a state is sent to NOTIFY_SOCKET, as a path or an abstract name", () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-systemd-"));
   try {
     const abstract = `kubun-${process.pid}-${Math.floor(Math.random() * 2 ** 40)}`;
@@ -24,7 +24,7 @@ test("a state comes to the socket that systemd names, in the file system or an a
   }
 });
 
-test("that nobody listens is said, and ends nothing", () => {
+test("a missing listener is logged, and is not fatal", () => {
   const lines: string[] = [];
   const restore = setLogWriter((line) => lines.push(line));
   try {

@@ -1,4 +1,4 @@
-// Tells systemd how a service is doing (sd_notify(3)): one datagram to the socket of $NOTIFY_SOCKET.
+// Reports a service's state to systemd (sd_notify(3)), with a datagram to $NOTIFY_SOCKET.
 import { closeSync, writeSync } from "node:fs";
 import { libc } from "../ffi.ts";
 import { logger } from "../log.ts";
@@ -7,16 +7,13 @@ const AF_UNIX = 1;
 const SOCK_DGRAM = 2;
 const SOCK_CLOEXEC = 0o2000000;
 /** Bytes of sun_path (unix(7)). */
-const MOST_PATH = 108;
+const MAX_PATH = 108;
 
-/** Ours alone: a program that we start, runc above all, would take it for its own. */
+/** Removed from the environment, so that child processes such as runc do not use it. */
 const inherited = process.env.NOTIFY_SOCKET;
 delete process.env.NOTIFY_SOCKET;
 
-/**
- * Sends a state such as "READY=1". Without $NOTIFY_SOCKET nothing is sent; that
- * nobody listens there is logged, for whoever waits would give the service up.
- */
+/** Sends a state such as "READY=1", if $NOTIFY_SOCKET is set. A failure is logged, because systemd will time the service out. */
 export function notify(state: string, path = inherited): void {
   if (!path) return;
   // "@" stands for the zero byte of an abstract name.
@@ -27,7 +24,7 @@ export function notify(state: string, path = inherited): void {
     const address = Buffer.alloc(2 + name.length);
     address.writeUInt16LE(AF_UNIX);
     name.copy(address, 2);
-    if (fd < 0 || name.length > MOST_PATH || connect(fd, address, address.length) !== 0) throw new Error(`nothing is listening on ${path}`);
+    if (fd < 0 || name.length > MAX_PATH || connect(fd, address, address.length) !== 0) throw new Error(`nothing is listening on ${path}`);
     writeSync(fd, state);
   } catch (error) {
     logger("systemd").warn("Failed to notify systemd", { state, error: (error as Error).message });

@@ -1,6 +1,4 @@
-// TCP between hosts that know each other, as routing daemons have it: signed
-// segments (RFC 2385), a source address, and peers that are so many hops away
-// (RFC 5082).
+// TCP options for BGP: MD5 signatures (RFC 2385), a source address, and TTL security (GTSM, RFC 5082).
 
 import { closeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
@@ -16,10 +14,10 @@ const IPPROTO_IP = 0;
 const IPPROTO_TCP = 6;
 const IPPROTO_IPV6 = 41;
 const TCP_MD5SIG = 14;
-/** To send with so many hops to go, and to refuse what comes with fewer: IP_TTL and IP_MINTTL, IPV6_UNICAST_HOPS and IPV6_MINHOPCOUNT. */
+/** By address length: the level, then IP_TTL and IP_MINTTL, or IPV6_UNICAST_HOPS and IPV6_MINHOPCOUNT. */
 const hopOptions = { 4: [IPPROTO_IP, 2, 21], 16: [IPPROTO_IPV6, 16, 73] } as const;
-/** A packet can't have more hops to go when it leaves, so it shows how many it has taken. */
-const MOST_HOPS = 255;
+/** Sending with the maximum TTL lets the receiver count the hops. */
+const MAX_TTL = 255;
 
 export interface PeerOptions {
   /** Up to 80 bytes: every segment is signed with it. */
@@ -28,39 +26,39 @@ export interface PeerOptions {
   hops?: number;
 }
 
-/** A connection, or what listens for some. */
+/** A connected or listening socket. */
 interface Descriptor {
   readonly fd: number;
 }
 
 /** struct tcp_md5sig of linux/tcp.h. */
-const md5sig = { size: 216, length: 130, key: 136, longest: 80 } as const;
+const md5sig = { size: 216, length: 130, key: 136, maxKey: 80 } as const;
 
-/** Signs segments from and to the address, or no longer does. On a listener it holds for connections to come. */
+/** Sets or removes the MD5 key for a peer. On a listener, it applies to future connections. */
 export function setPassword({ fd }: Descriptor, ip: Uint8Array, password = ""): void {
   const key = Buffer.from(password);
-  if (key.length > md5sig.longest) throw new RangeError(`a password may be at most ${md5sig.longest} bytes long`);
+  if (key.length > md5sig.maxKey) throw new RangeError(`a password may be at most ${md5sig.maxKey} bytes long`);
   const value = Buffer.alloc(md5sig.size);
   socketAddress(ip, 0).copy(value);
   value.writeUInt16LE(key.length, md5sig.length);
   key.copy(value, md5sig.key);
   const result = libc().setsockopt(fd, IPPROTO_TCP, TCP_MD5SIG, ptr(value), value.length);
-  // There is none to take away.
+  // Removing a key that does not exist is fine.
   if (result === -1 && !(key.length === 0 && errno() === Errno.ENOENT)) throw new SystemError("TCP_MD5SIG", errno());
 }
 
-/** Takes packets only from peers that are at most so many hops away. */
+/** Accepts packets only from peers at most `hops` away. */
 export function setHops({ fd }: Descriptor, ip: Uint8Array, hops: number): void {
-  const [level, send, least] = hopOptions[ip.length as 4 | 16];
+  const [level, send, minTtl] = hopOptions[ip.length as 4 | 16];
   const set = (option: number, value: number) => check(libc().setsockopt(fd, level, option, ptr(Int32Array.of(value)), 4), "TTL");
-  set(send, MOST_HOPS);
-  set(least, MOST_HOPS + 1 - hops);
+  set(send, MAX_TTL);
+  set(minTtl, MAX_TTL + 1 - hops);
 }
 
-/** Sends what answers a connection's first packet as peers that count hops want it. */
-export function answerWithAllHops({ fd }: Descriptor, width: 4 | 16): void {
+/** Sends with a TTL of 255. A listener needs this for its SYN-ACKs to reach GTSM peers. */
+export function sendWithMaxTtl({ fd }: Descriptor, width: 4 | 16): void {
   const [level, send] = hopOptions[width];
-  check(libc().setsockopt(fd, level, send, ptr(Int32Array.of(MOST_HOPS)), 4), "TTL");
+  check(libc().setsockopt(fd, level, send, ptr(Int32Array.of(MAX_TTL)), 4), "TTL");
 }
 
 export interface ConnectOptions extends PeerOptions {
@@ -68,11 +66,10 @@ export interface ConnectOptions extends PeerOptions {
   port: number;
   /** This host's address; without it the kernel chooses. */
   from?: Uint8Array;
-  /** Gives up when it is aborted. */
   signal: AbortSignal;
 }
 
-/** Milliseconds between looks at whether a connection is made: the first, and the most. */
+/** The initial and maximum poll interval for a pending connect, in milliseconds. */
 const poll = [1, 50] as const;
 
 /** Connects. Rejects with a SystemError, or when the signal is aborted. */
@@ -86,11 +83,11 @@ export async function connectPeer<T>(o: ConnectOptions, handler: TcpHandler<T>):
       const from = socketAddress(o.from, 0);
       check(libc().bind(fd, ptr(from), from.length), "bind");
     }
-    // A second connect(2) tells how the first one went.
+    // Repeating connect(2) returns the result of the first call.
     for (let wait: number = poll[0]; libc().connect(fd, ptr(address), address.length) !== 0; wait = Math.min(poll[1], wait * 2)) {
-      const why = errno();
-      if (why === Errno.EISCONN) break;
-      if (why !== Errno.EINPROGRESS && why !== Errno.EALREADY) throw new SystemError("connect", why);
+      const code = errno();
+      if (code === Errno.EISCONN) break;
+      if (code !== Errno.EINPROGRESS && code !== Errno.EALREADY) throw new SystemError("connect", code);
       await delay(wait, undefined, { signal: o.signal });
     }
   } catch (error) {
@@ -105,7 +102,7 @@ export interface PeerListener extends Disposable {
   readonly port: number;
 }
 
-/** Takes connections on all of this host's addresses of a family, or on one. Throws an Error with a code, such as EADDRINUSE. */
+/** Listens on one address family. Throws an Error with a code, such as EADDRINUSE. */
 export function listenForPeers<T>(host: string, port: number, handler: TcpHandler<T>): PeerListener {
   const ipv6Only = host.includes(":") ? { ipv6Only: true } : {};
   const listener = runtime.listen<T>({ hostname: host, port, ...ipv6Only, socket: handler });

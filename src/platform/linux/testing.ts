@@ -1,4 +1,4 @@
-// What tests with real mounts share.
+// Helpers for tests with real mounts.
 import { afterAll } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,18 +6,18 @@ import { join } from "node:path";
 import { detachAllUnder } from "./mount.ts";
 
 /**
- * A folder of a test file's own, which goes after its last test with all that is mounted there.
- * @returns makes a place in it, with folders, and gives its path
+ * Creates a temporary directory, which is unmounted and deleted after the file's last test.
+ * @returns a function that creates a directory tree in it, and returns the path
  */
-export function places(prefix: string): (name: string, ...folders: string[]) => string {
+export function tempDirectories(prefix: string): (name: string, ...directories: string[]) => string {
   const dir = mkdtempSync(join(tmpdir(), prefix));
   afterAll(() => {
     if (process.getuid?.() === 0) detachAllUnder(dir);
     rmSync(dir, { recursive: true, force: true });
   });
-  return (name, ...folders) => {
+  return (name, ...directories) => {
     const path = join(dir, name);
-    for (const folder of ["", ...folders]) mkdirSync(join(path, folder), { recursive: true });
+    for (const directory of ["", ...directories]) mkdirSync(join(path, directory), { recursive: true });
     return path;
   };
 }

@@ -8,24 +8,23 @@ const TUNSETOFFLOAD = 0x400454d0n;
 const IFF_TUN = 0x0001;
 const IFF_NO_PI = 0x1000;
 const IFF_VNET_HDR = 0x4000;
-/** Checksums, and segments of TCP over either IP, with ECN too. */
+/** TUN_F_CSUM, TUN_F_TSO4, TUN_F_TSO6 and TUN_F_TSO_ECN. */
 const OFFLOAD_TCP = 0x01 | 0x02 | 0x04 | 0x08;
-/** Segments of UDP, since Linux 6.2. */
+/** TUN_F_USO4 and TUN_F_USO6, since Linux 6.2. */
 const OFFLOAD_UDP = 0x20 | 0x40;
 
 export interface Tun {
   /** Does not block. Closing it removes the device. */
   fd: number;
-  /** Packets have a virtio-net header, and are segments of TCP where that says so. */
+  /** TCP segmentation offload is on, and packets have a virtio-net header. */
   segments: boolean;
-  /** The same for many datagrams of UDP. */
+  /** UDP segmentation offload is on. */
   datagrams: boolean;
 }
 
 /**
- * Makes a TUN device in the network namespace of the calling thread. It is gone
- * when its descriptor is closed, by the end of the process too.
- * @param offload ask for segments where the kernel has them
+ * Creates a TUN device in the calling thread's network namespace. Closing the descriptor removes it.
+ * @param offload enable segmentation offload if the kernel supports it
  */
 export function openTun(name: string, offload: boolean): Tun {
   if (Buffer.byteLength(name) > 15) throw new Error(`${name} is longer than the 15 bytes allowed for a device name`);
@@ -40,12 +39,12 @@ export function openTun(name: string, offload: boolean): Tun {
     if (code === Errno.EBUSY) throw new Error(`device ${name} already exists and is in use by another process`);
     throw new SystemError(`TUNSETIFF ${name}`, code);
   };
-  // The argument is the number itself, not where it lies.
-  const takes = (fd: number, features: number) => libc().ioctl(fd, TUNSETOFFLOAD, features as never) === 0;
+  // This ioctl takes its argument by value.
+  const setOffload = (fd: number, features: number) => libc().ioctl(fd, TUNSETOFFLOAD, features as never) === 0;
   if (offload) {
     const fd = attach(IFF_TUN | IFF_NO_PI | IFF_VNET_HDR);
-    if (takes(fd, OFFLOAD_TCP | OFFLOAD_UDP)) return { fd, segments: true, datagrams: true };
-    if (takes(fd, OFFLOAD_TCP)) return { fd, segments: true, datagrams: false };
+    if (setOffload(fd, OFFLOAD_TCP | OFFLOAD_UDP)) return { fd, segments: true, datagrams: true };
+    if (setOffload(fd, OFFLOAD_TCP)) return { fd, segments: true, datagrams: false };
     closeSync(fd);
   }
   return { fd: attach(IFF_TUN | IFF_NO_PI), segments: false, datagrams: false };

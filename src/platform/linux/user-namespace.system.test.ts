@@ -5,18 +5,18 @@ import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 import { detachMount } from "./mount.ts";
 import { inNamespace, removeNamespace } from "./netns.ts";
-import { createUserNamespace, mountForUsers } from "./user-namespace.ts";
+import { createUserNamespace, mountIdMapped } from "./user-namespace.ts";
 
-test.skipIf(lacks("root"))("a user namespace has its own range of ids, and files can be shown to it as its own", async () => {
+test.skipIf(lacks("root"))("a user namespace maps a range of IDs, and an ID-mapped mount shifts file owners into it", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-users-"));
   const pins = { user: join(dir, "ns/user"), uts: join(dir, "ns/uts") };
   const [source, target] = [join(dir, "source"), join(dir, "target")];
   try {
     await createUserNamespace({ hostId: 1_000_000, length: 65_536 }, pins);
     expect(inNamespace("uts", pins.uts, () => readlinkSync("/proc/thread-self/ns/uts"))).not.toBe(readlinkSync("/proc/self/ns/uts"));
-    for (const folder of [source, target]) mkdirSync(folder);
+    for (const directory of [source, target]) mkdirSync(directory);
     writeFileSync(join(source, "file"), "content");
-    mountForUsers(source, target, pins.user);
+    mountIdMapped(source, target, pins.user);
     expect(readFileSync(join(target, "file"), "utf8")).toBe("content");
     expect(statSync(join(target, "file"))).toMatchObject({ uid: 1_000_000, gid: 1_000_000 });
     expect(statSync(join(source, "file"))).toMatchObject({ uid: 0, gid: 0 });

@@ -1,4 +1,4 @@
-// What kubun uses of Bun's own API, in Bun's form on every runtime.
+// The Bun APIs that kubun uses. Other runtimes emulate them.
 
 export type RuntimeApis = Pick<
   typeof Bun,

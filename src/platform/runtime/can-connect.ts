@@ -1,4 +1,4 @@
-/** Whether a TCP connection is accepted within so many milliseconds. Sends nothing on it. */
+/** Whether a TCP connection succeeds within `timeout` milliseconds. No data is sent. */
 export function canConnect({ host, port }: { host: string; port: number }, timeout = 2000): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const socket = process.getBuiltinModule("node:net").connect({ host, port }, () => resolve(true));

@@ -1,5 +1,4 @@
-// What kubun uses of Deno's own API (docs.deno.com/api/deno): its types come with
-// no package that could be installed beside Bun's.
+// Types for the Deno APIs that kubun uses (docs.deno.com/api/deno). Deno's own types cannot be installed beside Bun's.
 
 export interface Pointer {
   readonly [pointer]: unknown;
@@ -21,7 +20,7 @@ export interface Deno {
   ): { symbols: Record<string, (...args: unknown[]) => unknown> };
   serve(
     options: { hostname?: string; port?: number; path?: string; cert?: string; key?: string; onListen(): void },
-    answer: (request: Request) => Response | Promise<Response>,
+    handler: (request: Request) => Response | Promise<Response>,
   ): Server;
 }
 

@@ -1,8 +1,8 @@
-// bun:ffi on Deno: the same calls of C libraries, under the names that Bun has.
+// Emulates bun:ffi on Deno.
 import type { Ffi } from "./apis.ts";
 import { deno, type Pointer } from "./deno-api.ts";
 
-/** Those of Bun's types that kubun uses, as Deno names them. */
+/** Maps Bun's FFI types to Deno's. */
 const types = { ptr: "pointer", i32: "i32", i64: "i64", u32: "u32", u64: "u64" } as const;
 
 interface Signature {

@@ -1,9 +1,9 @@
-// Bun's processes on those of Node.
+// Emulates Bun.spawn with node:child_process.
 import type { ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 import type { Readable, Writable } from "node:stream";
 
-// As in deno-sockets.ts.
+// Loaded lazily, to keep startup fast on Bun.
 const processes = () => process.getBuiltinModule("node:child_process");
 const streams = () => process.getBuiltinModule("node:stream");
 
@@ -21,7 +21,7 @@ interface Options {
 
 const stdioOf = ({ stdin = "ignore", stdout = "pipe", stderr = "ignore", stdio = [stdin, stdout, stderr] }: Options) => [...stdio];
 
-/** What Bun calls a FileSink. */
+/** Emulates Bun's FileSink. */
 const sinkOf = (to: Writable) => ({
   write: (bytes: string | Uint8Array) => new Promise<void>((done, fail) => to.write(bytes, (error) => (error ? fail(error) : done()))),
   flush: async () => {},

@@ -1,17 +1,16 @@
-// Bun's sockets on those of Node: a socket says how much it has taken, and calls
-// the functions that its listener, or whoever connected, has for all of them.
+// Emulates Bun.listen and Bun.connect with node:net and node:tls.
 import type { Server, Socket } from "node:net";
 import type { ConnectionOptions, TLSSocket, TlsOptions } from "node:tls";
 import type { Socket as BunSocket, SocketHandler } from "bun";
 
-// Asked for where they are used: to load them would cost every start on Bun 10 ms.
+// Loaded lazily: importing them would add 10 ms to startup on Bun.
 const net = () => process.getBuiltinModule("node:net");
 const secure = () => process.getBuiltinModule("node:tls");
 
 const isSecure = (socket: Socket): socket is TLSSocket => "encrypted" in socket;
 
-/** Milliseconds that a client has for its handshake, as upstream's servers have it. */
-const HANDSHAKE = 10_000;
+/** The TLS handshake timeout in milliseconds, as upstream. */
+const HANDSHAKE_TIMEOUT = 10_000;
 
 interface Tls extends Pick<TlsOptions, "ca" | "cert" | "key" | "requestCert" | "rejectUnauthorized"> {
   serverName?: string;
@@ -40,10 +39,10 @@ export function expectingName(name: string | undefined): ConnectionOptions {
   return { checkServerIdentity: (_, certificate) => secure().checkServerIdentity(name, certificate) };
 }
 
-class Adapted<T> {
+class SocketAdapter<T> {
   data: T;
   readonly #socket: Socket;
-  /** Node takes all that it is given; from here on it is asked to wait. */
+  /** Node buffers without limit, so this flag emulates Bun's short writes. */
   #isFull = false;
   #error: Error | undefined;
 
@@ -88,7 +87,7 @@ class Adapted<T> {
   write(bytes: Uint8Array, start = 0, length = bytes.length - start): number {
     if (this.#socket.destroyed || this.#socket.writableEnded) return -1;
     if (this.#isFull) return 0;
-    // The caller writes over them as soon as they are taken.
+    // Copy the bytes, because the caller reuses its buffer.
     this.#isFull = !this.#socket.write(Uint8Array.prototype.slice.call(bytes, start, start + length));
     return length;
   }
@@ -119,36 +118,36 @@ class Adapted<T> {
   }
 }
 
-const errorOf = (why: unknown): Error | null => (why ? (why instanceof Error ? why : new Error(String(why))) : null);
+const errorOf = (reason: unknown): Error | null => (reason ? (reason instanceof Error ? reason : new Error(String(reason))) : null);
 
-/** Takes connections. Other than Bun's it has to be waited for; rejects with an Error with a code, such as EADDRINUSE. */
+/** Unlike Bun.listen, this is asynchronous. Rejects with an Error with a code, such as EADDRINUSE. */
 export async function listen<T>({ hostname, port, unix, tls, data, socket: handler }: Options<T>) {
   const open = new Set<Socket>();
-  const take = (socket: Socket): BunSocket<T> => {
+  const accept = (socket: Socket): BunSocket<T> => {
     open.add(socket);
     socket.on("close", () => open.delete(socket));
-    const taken = new Adapted(socket, handler, data as T).asBun();
-    void handler.open?.(taken);
-    return taken;
+    const accepted = new SocketAdapter(socket, handler, data as T).asBun();
+    void handler.open?.(accepted);
+    return accepted;
   };
   let server: Server;
   if (tls) {
-    server = secure().createServer({ ...nodeTls(tls), allowHalfOpen: true, handshakeTimeout: HANDSHAKE }, (socket) => {
-      void handler.handshake?.(take(socket), true, errorOf(socket.authorizationError));
+    server = secure().createServer({ ...nodeTls(tls), allowHalfOpen: true, handshakeTimeout: HANDSHAKE_TIMEOUT }, (socket) => {
+      void handler.handshake?.(accept(socket), true, errorOf(socket.authorizationError));
     });
     server.on("tlsClientError", (error: Error, socket: TLSSocket) => {
-      void handler.handshake?.(new Adapted(socket, {}, data as T).asBun(), false, error);
+      void handler.handshake?.(new SocketAdapter(socket, {}, data as T).asBun(), false, error);
       socket.destroy();
     });
-  } else server = net().createServer({ allowHalfOpen: true }, take);
+  } else server = net().createServer({ allowHalfOpen: true }, accept);
   server.listen(unix === undefined ? { host: hostname, port } : { path: unix });
   await new Promise<void>((listening, refused) => server.once("listening", listening).once("error", refused));
   const address = server.address();
   return {
     port: typeof address === "object" && address ? address.port : 0,
-    stop(isNow = false) {
+    stop(closeActive = false) {
       server.close();
-      if (isNow) for (const socket of open) socket.destroy();
+      if (closeActive) for (const socket of open) socket.destroy();
     },
   };
 }
@@ -164,10 +163,10 @@ export function connect<T>({ hostname, port, unix, tls, data, socket: handler }:
   socket.once("error", refused);
   socket.once(tls ? "secureConnect" : "connect", () => {
     socket.off("error", refused);
-    const made = new Adapted(socket, handler, data as T).asBun();
-    void handler.open?.(made);
-    if (tls) void handler.handshake?.(made, true, errorOf((socket as TLSSocket).authorizationError));
-    resolve(made);
+    const adapter = new SocketAdapter(socket, handler, data as T).asBun();
+    void handler.open?.(adapter);
+    if (tls) void handler.handshake?.(adapter, true, errorOf((socket as TLSSocket).authorizationError));
+    resolve(adapter);
   });
   return promise;
 }

@@ -6,7 +6,7 @@ import { deno } from "./deno-api.ts";
 import { spawn, spawnSync } from "./deno-processes.ts";
 import { connect, listen } from "./deno-sockets.ts";
 
-/** For what only a node needs, or the users of an etcd. */
+/** A stub for APIs that only nodes and etcd's password authentication need. */
 const missing = (what: string) => (): never => {
   throw new Error(`${what} only on Bun, and this process runs on Deno`);
 };
@@ -21,7 +21,7 @@ const isProgram = (path: string): boolean => {
 };
 
 const which = (name: string, { PATH = process.env.PATH ?? "" }: { PATH?: string } = {}): string | null =>
-  (name.includes("/") ? [name] : PATH.split(delimiter).map((folder) => join(folder, name))).find(isProgram) ?? null;
+  (name.includes("/") ? [name] : PATH.split(delimiter).map((directory) => join(directory, name))).find(isProgram) ?? null;
 
 interface ServeOptions {
   unix?: string;
@@ -31,10 +31,10 @@ interface ServeOptions {
   fetch(request: Request): Response | Promise<Response>;
 }
 
-function serve({ unix, hostname, port, tls, fetch: answer }: ServeOptions) {
+function serve({ unix, hostname, port, tls, fetch: handler }: ServeOptions) {
   if (tls?.requestCert) missing("this port asks for client certificates")();
   const at = unix === undefined ? { ...(hostname ? { hostname } : {}), port: port ?? 0 } : { path: unix };
-  const server = deno().serve({ ...at, ...(tls ? { cert: tls.cert, key: tls.key } : {}), onListen: () => undefined }, answer);
+  const server = deno().serve({ ...at, ...(tls ? { cert: tls.cert, key: tls.key } : {}), onListen: () => undefined }, handler);
   return { port: server.addr.port, stop: () => server.shutdown() };
 }
 

@@ -3,12 +3,7 @@ import { fetchLongRunning } from "./long-requests.ts";
 import { needsLookup, withAddress } from "./lookup.ts";
 import { isBun } from "./runtime.ts";
 
-/**
- * `fetch` that goes straight to its host. Bun sends each request to the proxy
- * that HTTP_PROXY and its like name, which only traffic to the outside, such
- * as pulls of images, should take: pods, nodes and the apiserver are nothing
- * that a company's proxy could reach.
- */
+/** `fetch` without a proxy. Bun applies HTTP_PROXY to every request, but a corporate proxy cannot reach pods, nodes or the API server. */
 export const directFetch = (input: string | URL, init: BunFetchRequestInit = {}): Promise<Response> =>
   fetchWith(input, { ...init, proxy: false });
 

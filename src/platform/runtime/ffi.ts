@@ -3,5 +3,5 @@ import type { Ffi } from "./apis.ts";
 import { denoFfi } from "./deno-ffi.ts";
 import { isDeno } from "./runtime.ts";
 
-// Deno knows no module of this name, so it is not imported.
+// Not imported, because Deno has no such module.
 export const ffi = (): Ffi => (isDeno ? denoFfi : (process.getBuiltinModule("bun:ffi") as Ffi));

@@ -25,7 +25,7 @@ const http1 = (host, port, tls) => dialHttp1(host, port, { tls, connectTimeout: 
 const end = (result) => { console.log(JSON.stringify(result)); process.exit(0); };
 `;
 
-/** What the program passes to `end`. */
+/** Runs the program, and returns the value that it passes to `end`. */
 async function resultOf(program: string): Promise<unknown> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-lookup-"));
   try {

@@ -27,19 +27,19 @@ export const needsLookup = (host: string): boolean =>
 const failure = (code: string, hostname: string): Error =>
   Object.assign(new Error(`getaddrinfo ${code} ${hostname}`), { code, hostname, syscall: "getaddrinfo" });
 
-async function askRuntime(name: string): Promise<string[]> {
+async function lookUpInRuntime(name: string): Promise<string[]> {
   const found = await process.getBuiltinModule("node:dns").promises.lookup(name, { all: true });
   return found.map(({ address }) => address);
 }
 
-let isAskingWhy = false;
+let isExplaining = false;
 
 /** getent does not say why it failed. The runtime does, and may have one thread of its pool for that. */
-async function askWhy(name: string): Promise<string[]> {
-  if (isAskingWhy) throw failure("ENOTFOUND", name);
-  isAskingWhy = true;
-  return await askRuntime(name).finally(() => {
-    isAskingWhy = false;
+async function explainFailure(name: string): Promise<string[]> {
+  if (isExplaining) throw failure("ENOTFOUND", name);
+  isExplaining = true;
+  return await lookUpInRuntime(name).finally(() => {
+    isExplaining = false;
   });
 }
 
@@ -48,15 +48,15 @@ async function getent(name: string): Promise<{ code: number; stdout: string }> {
   return { stdout: await new Response(child.stdout).text(), code: await child.exited };
 }
 
-async function askGetent(name: string): Promise<string[]> {
-  // It would be read as an option.
+async function lookUpWithGetent(name: string): Promise<string[]> {
+  // getent would read the name as an option.
   if (name.startsWith("-")) throw failure("ENOTFOUND", name);
   const started = performance.now();
   const result = await getent(name).catch(() => undefined);
   const addresses = new Set(result?.code === 0 ? result.stdout.match(/^[\da-f]*[.:]\S+/gm) : []);
   if (addresses.size > 0) return [...addresses];
   if (result && performance.now() - started >= NO_ANSWER) throw failure("EAI_AGAIN", name);
-  return await (result?.code === GETENT_NOT_FOUND ? askWhy(name) : askRuntime(name));
+  return await (result?.code === GETENT_NOT_FOUND ? explainFailure(name) : lookUpInRuntime(name));
 }
 
 const lookups = new Map<string, Promise<string[]>>();
@@ -69,7 +69,7 @@ function addressesOf(name: string): Promise<string[]> {
     const message = `lookup ${name}: ${MAX_LOOKUPS} other lookups are waiting for the DNS server`;
     return Promise.reject(Object.assign(failure("EAI_AGAIN", name), { message }));
   }
-  const started = askGetent(name).finally(() => lookups.delete(name));
+  const started = lookUpWithGetent(name).finally(() => lookups.delete(name));
   lookups.set(name, started);
   return started;
 }

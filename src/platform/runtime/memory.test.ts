@@ -2,11 +2,11 @@ import { expect, test } from "bun:test";
 import { IdleMemory } from "./memory.ts";
 
 const MIB = 2 ** 20;
-/** At which of so many looks memory is given back. */
-const due = (memory: IdleMemory, looks: number, share: number, mib: number) =>
-  Array.from({ length: looks }, (_, i) => i + 1).filter(() => memory.isDue(share, mib * MIB));
+/** Returns the numbers of the samples at which memory is released. */
+const due = (memory: IdleMemory, samples: number, share: number, mib: number) =>
+  Array.from({ length: samples }, (_, i) => i + 1).filter(() => memory.isDue(share, mib * MIB));
 
-test("memory is given back after ten quiet seconds, and again only once the process has grown", () => {
+test("memory is released after ten idle seconds, and again only after the process has grown", () => {
   const memory = new IdleMemory();
   expect(due(memory, 1, 0.01, 140)).toEqual([]);
   expect(due(memory, 1, 0.5, 140)).toEqual([]);
@@ -17,6 +17,6 @@ test("memory is given back after ten quiet seconds, and again only once the proc
   expect(due(memory, 20, 0.01, 140)).toEqual([2]);
 });
 
-test("a large process is not held up for it", () => {
+test("a large process is not paused to release memory", () => {
   expect(due(new IdleMemory(), 20, 0, 2000)).toEqual([]);
 });

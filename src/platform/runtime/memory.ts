@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { runtime } from "./runtime.ts";
 
-/** Frees what nothing refers to any more, and waits for it. */
+/** Runs a full, synchronous garbage collection. */
 export const collectGarbage = (): void => runtime.gc(true);
 
-/** Bytes of this process, with each shared page divided among its users. Undefined where the system does not report it. */
+/** This process's PSS in bytes, or undefined if the system does not report it. */
 export function proportionalSetSize(): number | undefined {
   try {
     return 1024 * Number(/^Pss:\s+(\d+)/m.exec(readFileSync("/proc/self/smaps_rollup", "latin1"))![1]);
@@ -14,40 +14,40 @@ export function proportionalSetSize(): number | undefined {
 }
 
 const MIB = 2 ** 20;
-/** Milliseconds between two looks, and how many in a row have to find the process quiet. */
+/** The sampling interval in milliseconds, and how many consecutive samples must be idle. */
 const PERIOD = 5000;
 const FIRST_PERIOD = 1000;
-const QUIET_LOOKS = 2;
-/** Share of a processor up to which a process is quiet: leases and probes go on. */
-const QUIET_SHARE = 0.05;
-/** Growth that is worth compiling code anew. */
-const WORTH = 16 * MIB;
-/** Above this, code is a small part, and a collection holds up a store's heartbeats. */
-const LARGEST = 512 * MIB;
+const IDLE_SAMPLES = 2;
+/** The CPU share up to which a process is idle. It allows for lease renewals and probes. */
+const IDLE_CPU_SHARE = 0.05;
+/** Less growth is not worth recompiling the code. */
+const MIN_GROWTH = 16 * MIB;
+/** Above this RSS, code is a small part, and a collection would delay etcd's heartbeats. */
+const MAX_RSS = 512 * MIB;
 
-/** Says at each look whether the time has come to give memory back. */
+/** Decides, for each sample, whether to release memory. */
 export class IdleMemory {
-  #quiet = 0;
-  /** The least that the process has had since it last did. */
-  #least = 0;
+  #idleSamples = 0;
+  /** The lowest RSS since the last release. */
+  #minRss = 0;
 
-  /** @param share of a processor, since the last look */
+  /** @param share the CPU share since the last sample */
   isDue(share: number, resident: number): boolean {
-    this.#quiet = share <= QUIET_SHARE ? this.#quiet + 1 : 0;
-    this.#least = Math.min(this.#least, resident);
-    if (this.#quiet < QUIET_LOOKS || resident < this.#least + WORTH || resident > LARGEST) return false;
-    [this.#quiet, this.#least] = [0, resident];
+    this.#idleSamples = share <= IDLE_CPU_SHARE ? this.#idleSamples + 1 : 0;
+    this.#minRss = Math.min(this.#minRss, resident);
+    if (this.#idleSamples < IDLE_SAMPLES || resident < this.#minRss + MIN_GROWTH || resident > MAX_RSS) return false;
+    [this.#idleSamples, this.#minRss] = [0, resident];
     return true;
   }
 }
 
-/** The engine keeps the code that it has compiled for a start or a burst of work, an eighth of a small cluster's memory, for ever. */
+/** Drops JIT-compiled code when idle. The engine would keep it forever, and it is an eighth of a small cluster's memory. */
 export function shrinkWhenIdle(): void {
   const memory = new IdleMemory();
   let before = process.cpuUsage();
-  // What the start has compiled goes sooner.
+  // Release the startup code sooner.
   let period = FIRST_PERIOD;
-  const look = () => {
+  const sample = () => {
     const { user, system } = process.cpuUsage(before);
     before = process.cpuUsage();
     if (memory.isDue((user + system) / 1000 / period, process.memoryUsage.rss())) {
@@ -55,7 +55,7 @@ export function shrinkWhenIdle(): void {
       runtime.shrink?.();
       period = PERIOD;
     }
-    setTimeout(look, period).unref();
+    setTimeout(sample, period).unref();
   };
-  setTimeout(look, period).unref();
+  setTimeout(sample, period).unref();
 }

@@ -1,5 +1,4 @@
-// `fetch` with what Bun's has beyond the standard, out of Node's modules: unix
-// sockets, and certificates of one's own for a single request.
+// `fetch` on node:http, with Bun's extensions: Unix sockets and per-request TLS options.
 import { type ClientRequest, Agent as HttpAgent, type IncomingMessage, request as requestHttp } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
@@ -60,7 +59,7 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
     duplex: "half",
   } as RequestInit);
   const { promise, resolve, reject } = Promise.withResolvers<Response>();
-  // Node would send some methods' bodies without a word of their length.
+  // For some methods, Node would send a body without any framing header.
   const isStream = init.body instanceof ReadableStream;
   const body = isStream || !content.body ? undefined : new Uint8Array(await content.arrayBuffer());
   const length: Record<string, string> = isStream ? { "transfer-encoding": "chunked" } : body ? { "content-length": `${body.length}` } : {};
@@ -71,11 +70,11 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
     ...(init.signal ? { signal: init.signal } : {}),
     ...(unix ? { socketPath: unix } : {}),
   };
-  const answered = (message: IncomingMessage) => resolve(responseOf(message));
+  const onResponse = (message: IncomingMessage) => resolve(responseOf(message));
   const request: ClientRequest =
     url.protocol === "https:"
-      ? requestHttps(url, { ...options, ...tls, ...expectingName(serverName) }, answered)
-      : requestHttp(url, options, answered);
+      ? requestHttps(url, { ...options, ...tls, ...expectingName(serverName) }, onResponse)
+      : requestHttp(url, options, onResponse);
   request.on("error", reject);
   if (isStream) Readable.fromWeb(content.body as never).pipe(request);
   else request.end(body);

@@ -1,7 +1,7 @@
-// A bucket of S3, or of a server that speaks its protocol, through Bun's client.
+// An S3 or S3-compatible bucket, through Bun's client.
 import { isBun } from "./runtime.ts";
 
-/** What is absent comes from AWS_ACCESS_KEY_ID and the like in the environment. */
+/** Absent settings come from environment variables such as AWS_ACCESS_KEY_ID. */
 export interface S3Settings {
   endpoint?: string | undefined;
   region?: string | undefined;
@@ -13,11 +13,11 @@ export interface S3Settings {
 /** An upload has at most 10,000 parts, so an object can have 312 GiB. */
 const PART_BYTES = 32 * 2 ** 20;
 
-/** Milliseconds without progress after which a server counts as hanging. Bun's client reports an upload's only after each part. */
+/** Timeouts without progress, in milliseconds. An upload reports progress only after each part. */
 const RESPONSE_TIMEOUT = 60_000;
 const PART_TIMEOUT = 1_200_000;
 
-/** Rejects if `ms` pass without the end of `work` or a call of its argument. */
+/** Rejects if `work` neither finishes nor calls `progress` for `ms`. */
 function unlessStalled<T>(ms: number, work: (progress: () => void) => Promise<T>): Promise<T> {
   const { promise: stalled, reject } = Promise.withResolvers<never>();
   const timer = setTimeout(

@@ -1,5 +1,4 @@
-// Plain HTTP/1.1, for health, metrics and the like. What speaks HTTP/2 or keeps
-// connections open for long is served by rpc/.
+// A plain HTTP/1.1 server for health and metrics. rpc/ serves HTTP/2 and long-lived connections.
 import { runtime } from "./runtime.ts";
 
 export type HttpAddress = { unix: string } | { host: string; port: number };
@@ -8,7 +7,7 @@ export interface HttpTls {
   /** PEM. */
   cert: string;
   key: string;
-  /** PEM of the authorities whose client certificates are accepted. */
+  /** The CA bundle that verifies client certificates, in PEM. */
   ca?: string;
   requestCert?: boolean;
   rejectUnauthorized?: boolean;
@@ -22,8 +21,8 @@ export interface HttpServer {
 }
 
 /** Answers requests until it is stopped. Throws an Error with a code, such as EADDRINUSE, where it can't listen. */
-export function serveHttp(address: HttpAddress, answer: (request: Request) => Response | Promise<Response>, tls?: HttpTls): HttpServer {
-  const options = { fetch: answer, ...(tls ? { tls } : {}) };
+export function serveHttp(address: HttpAddress, handler: (request: Request) => Response | Promise<Response>, tls?: HttpTls): HttpServer {
+  const options = { fetch: handler, ...(tls ? { tls } : {}) };
   const server =
     "unix" in address
       ? runtime.serve({ unix: address.unix, ...options })

@@ -7,7 +7,7 @@ import { spawnInTerminal, spawnPiped, spawnToFiles, spawnWithChannel } from "./s
 
 const text = (stream: ReadableStream<Uint8Array>) => new Response(stream).text();
 
-test("a program between pipes reads what is written to it, and tells how it ended", async () => {
+test("a piped program reads its input, and reports its exit code", async () => {
   const child = spawnPiped(["sh", "-c", "cat; echo bad >&2; exit 3"], { stdin: true });
   await child.stdin!.write(Buffer.from("one "));
   await child.stdin!.write(Buffer.from("two"));
@@ -15,7 +15,7 @@ test("a program between pipes reads what is written to it, and tells how it ende
   expect(await Promise.all([text(child.stdout), text(child.stderr), child.exited])).toEqual(["one two", "bad\n", 3]);
 });
 
-test("one that reads no more says so to who writes, and to nobody else", async () => {
+test("writing to a closed stdin rejects the write, and raises no other error", async () => {
   const child = spawnPiped(["head", "-c", "1"], { stdin: true });
   const writing = (async () => {
     for (;;) await child.stdin!.write(Buffer.alloc(1 << 20));
@@ -24,7 +24,7 @@ test("one that reads no more says so to who writes, and to nobody else", async (
   expect(await child.exited).toBe(0);
 });
 
-test("one that a signal ends has 128 and its number as exit code", async () => {
+test("a program killed by a signal exits with 128 plus its number", async () => {
   const child = spawnPiped(["sleep", "60"]);
   child.kill("SIGKILL");
   expect(await child.exited).toBe(137);
@@ -34,7 +34,7 @@ test("a program that is missing can't be started", () => {
   expect(() => spawnPiped(["kubun-nothing"])).toThrow(expect.objectContaining({ code: "ENOENT" }));
 });
 
-test("a program in a terminal has the size that it is told, and all of its output arrives", async () => {
+test("a terminal has the requested size, and all of its output arrives", async () => {
   const seen: Uint8Array[] = [];
   const child = spawnInTerminal(["sh", "-c", "read line; stty size; echo $line"], (chunk) => seen.push(chunk));
   child.resize(90, 30);
@@ -47,7 +47,7 @@ test("a program in a terminal has the size that it is told, and all of its outpu
   expect(Buffer.concat(seen).toString()).toBe("hello\r\n30 90\r\nhello\r\n");
 });
 
-test("a program that writes to files has a session of its own where it is detached", async () => {
+test("a detached program gets its own session", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-spawn-"));
   try {
     const out = openSync(join(dir, "out"), "w");
@@ -63,7 +63,7 @@ test("a program that writes to files has a session of its own where it is detach
 test("a program's descriptor 3 is a socket to us", async () => {
   const fd = spawnWithChannel(["sh", "-c", 'echo "$NAME" >&3'], { cwd: "/", env: { PATH: process.env.PATH!, NAME: "kubun" }, stderr: 2 });
   const socket = net.connect({ fd } as unknown as net.NetConnectOpts);
-  let said = "";
-  for await (const chunk of socket) said += chunk;
-  expect(said).toBe("kubun\n");
+  let output = "";
+  for await (const chunk of socket) output += chunk;
+  expect(output).toBe("kubun\n");
 });

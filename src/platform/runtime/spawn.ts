@@ -1,28 +1,26 @@
-// Programs that are spoken with while they run, or that outlive us. Where only
-// what they say in the end counts, `run` of process.ts is simpler.
+// Starts interactive or long-lived child processes. To just collect a program's output, use `run` in process.ts.
 import { runtime } from "./runtime.ts";
 
-/** A program that runs. */
 export interface Child {
-  /** Its exit code, or 128 and the number of the signal that ended it. */
+  /** The exit code, or 128 plus the number of the terminating signal. */
   readonly exited: Promise<number>;
   kill(signal: NodeJS.Signals): void;
 }
 
-/** What a program reads. Rejects with EPIPE once it reads no more. */
+/** A program's stdin. Writes reject with EPIPE once it is closed. */
 export interface Input {
   write(chunk: Uint8Array): Promise<void>;
   end(): Promise<void>;
 }
 
 export interface PipedChild extends Child {
-  /** Absent unless asked for: it reads nothing then. */
+  /** Absent unless requested. */
   readonly stdin?: Input;
   readonly stdout: ReadableStream<Uint8Array>;
   readonly stderr: ReadableStream<Uint8Array>;
 }
 
-/** Starts a program between pipes. Throws ENOENT where there is none. */
+/** Starts a program with piped output. Throws ENOENT if it does not exist. */
 export function spawnPiped(argv: readonly string[], options: { stdin?: boolean } = {}): PipedChild {
   const child = runtime.spawn([...argv], { stdin: options.stdin ? "pipe" : "ignore", stdout: "pipe", stderr: "pipe" });
   const { stdin: sink, stdout, stderr, exited } = child;
@@ -30,7 +28,7 @@ export function spawnPiped(argv: readonly string[], options: { stdin?: boolean }
   if (sink === undefined) return piped;
   const stdin: Input = {
     async write(chunk) {
-      // A promise of its own where much is still to be written.
+      // A large write returns its own promise.
       await sink.write(chunk);
       await sink.flush();
     },
@@ -42,16 +40,16 @@ export function spawnPiped(argv: readonly string[], options: { stdin?: boolean }
 }
 
 export interface TerminalChild extends Child {
-  /** Resolves when all that it has written was handed on. */
+  /** Resolves when all output has been delivered. */
   readonly drained: Promise<void>;
-  /** These three do nothing once it is closed. */
+  /** These three methods do nothing after the terminal is closed. */
   write(chunk: Uint8Array): void;
   /** In characters. */
   resize(width: number, height: number): void;
   close(): void;
 }
 
-/** Starts a program in a terminal of its own. `data` may keep what it is given. */
+/** Starts a program in a new pseudoterminal. `data` may retain its chunks. */
 export function spawnInTerminal(argv: readonly string[], data: (chunk: Uint8Array) => void): TerminalChild {
   const { promise: drained, resolve } = Promise.withResolvers<void>();
   const child = runtime.spawn([...argv], {
@@ -70,15 +68,15 @@ export function spawnInTerminal(argv: readonly string[], data: (chunk: Uint8Arra
 }
 
 export interface FileOptions {
-  /** Descriptors that it writes to, which stay the caller's; without one that output is lost. */
+  /** Output descriptors, which the caller still owns. Without one, that output is discarded. */
   stdout?: number;
   stderr?: number;
   cwd?: string;
-  /** It gets a session of its own, which signals from our terminal don't reach, and does not keep us from ending. */
+  /** Starts a new session, out of reach of our terminal's signals. The child does not keep this process alive. */
   detached?: boolean;
 }
 
-/** Starts a program that writes to files, and may hand them on to others that outlive it. */
+/** Starts a program that writes to files, which its own children may keep open. */
 export function spawnToFiles(argv: readonly string[], options: FileOptions): Child & { readonly pid: number } {
   const { stdout = "ignore", stderr = "ignore", cwd, detached = false } = options;
   const child = runtime.spawn([...argv], { stdio: ["ignore", stdout, stderr], detached, ...(cwd === undefined ? {} : { cwd }) });
@@ -89,13 +87,13 @@ export function spawnToFiles(argv: readonly string[], options: FileOptions): Chi
 export interface ChannelOptions {
   cwd: string;
   env: Record<string, string>;
-  /** A descriptor for its standard error; it stays the caller's. */
+  /** A descriptor for stderr, which the caller still owns. */
   stderr: number;
 }
 
 /**
- * Starts a program that has a socket to us as descriptor 3, and does not keep us
- * from ending. Returns our end of it, a descriptor that is the caller's.
+ * Starts a program with a socket as descriptor 3, and returns our end, which the caller owns. The child does not keep
+ * this process alive.
  */
 export function spawnWithChannel(argv: readonly string[], { cwd, env, stderr }: ChannelOptions): number {
   const child = runtime.spawn([...argv], { stdio: ["ignore", "ignore", stderr, "socket-fd"], cwd, env });

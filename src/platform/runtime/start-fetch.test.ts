@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 
-test("a first request that finds no file left to be opened fails, and the process goes on", async () => {
+test("a first request without free file descriptors fails without crashing the process", async () => {
   const program = `
     import { openSync } from "node:fs";
     import { startFetch } from ${JSON.stringify(join(import.meta.dir, "start-fetch.ts"))};

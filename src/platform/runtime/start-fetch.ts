@@ -1,11 +1,10 @@
 import { directFetch } from "./direct-fetch.ts";
 
 /**
- * Starts the thread that Bun's fetch works in, for processes that serve: the
- * first request starts it otherwise, and where that finds no file left to be
- * opened, Bun ends the process. Later requests only fail then. Never rejects.
+ * Starts Bun's fetch thread early. Otherwise the first request starts it, and Bun exits if no file descriptors are free
+ * then. Never rejects.
  */
 export async function startFetch(): Promise<void> {
-  // Nobody is there.
+  // This socket path cannot exist.
   await directFetch("http://localhost/", { unix: "/dev/null/nobody" }).catch(() => undefined);
 }

@@ -1,2 +1,2 @@
-/** Tables of a text in TOML, in the order in which they stand there. @throws Error that says where it is wrong */
+/** Parses TOML, preserving the order of tables. Throws an Error with the position of a syntax error. */
 export const parseToml = (text: string): Record<string, unknown> => Bun.TOML.parse(text) as Record<string, unknown>;

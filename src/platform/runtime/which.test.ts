@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { which } from "./which.ts";
 
-test("a program is found in PATH and in the folders that are named, and nothing that can't run", () => {
+test("only executables are found, in PATH and in the extra directories", () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-which-"));
   try {
     writeFileSync(join(dir, "kubun-program"), "#!/bin/sh\n", { mode: 0o755 });

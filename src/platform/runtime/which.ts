@@ -1,12 +1,12 @@
 import { runtime } from "./runtime.ts";
 
 /**
- * The path of a program of that name, or undefined if there is none to run.
+ * Returns the path of an executable, or undefined.
  *
- * @param folders where it may also be, after those of PATH
+ * @param directories searched after PATH
  */
-export const which = (name: string, ...folders: string[]): string | undefined =>
-  runtime.which(name, { PATH: [process.env.PATH ?? "", ...folders].join(":") }) ?? undefined;
+export const which = (name: string, ...directories: string[]): string | undefined =>
+  runtime.which(name, { PATH: [process.env.PATH ?? "", ...directories].join(":") }) ?? undefined;
 
 /** Where distributions install programs outside of an ordinary PATH. */
 export const systemDirectories = ["/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/libexec/podman", "/usr/lib/podman", "/usr/libexec/crio"];

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { shellWord } from "../../platform/shell-word.ts";
-import { watchFolder } from "../../platform/watch-folder.ts";
+import { watchDirectory } from "../../platform/watch-directory.ts";
 
 export interface InstalledPluginsOptions {
   /** Where pods install plugins. */
@@ -59,7 +59,7 @@ export class InstalledPlugins {
     mkdirSync(searchDir, { recursive: true, mode: 0o700 });
     for (const name of readdirSync(searchDir)) if (this.#target(name) === this.#launcher) rmSync(join(searchDir, name));
     try {
-      this.#watcher = watchFolder(installDir, () => this.#update());
+      this.#watcher = watchDirectory(installDir, () => this.#update());
     } catch (error) {
       log.warn("Failed to watch for CNI plugins; new ones are found when the node restarts", { path: installDir, err: error });
     }

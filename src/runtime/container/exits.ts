@@ -2,7 +2,7 @@
 // inotify; the files stay, so an end while we were away is found too.
 import { type FSWatcher, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { watchFolder } from "../../platform/watch-folder.ts";
+import { watchDirectory } from "../../platform/watch-directory.ts";
 
 export interface ExitFile {
   code: number;
@@ -24,7 +24,7 @@ export class ExitWatcher {
   start(): void {
     mkdirSync(this.#dir, { recursive: true, mode: 0o711 });
     // conmon writes beside the file and renames, so names with a suffix pass by.
-    this.#watcher = watchFolder(this.#dir, (name) => {
+    this.#watcher = watchDirectory(this.#dir, (name) => {
       if (name !== null && /^[0-9a-f]{64}$/.test(name)) this.#onExit(name);
     });
   }

@@ -3,7 +3,7 @@
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
-import { mountForUsers } from "../../platform/linux/user-namespace.ts";
+import { mountIdMapped } from "../../platform/linux/user-namespace.ts";
 import type { Mount } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 
@@ -24,7 +24,7 @@ export function mapMounts(dir: string, mounts: readonly Mount[], userNamespace: 
     if (statSync(mount.hostPath).isDirectory()) mkdirSync(target);
     else writeFileSync(target, "");
     try {
-      mountForUsers(mount.hostPath, target, userNamespace);
+      mountIdMapped(mount.hostPath, target, userNamespace);
     } catch (error) {
       const text = `the file system of ${mount.hostPath} does not support the ID-mapped mounts that \`hostUsers: false\` requires (mount ${path})`;
       throw new RpcError(Code.Unknown, text, { cause: error });

@@ -2,7 +2,7 @@
 import { chownSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { detachMount, mountOverlay } from "../../platform/linux/mount.ts";
-import { mountForUsers } from "../../platform/linux/user-namespace.ts";
+import { mountIdMapped } from "../../platform/linux/user-namespace.ts";
 
 export const rootfsOf = (dir: string): string => join(dir, "rootfs");
 export const upperOf = (dir: string): string => join(dir, "upper");
@@ -29,7 +29,7 @@ export function mountRootfs(dir: string, lower: readonly string[], users?: OwnUs
   try {
     for (const [i, path] of shown.entries()) {
       mkdirSync(path, { recursive: true });
-      mountForUsers(lower[i]!, path, users.namespace);
+      mountIdMapped(lower[i]!, path, users.namespace);
     }
     mountOverlay(rootfs, shown, upper, work);
   } finally {

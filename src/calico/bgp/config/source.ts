@@ -1,6 +1,6 @@
 import { basename, dirname, resolve } from "node:path";
 import { readTextFile } from "../../../platform/text-file.ts";
-import { watchFolder } from "../../../platform/watch-folder.ts";
+import { watchDirectory } from "../../../platform/watch-directory.ts";
 import { parseResources } from "./file.ts";
 import type { Resources } from "./resources.ts";
 
@@ -18,7 +18,7 @@ const DEBOUNCE = 100;
 /** Reads resources from a file, and reloads it on changes. */
 export class FileSource implements ResourceSource {
   readonly #path: string;
-  #watcher: ReturnType<typeof watchFolder> | undefined;
+  #watcher: ReturnType<typeof watchDirectory> | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #error: string | undefined;
 
@@ -29,7 +29,7 @@ export class FileSource implements ResourceSource {
   async open(changed: (resources: Resources) => void): Promise<Resources> {
     const read = () => parseResources(readTextFile(this.#path));
     const first = read();
-    this.#watcher = watchFolder(dirname(this.#path), (name) => {
+    this.#watcher = watchDirectory(dirname(this.#path), (name) => {
       if (name !== null && name !== basename(this.#path)) return;
       clearTimeout(this.#timer);
       this.#timer = setTimeout(() => {

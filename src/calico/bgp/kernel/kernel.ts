@@ -61,7 +61,7 @@ export class Kernel implements Disposable {
 
   /** Resolves an address to gateways. Returns undefined if it is unreachable. */
   routeTo(address: Uint8Array): { gateways: readonly Gateway[]; cost: number } | undefined {
-    const answer = this.#netlink.ask({ type: RTM_GETROUTE, flags: 0, body: encodeRouteLookup(address) });
+    const answer = this.#netlink.get({ type: RTM_GETROUTE, flags: 0, body: encodeRouteLookup(address) });
     const route = answer && decodeRoute(answer.body);
     // Don't resolve through BGP routes, which could depend on each other.
     if (!route?.isUnicast || route.protocol === this.#protocol) return undefined;

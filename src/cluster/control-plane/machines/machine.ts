@@ -3,7 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import type { StoreClient } from "../../../client/etcd.ts";
-import { askStore } from "../../../client/external-etcd.ts";
+import { pingStore } from "../../../client/external-etcd.ts";
 import { endpointSlices } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import type { Component } from "../../../platform/component.ts";
@@ -100,7 +100,7 @@ export class ControlPlaneMachine implements Component {
   async status(): Promise<{ members: MemberStatus[]; problems: Problem[] } | undefined> {
     if (!this.#keeper) return undefined;
     const hasQuorum = Promise.race([
-      askStore(this.#options.client).then(Boolean, () => false),
+      pingStore(this.#options.client).then(Boolean, () => false),
       delay(STATUS_TIMEOUT, false, { ref: false }),
     ]);
     const members = await (this.#member ? this.#etcdMembers(this.#member) : this.#apiServers(this.#keeper));

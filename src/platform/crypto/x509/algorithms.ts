@@ -5,7 +5,7 @@ import { der, type Element, oid, oidOf, parts, sequence, Tag } from "./der.ts";
 interface Algorithm {
   readonly id: string;
   readonly hash: string | null;
-  /** RSA's have a parameter that says nothing. */
+  /** RSA algorithm identifiers have a NULL parameter. */
   readonly isRsa?: true;
 }
 
@@ -19,7 +19,7 @@ const curves: Readonly<Record<string, Algorithm>> = {
   secp384r1: ecdsa(3, "sha384"),
   secp521r1: ecdsa(4, "sha512"),
 };
-/** What others may have signed their requests with. */
+/** The algorithms that are accepted in CSRs. */
 const all = [
   rsa(5, "sha1"),
   rsaSha256,
@@ -37,7 +37,7 @@ export interface Signer {
   sign(bytes: Uint8Array): Uint8Array;
 }
 
-/** How an authority signs, whatever kind its key has. Throws for one that signs no certificates. */
+/** Returns the signer for a CA key. Throws if the key type is unsupported. */
 export function signerOf(key: KeyObject): Signer {
   const found = key.asymmetricKeyType === "rsa" ? rsaSha256 : curves[key.asymmetricKeyDetails?.namedCurve ?? ""];
   if (!found)
@@ -50,7 +50,7 @@ export function signerOf(key: KeyObject): Signer {
   };
 }
 
-/** The same for a key that signs its own request, which may also be an Ed25519 key. */
+/** Like signerOf, for a CSR's key, which may also be Ed25519. */
 export const requestSignerOf = (key: KeyObject): Signer =>
   key.asymmetricKeyType === "ed25519" ? { algorithm: sequence(oid(ed25519.id)), sign: (bytes) => sign(null, bytes, key) } : signerOf(key);
 

@@ -2,7 +2,21 @@
 
 import { createHash, type KeyObject, randomBytes, X509Certificate } from "node:crypto";
 import { type Signer, signerOf } from "./algorithms.ts";
-import { bitString, bytesOf, der, type Element, elements, namedBits, oid, oidOf, parts, partsOf, sequence, Tag, time } from "./der.ts";
+import {
+  bitString,
+  constructedTag,
+  der,
+  type Element,
+  elements,
+  namedBits,
+  oid,
+  oidOf,
+  parts,
+  primitiveTag,
+  sequence,
+  Tag,
+  time,
+} from "./der.ts";
 import { encodePem } from "./pem.ts";
 import { subjectField } from "./subject.ts";
 
@@ -27,13 +41,12 @@ const keyUsages = {
 export type KeyUsage = keyof typeof keyUsages;
 
 export const extensions = {
-  basicConstraints: (isAuthority: boolean) =>
-    extension("2.5.29.19", sequence(...(isAuthority ? [der(Tag.boolean, Uint8Array.of(0xff))] : [])), true),
+  basicConstraints: (isCa: boolean) => extension("2.5.29.19", sequence(...(isCa ? [der(Tag.boolean, Uint8Array.of(0xff))] : [])), true),
   keyUsage: (names: readonly KeyUsage[]) => extension("2.5.29.15", namedBits(names.map((name) => keyUsages[name])), true),
   /** @param ids object identifiers */
   extendedKeyUsage: (ids: readonly string[]) => extension("2.5.29.37", sequence(...ids.map(oid))),
   subjectKeyIdentifier: (id: Uint8Array) => extension(SUBJECT_KEY_IDENTIFIER, der(Tag.octetString, id)),
-  authorityKeyIdentifier: (id: Uint8Array) => extension("2.5.29.35", sequence(der(bytesOf(0), id))),
+  authorityKeyIdentifier: (id: Uint8Array) => extension("2.5.29.35", sequence(der(primitiveTag(0), id))),
   subjectAlternativeName: (names: readonly Uint8Array[]) => extension(SUBJECT_ALTERNATIVE_NAME, sequence(...names)),
 };
 
@@ -44,7 +57,7 @@ export function extensionIn(list: Element | undefined, id: string): Uint8Array |
   return found && parts(found).at(-1)!.content;
 }
 
-/** What names a key in certificates: the hash of its bits (RFC 5280, section 4.2.1.2). */
+/** The key identifier: the SHA-1 hash of the public key's bits (RFC 5280, section 4.2.1.2). */
 function keyIdentifier(publicKey: Uint8Array): Uint8Array {
   const [info] = elements(publicKey);
   return createHash("sha1").update(parts(info!, 2)[1]!.content.subarray(1)).digest();
@@ -52,20 +65,20 @@ function keyIdentifier(publicKey: Uint8Array): Uint8Array {
 
 export const spkiOf = (key: KeyObject): Buffer => key.export({ type: "spki", format: "der" });
 
-export interface Authority {
+export interface Issuer {
   /** Its distinguished name in DER. */
   readonly name: Uint8Array;
   readonly keyIdentifier: Uint8Array;
   readonly notAfter: Date;
 }
 
-/** What certificates say of the authority that has this one. */
-export function authorityOf(pem: string): Authority {
+/** Reads the fields of a CA certificate that are needed to issue certificates. */
+export function issuerOf(pem: string): Issuer {
   const certificate = new X509Certificate(pem);
   const [toBeSigned] = parts(elements(certificate.raw)[0]!, 3);
   const fields = parts(toBeSigned!, 6);
-  const own = fields.find(({ tag }) => tag === partsOf(3));
-  const id = extensionIn(own && elements(own.content)[0], SUBJECT_KEY_IDENTIFIER);
+  const extensionList = fields.find(({ tag }) => tag === constructedTag(3));
+  const id = extensionIn(extensionList && elements(extensionList.content)[0], SUBJECT_KEY_IDENTIFIER);
   return {
     name: subjectField(certificate.raw).whole,
     keyIdentifier: id ? elements(id)[0]!.content : keyIdentifier(spkiOf(certificate.publicKey)),
@@ -73,7 +86,7 @@ export function authorityOf(pem: string): Authority {
   };
 }
 
-export interface Contents {
+export interface TbsCertificate {
   /** Distinguished names in DER. */
   subject: Uint8Array;
   issuer: Uint8Array;
@@ -85,25 +98,25 @@ export interface Contents {
 }
 
 /** A certificate in PEM. */
-export function signCertificate(c: Contents, key: KeyObject): string {
+export function signCertificate(c: TbsCertificate, key: KeyObject): string {
   const signer = signerOf(key);
   const serial = randomBytes(16);
-  // A positive number, as RFC 5280 asks, without zeros in front of it.
+  // RFC 5280 requires a positive number, and DER forbids leading zeros.
   serial[0] = (serial[0]! & 0x7f) | 0x40;
   const toBeSigned = sequence(
-    der(partsOf(0), der(Tag.integer, Uint8Array.of(2))),
+    der(constructedTag(0), der(Tag.integer, Uint8Array.of(2))),
     der(Tag.integer, serial),
     signer.algorithm,
     c.issuer,
     sequence(time(c.notBefore), time(c.notAfter)),
     c.subject,
     c.publicKey,
-    der(partsOf(3), sequence(...c.extensions)),
+    der(constructedTag(3), sequence(...c.extensions)),
   );
   return signedPem("CERTIFICATE", toBeSigned, signer);
 }
 
-/** Certificates and requests for them have the same form around what they say. */
+/** Wraps content with its algorithm and signature, as both certificates and CSRs do. */
 export const signed = (content: Buffer, signer: Signer): Buffer => sequence(content, signer.algorithm, bitString(signer.sign(content)));
 
 export const signedPem = (label: string, content: Buffer, signer: Signer): string => encodePem(label, signed(content, signer));

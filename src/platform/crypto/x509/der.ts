@@ -19,9 +19,9 @@ export const Tag = {
   set: 0x31,
 } as const;
 
-/** A field that a type numbers itself: [n], of several parts or of plain bytes. */
-export const partsOf = (n: number): number => 0xa0 | n;
-export const bytesOf = (n: number): number => 0x80 | n;
+/** The context-specific tag [n]. */
+export const constructedTag = (n: number): number => 0xa0 | n;
+export const primitiveTag = (n: number): number => 0x80 | n;
 
 export function der(tag: number, ...content: readonly Uint8Array[]): Buffer {
   const length = content.reduce((sum, part) => sum + part.length, 0);
@@ -31,7 +31,7 @@ export function der(tag: number, ...content: readonly Uint8Array[]): Buffer {
 
 export const sequence = (...parts: readonly Uint8Array[]): Buffer => der(Tag.sequence, ...parts);
 
-/** @param name in numbers with dots */
+/** @param name in dotted notation */
 export function oid(name: string): Buffer {
   const [first = 0, second = 0, ...rest] = name.split(".").map(Number);
   const bytes = [first * 40 + second, ...rest].flatMap((n) => {
@@ -42,7 +42,7 @@ export function oid(name: string): Buffer {
   return der(Tag.oid, Uint8Array.from(bytes));
 }
 
-/** Named bits, of which the first is number 0; zeros at the end are left out. */
+/** A BIT STRING with the given bits set, and no trailing zeros. */
 export function namedBits(numbers: readonly number[]): Buffer {
   const last = Math.max(...numbers);
   const bytes = new Uint8Array(1 + (last >> 3) + 1);
@@ -53,23 +53,23 @@ export function namedBits(numbers: readonly number[]): Buffer {
 
 export const bitString = (bytes: Uint8Array): Buffer => der(Tag.bitString, Uint8Array.of(0), bytes);
 
-/** As RFC 5280 has it: two digits of the year until 2049. */
+/** UTCTime until 2049, and GeneralizedTime after that (RFC 5280). */
 export function time(date: Date): Buffer {
   const digits = date.toISOString().replace(/[-:T]|\.\d+/g, "");
   return date.getUTCFullYear() < 2050 ? der(Tag.utcTime, Buffer.from(digits.slice(2))) : der(Tag.generalizedTime, Buffer.from(digits));
 }
 
-/** One value of DER in the bytes of another. */
+/** A parsed DER value, as views of the input. */
 export interface Element {
   readonly tag: number;
   readonly content: Uint8Array;
-  /** With its tag and length. */
+  /** Including the tag and length. */
   readonly whole: Uint8Array;
 }
 
 const MAX_ELEMENTS = 10_000;
 
-/** The values that stand one after the other. Throws where they are cut off, or longer than any certificate. */
+/** Parses consecutive values. Throws if they are truncated or too many. */
 export function elements(bytes: Uint8Array): Element[] {
   const found: Element[] = [];
   for (let at = 0; at < bytes.length; ) {
@@ -92,10 +92,10 @@ export function elements(bytes: Uint8Array): Element[] {
   return found;
 }
 
-/** The parts of one value, of which there have to be some. */
-export function parts({ content }: Element, least = 0): Element[] {
+/** Parses the children of a constructed value. Throws if there are fewer than `min`. */
+export function parts({ content }: Element, min = 0): Element[] {
   const found = elements(content);
-  if (found.length < least) throw new Error("malformed DER: parts are missing");
+  if (found.length < min) throw new Error("malformed DER: parts are missing");
   return found;
 }
 

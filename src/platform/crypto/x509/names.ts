@@ -1,10 +1,10 @@
 // Subject alternative names (RFC 5280, section 4.2.1.6).
 import { isIP } from "node:net";
-import { bytesOf, der, elements, parts } from "./der.ts";
+import { der, elements, parts, primitiveTag } from "./der.ts";
 
 function bytesOfIp(address: string): Uint8Array {
   if (isIP(address) === 4) return Uint8Array.from(address.split(".").map(Number));
-  // URLs write the last 32 bits as hexadecimal numbers too.
+  // URL normalizes an embedded IPv4 address to hexadecimal.
   const [before = "", after] = new URL(`http://[${address}]`).hostname.slice(1, -1).split("::");
   const groups = (text = "") => (text === "" ? [] : text.split(":"));
   const [head, tail] = [groups(before), groups(after)];
@@ -19,26 +19,26 @@ function ipOf(bytes: Uint8Array): string {
   return new URL(`http://[${groups.join(":")}]`).hostname.slice(1, -1);
 }
 
-/** Numbers of the kinds of names that are read and written; there are others. */
+/** The tags of the supported GeneralName types. */
 const kinds = { emailAddresses: 1, dnsNames: 2, uris: 6, ipAddresses: 7 } as const;
 
-export type OtherNames = Record<keyof typeof kinds, string[]>;
+export type AltNames = Record<keyof typeof kinds, string[]>;
 
 export const hostNames = (hosts: readonly string[]): Buffer[] =>
   hosts.map((host) =>
-    isIP(host) ? der(bytesOf(kinds.ipAddresses), bytesOfIp(host)) : der(bytesOf(kinds.dnsNames), Buffer.from(host, "latin1")),
+    isIP(host) ? der(primitiveTag(kinds.ipAddresses), bytesOfIp(host)) : der(primitiveTag(kinds.dnsNames), Buffer.from(host, "latin1")),
   );
 
-/** Reads a subjectAltName's value; `known` are the names of these kinds, as they stand there. */
-export function readOtherNames(value: Uint8Array): OtherNames & { known: Uint8Array[] } {
+/** Parses a subjectAltName. `known` has the DER of the names of supported types. */
+export function readAltNames(value: Uint8Array): AltNames & { known: Uint8Array[] } {
   const all = parts(elements(value)[0]!);
-  const of = (kind: keyof typeof kinds) => all.filter(({ tag }) => tag === bytesOf(kinds[kind]));
+  const of = (kind: keyof typeof kinds) => all.filter(({ tag }) => tag === primitiveTag(kinds[kind]));
   const texts = (kind: keyof typeof kinds) => of(kind).map(({ content }) => Buffer.from(content).toString("latin1"));
   return {
     emailAddresses: texts("emailAddresses"),
     dnsNames: texts("dnsNames"),
     uris: texts("uris"),
     ipAddresses: of("ipAddresses").map(({ content }) => ipOf(content)),
-    known: all.filter(({ tag }) => Object.values(kinds).some((n) => tag === bytesOf(n))).map(({ whole }) => whole),
+    known: all.filter(({ tag }) => Object.values(kinds).some((n) => tag === primitiveTag(n))).map(({ whole }) => whole),
   };
 }

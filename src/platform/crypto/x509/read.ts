@@ -1,7 +1,7 @@
 // Reads the fields of a certificate that the API validates (RFC 5280, section 4.1).
 import { extensionIn, SUBJECT_ALTERNATIVE_NAME } from "./certificate.ts";
-import { type Element, elements, parts, partsOf, Tag } from "./der.ts";
-import { type OtherNames, readOtherNames } from "./names.ts";
+import { constructedTag, type Element, elements, parts, Tag } from "./der.ts";
+import { type AltNames, readAltNames } from "./names.ts";
 
 const BASIC_CONSTRAINTS = "2.5.29.19";
 
@@ -13,7 +13,7 @@ export interface CertificateFields {
   readonly notAfter: number;
   /** By basicConstraints alone, as in Go. OpenSSL also looks at the key usage. */
   readonly isCa: boolean;
-  readonly names: OtherNames | undefined;
+  readonly names: AltNames | undefined;
 }
 
 function timeOf({ content }: Element): number {
@@ -26,15 +26,15 @@ function timeOf({ content }: Element): number {
   return time;
 }
 
-/** Throws if the DER is no certificate. */
+/** Throws if the certificate is malformed. */
 export function readCertificate(der: Uint8Array): CertificateFields {
   const [certificate, trailing] = elements(der);
   if (!certificate || trailing) throw new Error("malformed DER: expected one certificate");
   const fields = parts(parts(certificate, 3)[0]!, 6);
-  const [, , , validity, , publicKey, ...optional] = fields[0]!.tag === partsOf(0) ? fields.slice(1) : fields;
+  const [, , , validity, , publicKey, ...optional] = fields[0]!.tag === constructedTag(0) ? fields.slice(1) : fields;
   if (!validity || !publicKey) throw new Error("malformed DER: incomplete certificate");
   const [notBefore, notAfter] = parts(validity, 2).map(timeOf) as [number, number];
-  const wrapped = optional.find(({ tag }) => tag === partsOf(3));
+  const wrapped = optional.find(({ tag }) => tag === constructedTag(3));
   const extension = (id: string) => extensionIn(wrapped && parts(wrapped, 1)[0], id);
   const [constraints, names] = [extension(BASIC_CONSTRAINTS), extension(SUBJECT_ALTERNATIVE_NAME)];
   const [flag] = constraints ? parts(elements(constraints)[0]!) : [];
@@ -43,6 +43,6 @@ export function readCertificate(der: Uint8Array): CertificateFields {
     notBefore,
     notAfter,
     isCa: flag?.tag === Tag.boolean && flag.content[0] !== 0,
-    names: names && readOtherNames(names),
+    names: names && readAltNames(names),
   };
 }

@@ -8,7 +8,7 @@ import { issue, newKeys } from "../certificate.ts";
 import { type Granted, type Requested, readRequest, signRequest } from "../certificate-request.ts";
 import { signerOf } from "./algorithms.ts";
 import { extensions, signCertificate, signedPem, spkiOf } from "./certificate.ts";
-import { der, oid, partsOf, sequence, Tag } from "./der.ts";
+import { constructedTag, der, oid, sequence, Tag } from "./der.ts";
 import { hostNames } from "./names.ts";
 import { subjectOf } from "./subject.ts";
 
@@ -26,7 +26,7 @@ const alternativeNames = (...hosts: string[]): Buffer => extensions.subjectAlter
 const wanted = (...list: Buffer[]): Buffer => sequence(oid("1.2.840.113549.1.9.14"), der(Tag.set, sequence(...list)));
 
 function request(subject: Buffer, ...attributes: Buffer[]): string {
-  const info = sequence(der(Tag.integer, Uint8Array.of(0)), subject, spkiOf(publicKey), der(partsOf(0), ...attributes));
+  const info = sequence(der(Tag.integer, Uint8Array.of(0)), subject, spkiOf(publicKey), der(constructedTag(0), ...attributes));
   return signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey));
 }
 
@@ -108,7 +108,7 @@ function byLibrary(bytes: Uint8Array): Pick<Requested, "commonName" | "organizat
 test(`random and damaged CSRs are refused, or read as @peculiar/x509 reads them (seed ${seed})`, () => {
   const random = seeded();
   const pick = <T>(...items: T[]): T => items[Math.floor(random() * items.length)]!;
-  const some = <T>(most: number, make: () => T): T[] => Array.from({ length: 1 + Math.floor(random() * most) }, make);
+  const some = <T>(max: number, make: () => T): T[] => Array.from({ length: 1 + Math.floor(random() * max) }, make);
   const any = () => {
     const [text, tag] = [pick("alice", "system:node:n1", "system:masters", "a b"), pick<number>(Tag.utf8, Tag.printable, Tag.ia5, Tag.bmp)];
     return attribute(pick("CN", "O", "OU"), tag === Tag.bmp ? bmp(text) : text, tag);

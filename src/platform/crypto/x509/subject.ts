@@ -1,7 +1,7 @@
 // The identity in a certificate or a CSR (RFC 5280, section 4.1.2.4), by the rules
 // of Go's crypto/x509. Every component that approves, signs or authenticates uses
 // this parser, so that they all see the same user.
-import { der, type Element, elements, oid, oidOf, parts, partsOf, sequence, Tag } from "./der.ts";
+import { constructedTag, der, type Element, elements, oid, oidOf, parts, sequence, Tag } from "./der.ts";
 
 const ORGANIZATION = "2.5.4.10";
 const COMMON_NAME = "2.5.4.3";
@@ -105,7 +105,7 @@ export function subjectField(certificate: Uint8Array): Element {
   const [toBeSigned] = parts(elements(certificate)[0]!, 3);
   const fields = parts(toBeSigned!, 6);
   // Version 1 certificates omit the version.
-  return fields[fields[0]!.tag === partsOf(0) ? 5 : 4]!;
+  return fields[fields[0]!.tag === constructedTag(0) ? 5 : 4]!;
 }
 
 const noSubject: Subject = { commonName: "", organizations: [] };

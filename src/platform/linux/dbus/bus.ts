@@ -1,5 +1,4 @@
-// A connection to a message bus by which open files come, too: Node's sockets
-// drop them. The socket is asked now and then, which costs a system call.
+// A D-Bus connection that can pass file descriptors, which Node's sockets drop. It polls a non-blocking socket.
 import { closeSync } from "node:fs";
 import { check, Errno, errno, libc, ptr, SystemError } from "../../ffi.ts";
 import { pollUntil } from "../../wait.ts";
@@ -14,13 +13,13 @@ const MSG_CMSG_CLOEXEC = 0x40000000;
 const SOL_SOCKET = 1;
 const SCM_RIGHTS = 1;
 
-/** Milliseconds between looks while an answer is awaited, and until it must have come. */
-const POLL = 2;
-const PATIENCE = 10_000;
+/** The poll interval and timeout for a reply, in milliseconds. */
+const POLL_INTERVAL = 2;
+const TIMEOUT = 10_000;
 
 const BUS = "org.freedesktop.DBus";
 
-/** Where the system's bus listens. @throws Error for an address that is no socket file */
+/** The path of the system bus. Throws if its address is not a socket file. */
 export function systemBus(): string {
   const address = process.env.DBUS_SYSTEM_BUS_ADDRESS ?? "unix:path=/run/dbus/system_bus_socket";
   const path = /(?:^|;)unix:path=([^,;]+)/.exec(address)?.[1];
@@ -28,7 +27,7 @@ export function systemBus(): string {
   return decodeURIComponent(path);
 }
 
-/** A struct mmsghdr for one message, with room for the numbers of some files. */
+/** A struct mmsghdr for one message, with a control buffer for SCM_RIGHTS. */
 class Envelope {
   readonly #header = Buffer.alloc(64);
   readonly #vector = new BigUint64Array(2);
@@ -54,7 +53,6 @@ class Envelope {
     return ptr(this.#header);
   }
 
-  /** What the kernel has written there. */
   get received(): Buffer {
     return this.bytes.subarray(0, this.#header.readUInt32LE(56));
   }
@@ -67,7 +65,7 @@ class Envelope {
 }
 
 export interface Received extends Message {
-  /** Numbers of the files that came with it, which are the caller's to close. */
+  /** The received file descriptors. The caller closes them. */
   opened: number[];
 }
 
@@ -82,7 +80,7 @@ export class Bus implements Disposable {
     this.#fd = fd;
   }
 
-  /** Connects as this process's user. Rejects where nobody listens. */
+  /** Connects and authenticates as this process's user. */
   static async connect(path: string): Promise<Bus> {
     const address = Buffer.concat([Buffer.of(AF_UNIX, 0), Buffer.from(`${path}\0`)]);
     const fd = check(libc().socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket");
@@ -116,7 +114,7 @@ export class Bus implements Disposable {
     check(sent, "write to the message bus");
   }
 
-  /** Takes what has come. @throws SystemError once the other side is gone */
+  /** Reads all available data. Throws if the bus has closed the connection. */
   #read(): void {
     for (;;) {
       const envelope = new Envelope(Buffer.alloc(65_536), undefined);
@@ -131,17 +129,17 @@ export class Bus implements Disposable {
     }
   }
 
-  async #until<T>(look: () => T | undefined): Promise<T> {
+  async #until<T>(find: () => T | undefined): Promise<T> {
     const poll = () => {
       this.#read();
-      return look();
+      return find();
     };
-    const found = await pollUntil(poll, { interval: POLL, timeout: PATIENCE });
+    const found = await pollUntil(poll, { interval: POLL_INTERVAL, timeout: TIMEOUT });
     if (found === undefined) throw new Error("the message bus is not responding");
     return found;
   }
 
-  /** The next message that is whole. */
+  /** The next complete message. */
   #next(): Received | undefined {
     const found = decode(this.#rest);
     if (!found) return undefined;
@@ -149,34 +147,34 @@ export class Bus implements Disposable {
     return { ...found.message, opened: this.#files.splice(0, found.message.files) };
   }
 
-  /** Sends a message that nobody answers; returns its number. */
+  /** Sends a message without waiting for a reply, and returns its serial. */
   send(message: Outgoing, files: readonly number[] = []): number {
     const serial = ++this.#serial;
     this.#write(encode(serial, { ...message, files: files.length }), files);
     return serial;
   }
 
-  /** What is answered; rejects with the words of an error. A file is there by its number. */
+  /** Calls a method and returns the reply's values, or its file descriptors if it has any. Rejects on an error reply. */
   async call(call: Call): Promise<Value[]> {
     const serial = this.send({ type: "call", ...call });
-    const answer = await this.#until(() => {
+    const reply = await this.#until(() => {
       for (let message = this.#next(); message; message = this.#next()) {
         if (message.replySerial === serial) return message;
         this.#signals.push(message);
       }
       return undefined;
     });
-    if (answer.type === "error") throw new Error(`${call.member}: ${answer.values[0] ?? answer.error}`);
-    return answer.opened.length > 0 ? answer.opened : answer.values;
+    if (reply.type === "error") throw new Error(`${call.member}: ${reply.values[0] ?? reply.error}`);
+    return reply.opened.length > 0 ? reply.opened : reply.values;
   }
 
-  /** Has the bus pass on the signals that a rule names. */
+  /** Subscribes to the signals that a match rule selects. */
   async subscribe(rule: string): Promise<void> {
     const bus = { destination: BUS, path: "/org/freedesktop/DBus", interface: BUS };
     await this.call({ ...bus, member: "AddMatch", signature: "s", arguments: [rule] });
   }
 
-  /** Signals, and calls of ours, since the last look. @throws Error once the bus is gone */
+  /** Returns the signals and method calls received since the last call. Throws if the bus has closed. */
   received(): Received[] {
     this.#read();
     for (let message = this.#next(); message; message = this.#next()) this.#signals.push(message);

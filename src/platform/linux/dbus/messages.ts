@@ -1,12 +1,11 @@
-// Messages of D-Bus (D-Bus specification, "Message Protocol"), with the types that
-// calls of system services mostly have. A core.
+// Encodes and decodes D-Bus messages with basic types (D-Bus specification, "Message Protocol"). Pure.
 
 export interface Call {
   destination: string;
   path: string;
   interface: string;
   member: string;
-  /** Letters of the arguments' types: s is a text, i and u are 32-bit numbers, b is a boolean. */
+  /** The arguments' type codes: s is a string, i and u are 32-bit integers, b is a boolean. */
   signature?: string;
   arguments?: readonly Value[];
 }
@@ -24,7 +23,7 @@ export interface Message {
   replySerial?: number;
   sender?: string;
   values: Value[];
-  /** How many open files came with it; `values` has their places among them. */
+  /** The number of attached file descriptors. `values` refers to them by index. */
   files: number;
 }
 
@@ -32,7 +31,7 @@ const types = ["call", "return", "error", "signal"] as const;
 const Field = { path: 1, interface: 2, member: 3, error: 4, replySerial: 5, destination: 6, sender: 7, signature: 8, files: 9 } as const;
 
 const aligned = (at: number, to: number) => Math.ceil(at / to) * to;
-/** Bytes that values of a type begin at a multiple of. */
+/** The alignment of each type, in bytes. */
 const alignments: Readonly<Record<string, number>> = { y: 1, g: 1, v: 1, s: 4, o: 4, i: 4, u: 4, b: 4, h: 4, t: 8, x: 8 };
 
 class Writer {
@@ -88,13 +87,13 @@ class Writer {
 export interface Outgoing extends Partial<Call> {
   type: Message["type"];
   replySerial?: number;
-  /** Open files that go with it. */
+  /** The number of attached file descriptors. */
   files?: number;
 }
 
 export function encode(serial: number, message: Outgoing): Buffer {
   const body = new Writer();
-  // A v stands for a variant of a 64-bit number, the only one that anybody answers here.
+  // The only variant that callers send holds a uint64.
   for (const [i, value] of (message.arguments ?? []).entries()) {
     const type = message.signature![i]!;
     if (type === "v") body.variant("t", value);
@@ -126,35 +125,35 @@ class Reader {
     this.at = at;
   }
 
-  /** @throws Error for a type that is not told apart here */
+  /** @throws Error for an unsupported type */
   value(type: string): Value {
     this.at = aligned(this.at, alignments[type] ?? 1);
     const bytes = this.#bytes;
-    const number = (size: number) => {
+    const advance = (size: number) => {
       this.at += size;
       return this.at - size;
     };
     switch (type) {
       case "y":
-        return bytes.readUInt8(number(1));
+        return bytes.readUInt8(advance(1));
       case "i":
-        return bytes.readInt32LE(number(4));
+        return bytes.readInt32LE(advance(4));
       case "u":
       case "h":
-        return bytes.readUInt32LE(number(4));
+        return bytes.readUInt32LE(advance(4));
       case "b":
-        return bytes.readUInt32LE(number(4)) !== 0;
+        return bytes.readUInt32LE(advance(4)) !== 0;
       case "t":
-        return bytes.readBigUInt64LE(number(8));
+        return bytes.readBigUInt64LE(advance(8));
       case "x":
-        return bytes.readBigInt64LE(number(8));
+        return bytes.readBigInt64LE(advance(8));
       case "v":
         return this.value(String(this.value("g")));
       case "s":
       case "o":
       case "g": {
-        const length = type === "g" ? bytes.readUInt8(number(1)) : bytes.readUInt32LE(number(4));
-        const start = number(length + 1);
+        const length = type === "g" ? bytes.readUInt8(advance(1)) : bytes.readUInt32LE(advance(4));
+        const start = advance(length + 1);
         return bytes.toString("utf8", start, start + length);
       }
       default:
@@ -163,7 +162,7 @@ class Reader {
   }
 }
 
-/** The first message of what has come, and how many bytes it has; undefined while it is not whole. */
+/** Decodes the first message, or returns undefined if it is incomplete. */
 export function decode(bytes: Buffer): { message: Message; length: number } | undefined {
   if (bytes.length < 16) return undefined;
   if (bytes[0] !== 0x6c) throw new Error("a D-Bus message has an unexpected byte order");
@@ -193,7 +192,7 @@ export function decode(bytes: Buffer): { message: Message; length: number } | un
     files: Number(fields.get(Field.files) ?? 0),
   };
   const signature = text(Field.signature) ?? "";
-  // Signals that nobody asked for may have types that nobody reads here.
+  // Unsolicited signals may have unsupported types, so their bodies are skipped.
   if (/^[yiuhbtxvsog]*$/.test(signature)) for (const type of signature) message.values.push(body.value(type));
   return { message, length };
 }

@@ -73,7 +73,7 @@ function must(netlink: Netlink, what: string, requests: readonly Request[], fine
 }
 
 function find(netlink: Netlink, name: string): messages.Link | undefined {
-  const answer = netlink.ask(messages.askForLink(name));
+  const answer = netlink.get(messages.askForLink(name));
   return answer && messages.decodeLink(answer.body);
 }
 

@@ -1,6 +1,5 @@
-// Paths below a folder that others write to, such as a container's volume. They
-// are walked by descriptors, name by name, so that no link leads out of the
-// folder, also one that is put there meanwhile.
+// Resolves paths inside a directory that others can write to, such as a container's volume. It walks one component at a
+// time by descriptor, so that no symbolic link can escape, even one that is created concurrently.
 import { closeSync, constants, fchmodSync, fstatSync, mkdirSync, openSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { pathOfOpen, pathOnly } from "../files.ts";
@@ -9,13 +8,13 @@ const { O_DIRECTORY, O_NOFOLLOW } = constants;
 
 const code = (error: unknown) => (error as NodeJS.ErrnoException).code;
 
-/** An open file or folder, whatever becomes of its name. */
-export class Place implements Disposable {
-  /** Stands for it as long as it is open. */
+/** An open file or directory, unaffected by later renames. */
+export class PathHandle implements Disposable {
+  /** A path that refers to it while it is open. */
   readonly path: string;
   readonly #fd: number;
 
-  /** Follows no link at the end of the path. */
+  /** Throws if the last component is a symbolic link. */
   constructor(path: string) {
     this.#fd = openSync(path, pathOnly | O_NOFOLLOW);
     this.path = pathOfOpen(this.#fd, path);
@@ -24,13 +23,13 @@ export class Place implements Disposable {
     throw new Error(`unexpected symlink found ${path}`);
   }
 
-  /** What has this name in it. Throws for a link. */
-  child(name: string): Place {
-    return new Place(`${this.path}/${name}`);
+  /** Opens an entry of this directory. Throws for a symbolic link. */
+  child(name: string): PathHandle {
+    return new PathHandle(`${this.path}/${name}`);
   }
 
-  /** The folder of this name, which is made with these permissions, whatever the umask, if there is none. */
-  folder(name: string, mode: number): Place {
+  /** Opens a subdirectory, creating it with `mode` if necessary. The umask is ignored. */
+  ensureDirectory(name: string, mode: number): PathHandle {
     try {
       mkdirSync(`${this.path}/${name}`, { mode: mode & 0o700 });
     } catch (error) {
@@ -53,15 +52,15 @@ export class Place implements Disposable {
 
 const names = (path: string) => path.split("/").filter((name) => name !== "" && name !== ".");
 
-/** The names that lead from a folder to a path in it, links followed. Throws if they lead out, or nowhere. */
+/** Resolves a path to its components below `top`. Throws if it does not exist or lies outside. */
 function resolved(top: string, path: string): string[] {
   const real = realpathSync(join(top, path));
   if (real !== top && !real.startsWith(top === "/" ? top : `${top}/`)) throw new Error(`path ${real} is outside of allowed base ${top}`);
   return names(real.slice(top.length));
 }
 
-/** Goes down step by step; the last place is the caller's to close. */
-function descend(start: Place, steps: readonly string[], step: (at: Place, name: string) => Place): Place {
+/** Walks the components. The caller closes the result. */
+function descend(start: PathHandle, steps: readonly string[], step: (at: PathHandle, name: string) => PathHandle): PathHandle {
   let at = start;
   for (const name of steps) {
     using before = at;
@@ -70,15 +69,14 @@ function descend(start: Place, steps: readonly string[], step: (at: Place, name:
   return at;
 }
 
-const walk = (top: string, steps: readonly string[]) => descend(new Place(top), steps, (at, name) => at.child(name));
+const walk = (top: string, steps: readonly string[]) => descend(new PathHandle(top), steps, (at, name) => at.child(name));
 
 /** Opens an absolute path. Throws if any part of it is a symbolic link. */
-export const openWithoutLinks = (path: string): Place => walk("/", names(path));
+export const openWithoutLinks = (path: string): PathHandle => walk("/", names(path));
 
 /**
- * Calls `use` with a path that stands for `path` below `root` for as long as the
- * call lasts. Links may lead to other places below `root`, as the host sees them.
- * Throws where there is nothing, and for what lies elsewhere.
+ * Calls `use` with a pinned path to `path` below `root`. Symbolic links are resolved as the host sees them. Throws if
+ * the path does not exist or leads outside `root`.
  */
 export async function withPathInside<R>(root: string, path: string, use: (path: string) => Promise<R>): Promise<R> {
   const top = realpathSync(root);
@@ -86,20 +84,20 @@ export async function withPathInside<R>(root: string, path: string, use: (path: 
   return await use(found.path);
 }
 
-/** Makes what is missing of the folders of `path` below `root`, with the permissions of `root`. Throws as `withPathInside` does. */
-export function makeFoldersInside(root: string, path: string): void {
+/** Creates the missing directories of `path` below `root`, with the mode of `root`. Throws like `withPathInside`. */
+export function mkdirInside(root: string, path: string): void {
   const top = realpathSync(root);
   const all = names(path);
   if (all.includes("..")) throw new Error(`path ${path} must not contain '..'`);
-  let there = all.length;
+  let existing = all.length;
   let steps: string[] | undefined;
   while (steps === undefined) {
     try {
-      steps = resolved(top, all.slice(0, there).join("/"));
+      steps = resolved(top, all.slice(0, existing).join("/"));
     } catch (error) {
-      if (code(error) !== "ENOENT" || there-- === 0) throw error;
+      if (code(error) !== "ENOENT" || existing-- === 0) throw error;
     }
   }
   const mode = statSync(top).mode & 0o7777;
-  descend(walk(top, steps), all.slice(there), (at, name) => at.folder(name, mode))[Symbol.dispose]();
+  descend(walk(top, steps), all.slice(existing), (at, name) => at.ensureDirectory(name, mode))[Symbol.dispose]();
 }

@@ -1,13 +1,13 @@
 import { closeSync, type FSWatcher, openSync, watch } from "node:fs";
 import { pathOfOpen, pathOnly } from "./files.ts";
 
-/** As Node's `watch` for a folder, whatever its name: Bun's takes a backslash for a separator. */
-export function watchFolder(path: string, changed: (name: string | null) => void): FSWatcher {
+/** fs.watch for a directory with any name. Bun treats a backslash as a separator. */
+export function watchDirectory(path: string, changed: (name: string | null) => void): FSWatcher {
   const listener = (_: string, name: string | null) => changed(name);
   if (!path.includes("\\")) return watch(path, listener);
   const fd = openSync(path, pathOnly);
   try {
-    // Open for as long as it is watched, so that no other folder has the number.
+    // Keep the descriptor open while watching, so that its number is not reused.
     return watch(pathOfOpen(fd, path), listener).once("close", () => closeSync(fd));
   } catch (error) {
     closeSync(fd);

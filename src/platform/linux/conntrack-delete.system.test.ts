@@ -1,11 +1,9 @@
 import { expect, test } from "bun:test";
 import { lacks } from "../../testing/needs.ts";
 
-test.skipIf(lacks("root", "unshare", "ip", "nft", "conntrack"))(
-  "the kernel forgets the connections that it is told to, and those alone",
-  async () => {
-    const script = `
-    import { deleteFlows } from ${JSON.stringify(`${import.meta.dirname}/delete-flows.ts`)};
+test.skipIf(lacks("root", "unshare", "ip", "nft", "conntrack"))("exactly the given conntrack entries are deleted", async () => {
+  const script = `
+    import { deleteFlows } from ${JSON.stringify(`${import.meta.dirname}/conntrack-delete.ts`)};
     const run = (...argv) => Bun.spawnSync(argv).stdout.toString();
     run("ip", "link", "set", "lo", "up");
     run("nft", "add table ip t; add chain ip t o { type filter hook output priority 0; }; add rule ip t o ct state new accept");
@@ -15,7 +13,6 @@ test.skipIf(lacks("root", "unshare", "ip", "nft", "conntrack"))(
     const left = () => [...run("conntrack", "-L", "-p", "udp").matchAll(/sport=(500.) dport=9 /g)].map((m) => m[1]).sort().join();
     console.log(left(), deleteFlows([flow(5001), flow(5009)]), left());
     process.exit(0);`;
-    const child = Bun.spawn(["unshare", "--net", process.execPath, "-e", script], { stdout: "pipe", stderr: "inherit" });
-    expect(await new Response(child.stdout).text()).toBe("5001,5002 1 5002\n");
-  },
-);
+  const child = Bun.spawn(["unshare", "--net", process.execPath, "-e", script], { stdout: "pipe", stderr: "inherit" });
+  expect(await new Response(child.stdout).text()).toBe("5001,5002 1 5002\n");
+});

@@ -1,6 +1,4 @@
-// Has the kernel forget connections that it keeps track of. The conntrack program
-// looks through the whole table for each; asked by its tuple, the kernel finds it
-// at once.
+// Deletes conntrack entries by tuple, which is a hash lookup. The conntrack program scans the whole table for each.
 import { readSync, writeSync } from "node:fs";
 import { withNetfilter } from "./netfilter.ts";
 import { attribute } from "./netlink.ts";
@@ -12,9 +10,9 @@ const NESTED = 0x8000;
 const ENOENT = 2;
 
 export interface FlowTuple {
-  /** IP's number. */
+  /** The IP protocol number. */
   protocol: number;
-  /** As bytes of the network: 4 or 16. */
+  /** 4 or 16 bytes, in network byte order. */
   source: Uint8Array;
   destination: Uint8Array;
   sourcePort: number;
@@ -41,16 +39,16 @@ function message({ protocol, source, destination, sourcePort, destinationPort }:
   return Buffer.concat([head, tuple]);
 }
 
-/** By what their first packets were; those that are gone are no matter. Returns how many there were in this process' network namespace. */
+/** Deletes entries by their original tuple in this process's network namespace, and returns how many existed. */
 export function deleteFlows(flows: readonly FlowTuple[]): number {
   return withNetfilter((fd) => {
     let deleted = 0;
-    const answer = Buffer.alloc(4096);
+    const response = Buffer.alloc(4096);
     for (const flow of flows) {
       writeSync(fd, message(flow));
-      // The kernel has answered when the write returns.
-      readSync(fd, answer);
-      const error = -answer.readInt32LE(16);
+      // The reply is available as soon as the write returns.
+      readSync(fd, response);
+      const error = -response.readInt32LE(16);
       if (error === 0) deleted++;
       else if (error !== ENOENT) throw new Error(`failed to delete a conntrack entry: errno ${error}`);
     }

@@ -1,4 +1,4 @@
-// No kind is stored without something that heeds it.
+// Every stored kind must have a component that acts on it.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { Glob } from "bun";
@@ -6,7 +6,7 @@ import { kinds } from "../api/kinds/mod.ts";
 import type { Kind } from "../api/kinds/model/kind.ts";
 import * as collections from "../client/resources.ts";
 
-/** Kinds for people and programs of others, as upstream has them: nothing of its own heeds them. */
+/** Kinds that upstream also only stores, for users and third-party controllers. */
 const forOthers = [
   "/podtemplates",
   "networking.k8s.io/ingressclasses",
@@ -16,22 +16,22 @@ const forOthers = [
 ];
 /** Admission finds these by the name of their policy's kind, which the search below does not see. */
 const namedIndirectly = ["admissionregistration.k8s.io/validatingadmissionpolicybindings"];
-/** Sources that store a kind, and leave it to others to heed it. */
+/** Files that write a kind without implementing it. */
 const onlyStored = [
   "controllers/statefulset/controller.ts persistentvolumeclaims",
   "apiserver/services/kubernetes.ts servicecidrs",
-  // These keep them while they are in use, and choose their class.
+  // These only protect objects that are in use, or set their default class.
   ...["persistentvolumeclaims", "persistentvolumes", "volumeattributesclasses"].map(
     (k) => `controllers/storageprotection/controller.ts ${k}`,
   ),
   ...["persistentvolumeclaims", "storageclasses"].map((k) => `apiserver/admission/storage.ts ${k}`),
 ];
-/** What serves all kinds alike or says who may use them, tests, and what stands in for others in them. */
+/** Files that do not count: generic API machinery, authorization, tests and test helpers. */
 const GENERAL =
   /^api\/|^testing\/|\/testing\/|\.test\.ts$|^client\/resources|^apiserver\/(gen|kinds|registry|auth|http|storage|subresources|admission\/node-restriction)\/|^apiserver\/node-source/;
 
-/** Whether any part of the product names the kind's collection, and so does something about it. */
-async function heeded(): Promise<(info: Kind) => boolean> {
+/** Returns a predicate for whether any source file refers to a kind's collection. */
+async function scanSources(): Promise<(info: Kind) => boolean> {
   const root = join(import.meta.dir, "..");
   const paths = [...new Glob("**/*.ts").scanSync(root)].filter((path) => !GENERAL.test(path));
   const sources = await Promise.all(
@@ -44,8 +44,8 @@ async function heeded(): Promise<(info: Kind) => boolean> {
   };
 }
 
-test("every kind is heeded, but those that upstream leaves to others too", async () => {
-  const isHeeded = await heeded();
-  const idle = kinds.filter((k) => !k.virtual && !isHeeded(k)).map((k) => `${k.group}/${k.plural}`);
-  expect(idle.filter((name) => ![...forOthers, ...namedIndirectly].includes(name))).toEqual([]);
+test("every kind is implemented, except those that upstream also leaves to others", async () => {
+  const isImplemented = await scanSources();
+  const unimplemented = kinds.filter((k) => !k.virtual && !isImplemented(k)).map((k) => `${k.group}/${k.plural}`);
+  expect(unimplemented.filter((name) => ![...forOthers, ...namedIndirectly].includes(name))).toEqual([]);
 });

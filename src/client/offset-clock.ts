@@ -1,24 +1,21 @@
-// Time that passes by itself, and that a test can turn forward.
+// A real clock with an offset, which a test can advance.
 import { setImmediate } from "node:timers/promises";
 import { type Clock, realClock, type Timer } from "../platform/clock.ts";
 
-interface Waiting {
+interface PendingTimer {
   readonly due: number;
   readonly run: () => void;
   timer: Timer;
 }
 
-/**
- * Turns of the event loop that systems have to do what a timer began, before
- * the next is due: a write through the apiserver, and who hears of it.
- */
+/** Event loop turns to wait after each timer, enough for an API write and its watch events. */
 const TURNS = 5;
-/** Waits for I/O after one timer. A client that never stops writing must not stop the clock. */
+/** Limits the waits for I/O after one timer, so that a client that keeps writing cannot stop the clock. */
 const MAX_ROUNDS = 20;
 
-export class TurnableClock implements Clock {
-  #turned = 0;
-  readonly #waiting = new Set<Waiting>();
+export class OffsetClock implements Clock {
+  #offset = 0;
+  readonly #waiting = new Set<PendingTimer>();
   readonly #busy: () => Promise<unknown> | undefined;
   #advancing: Promise<unknown> = Promise.resolve();
 
@@ -28,15 +25,15 @@ export class TurnableClock implements Clock {
   }
 
   now(): number {
-    return Math.round(Date.now() + this.#turned);
+    return Math.round(Date.now() + this.#offset);
   }
 
   elapsed(): number {
-    return performance.now() + this.#turned;
+    return performance.now() + this.#offset;
   }
 
   after(ms: number, run: () => void): Timer {
-    const waiting: Waiting = { due: this.elapsed() + Math.max(0, ms), run, timer: realClock.after(ms, () => this.#fire(waiting)) };
+    const waiting: PendingTimer = { due: this.elapsed() + Math.max(0, ms), run, timer: realClock.after(ms, () => this.#fire(waiting)) };
     this.#waiting.add(waiting);
     return {
       cancel: () => {
@@ -46,15 +43,15 @@ export class TurnableClock implements Clock {
     };
   }
 
-  #fire(waiting: Waiting): void {
+  #fire(waiting: PendingTimer): void {
     waiting.timer.cancel();
     if (this.#waiting.delete(waiting)) waiting.run();
   }
 
-  /** Lets `ms` milliseconds pass: what falls due runs in its order, at its time. Resolves when it has. */
+  /** Advances the clock by `ms`, firing each due timer in order at its own time. */
   async advance(ms: number): Promise<void> {
     if (!(ms >= 0)) throw new RangeError(`time only goes forward: got ${ms} ms`);
-    // One after the other, so that two callers' steps add up.
+    // Serialize the calls, so that concurrent steps add up.
     const advanced = this.#advancing.then(() => this.#advance(ms));
     this.#advancing = advanced.catch(() => undefined);
     return advanced;
@@ -66,12 +63,12 @@ export class TurnableClock implements Clock {
     for (;;) {
       const next = this.#next();
       if (!next || next.due > end) break;
-      this.#turned += Math.max(0, next.due - this.elapsed());
+      this.#offset += Math.max(0, next.due - this.elapsed());
       this.#fire(next);
       await this.#settle();
     }
-    this.#turned += Math.max(0, end - this.elapsed());
-    // The others are due that much earlier.
+    this.#offset += Math.max(0, end - this.elapsed());
+    // Reschedule the remaining timers for the new offset.
     for (const waiting of this.#waiting) {
       waiting.timer.cancel();
       waiting.timer = realClock.after(waiting.due - this.elapsed(), () => this.#fire(waiting));
@@ -87,8 +84,8 @@ export class TurnableClock implements Clock {
     }
   }
 
-  #next(): Waiting | undefined {
-    let first: Waiting | undefined;
+  #next(): PendingTimer | undefined {
+    let first: PendingTimer | undefined;
     for (const waiting of this.#waiting) if (!first || waiting.due < first.due) first = waiting;
     return first;
   }

@@ -15,7 +15,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { makeFoldersInside, Place, withPathInside } from "./inside.ts";
+import { mkdirInside, PathHandle, withPathInside } from "./secure-join.ts";
 
 const dir = realpathSync(mkdtempSync(join(tmpdir(), "inside-")));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -32,30 +32,30 @@ symlinkSync(join(dir, "user/later"), join(root, "dangling"));
 
 const read = (path: string) => withPathInside(root, path, async (p) => readFileSync(p, "utf8"));
 
-test("links lead anywhere in the folder, and not out of it", async () => {
+test("symbolic links may point within the directory, but not out of it", async () => {
   for (const path of ["sub/file", "relative", "absolute/file", "./sub//file"]) expect(await read(path)).toBe("inside");
   for (const path of ["out/secret", "up/secret", "../user/secret"]) expect(read(path)).rejects.toThrow("is outside of allowed base");
   expect(read("missing")).rejects.toThrow("ENOENT");
 });
 
-test("folders are made like the one they are in, and never elsewhere", () => {
+test("directories are created with the root's mode, and never outside it", () => {
   chmodSync(root, 0o2775);
-  makeFoldersInside(root, "absolute/new/er");
-  makeFoldersInside(root, "sub/new");
+  mkdirInside(root, "absolute/new/er");
+  mkdirInside(root, "sub/new");
   expect(statSync(join(root, "sub/new/er")).mode & 0o7777).toBe(0o2775);
   for (const path of ["out/made", "up/made", "dangling", "dangling/made", "sub/../../made"])
-    expect(() => makeFoldersInside(root, path)).toThrow();
+    expect(() => mkdirInside(root, path)).toThrow();
   expect([existsSync(join(dir, "made")), readdirSync(join(dir, "user"))]).toEqual([false, ["secret"]]);
 });
 
-test("a folder that becomes a link while it is walked leads nowhere else", () => {
+test("replacing a directory with a symbolic link during the walk has no effect", () => {
   mkdirSync(join(root, "real"));
-  using top = new Place(root);
+  using top = new PathHandle(root);
   using held = top.child("real");
   renameSync(join(root, "real"), join(root, "moved"));
   symlinkSync(join(dir, "user"), join(root, "real"));
-  held.folder("made", 0o755)[Symbol.dispose]();
+  held.ensureDirectory("made", 0o755)[Symbol.dispose]();
   expect(() => top.child("real")).toThrow("unexpected symlink found");
-  expect(() => top.folder("real", 0o755)).toThrow("unexpected symlink found");
+  expect(() => top.ensureDirectory("real", 0o755)).toThrow("unexpected symlink found");
   expect([readdirSync(join(root, "moved")), readdirSync(join(dir, "user"))]).toEqual([["made"], ["secret"]]);
 });
