@@ -84,6 +84,8 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   encryption?: Encryption | undefined;
   /** Lets clients inject faults and advance the clock. Only for a cluster that was started for testing. */
   testing?: TestControls | undefined;
+  /** Of a cluster that was restored or recovered: see api/rules/generation.ts. */
+  generation?: number | undefined;
   /** What /flagz shows; by default the settings. */
   flags?: FlagValues;
   /** Where the history of the objects in `store` is kept, and its size in bytes. There is none without it. */

@@ -3,6 +3,7 @@
 import { createRequire } from "node:module";
 import { describe } from "../api/features/z-pages.ts";
 import { tlsLimitsOf } from "../api/options/tls.ts";
+import { GENERATION_HEADER } from "../api/rules/generation.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { lacksRequire } from "../platform/program.ts";
@@ -117,7 +118,10 @@ export class Serving {
       host,
       port: port || Number(this.#address ? new URL(this.#address).port : 0),
       tls: { ...this.#options.tls, ...tlsLimitsOf(this.#options) },
-      headers: hsts ? ["strict-transport-security", hsts] : [],
+      headers: [
+        ...(hsts ? ["strict-transport-security", hsts] : []),
+        ...(this.#options.generation ? [GENERATION_HEADER, String(this.#options.generation)] : []),
+      ],
       maxStreams: this.#options.maxStreams,
       cors: origins.length > 0 ? new (await import("./http/cors.ts")).AllowedOrigins(origins) : undefined,
       goawayChance: this.#options.goawayChance,

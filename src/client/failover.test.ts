@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { GENERATION_HEADER } from "../api/rules/generation.ts";
 import { SimulatedClock } from "../platform/clock.ts";
 import { until } from "../testing/until.ts";
 import { ServerPool } from "./failover.ts";
@@ -108,4 +109,26 @@ test("a single server is never probed, and is left once it is no longer a member
   pool.setServers([urlOf("b")]);
   await advance(2);
   expect([pool.current, changes]).toEqual([urlOf("b"), 1]);
+});
+
+test("a server of a generation that is not accepted gets only health checks, and is left for one that is", async () => {
+  const generations: Record<string, number> = { a: 0, b: 4 };
+  const writes: string[] = [];
+  const fetch = async (url: string, { method }: RequestInit): Promise<Response> => {
+    const { hostname } = new URL(url);
+    if (method === "POST") writes.push(hostname);
+    return Response.json({ from: hostname }, { headers: generations[hostname] ? { [GENERATION_HEADER]: `${generations[hostname]}` } : {} });
+  };
+  using pool = new ServerPool({
+    servers: ["a", "b"].map(urlOf),
+    accepts: (generation) => generation >= 5,
+    clock: new SimulatedClock(),
+    fetch,
+  });
+  const api = new HttpTransport({ server: pool.current }, { fetch: pool.fetch });
+  await expect(api.get(target)).rejects.toThrow("another generation");
+  await expect(api.create(target, {})).rejects.toThrow("another generation");
+  expect(writes).toEqual([]);
+  generations.b = 5;
+  expect(await api.get<object>(target)).toEqual({ from: "b" });
 });

@@ -1,5 +1,6 @@
 // Client-side failover between the API servers of one cluster, in place of a load balancer.
 
+import { generationOf } from "../api/rules/generation.ts";
 import { type Clock, realClock, type Timer } from "../platform/clock.ts";
 import { logger } from "../platform/log.ts";
 import { fetchWith } from "../platform/runtime/direct-fetch.ts";
@@ -18,6 +19,11 @@ type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 export interface ServerPoolOptions {
   /** URLs without a path, such as "https://10.0.0.1:6443". The first is used until it fails. */
   servers: readonly string[];
+  /**
+   * Whether the pool may use a server of this generation of the cluster. It is asked for every response, also of a
+   * health check. By default, it may use any.
+   */
+  accepts?: (generation: number, server: string) => boolean;
   clock?: Clock;
   fetch?: Fetch;
 }
@@ -27,6 +33,8 @@ interface Session {
   readonly server: string;
   readonly reads: AbortController;
   readonly writes: AbortController;
+  /** Set while the server is known to be of a generation that is not accepted. It then gets only health checks. */
+  isRefused?: boolean;
 }
 
 const newSession = (server: string): Session => ({ server, reads: new AbortController(), writes: new AbortController() });
@@ -41,6 +49,7 @@ const newSession = (server: string): Session => ({ server, reads: new AbortContr
 export class ServerPool implements Disposable {
   readonly #clock: Clock;
   readonly #fetch: Fetch;
+  readonly #accepts: NonNullable<ServerPoolOptions["accepts"]>;
   readonly #listeners = new Set<() => void>();
   #servers: readonly string[];
   #session: Session;
@@ -50,10 +59,11 @@ export class ServerPool implements Disposable {
   #timer: Timer | undefined;
   #closed = false;
 
-  constructor({ servers, clock = realClock, fetch = fetchWith }: ServerPoolOptions) {
+  constructor({ servers, accepts = () => true, clock = realClock, fetch = fetchWith }: ServerPoolOptions) {
     if (servers[0] === undefined) throw new RangeError("a pool needs at least one server");
     this.#clock = clock;
     this.#fetch = fetch;
+    this.#accepts = accepts;
     this.#servers = [...new Set(servers)];
     this.#session = newSession(servers[0]);
   }
@@ -92,7 +102,8 @@ export class ServerPool implements Disposable {
       const session = this.#session;
       const left = (isRead ? session.reads : session.writes).signal;
       try {
-        return await this.#fetch(session.server + path, { ...init, signal: init.signal ? AbortSignal.any([init.signal, left]) : left });
+        if (session.isRefused) await this.#probe(session.server);
+        return await this.#send(session.server, path, { ...init, signal: init.signal ? AbortSignal.any([init.signal, left]) : left });
       } catch (error) {
         if (init.signal?.aborted) throw error;
         if (session === this.#session) await this.#check();
@@ -105,6 +116,15 @@ export class ServerPool implements Disposable {
   [Symbol.dispose](): void {
     this.#closed = true;
     this.#timer?.cancel();
+  }
+
+  async #send(server: string, path: string, init: RequestInit): Promise<Response> {
+    const response = await this.#fetch(server + path, init);
+    const isAccepted = this.#accepts(generationOf(response), server);
+    if (server === this.current) this.#session.isRefused = !isAccepted;
+    if (isAccepted) return response;
+    await response.body?.cancel();
+    throw new Error(`${server} serves another generation of the cluster, which has been restored or recovered`);
   }
 
   get #others(): string[] {
@@ -155,7 +175,7 @@ export class ServerPool implements Disposable {
     try {
       // The latest request may have been a watch, which has no timeout.
       const init = { ...this.#latest, method: "GET", body: undefined, timeout: true, signal: timeout.signal };
-      const response = await this.#fetch(`${server}/readyz`, init);
+      const response = await this.#send(server, "/readyz", init);
       await response.arrayBuffer();
       // Refused credentials would be refused everywhere.
       if (response.status >= 500) throw new Error(`/readyz returned ${response.status}`);

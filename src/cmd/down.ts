@@ -1,6 +1,7 @@
 // `kubun down`: undoes all that `up` did to the machine.
 
 import { hasData, reviveDataDir } from "../cluster/catalog/orphan.ts";
+import { checkDeletion, describe, leaveFirst, lossOf, removeThere } from "../cluster/deletion.ts";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
@@ -52,7 +53,8 @@ export default command({
     if (values.purge && inferred)
       throw new UsageError(`--purge deletes only a cluster that you name; to delete the one in ${located.dir.path}, add ${inferred}`);
     checkMayChange(cluster);
-    process.stdout.write(`stopping the cluster ${cluster.name ?? `in ${located.dir.path}`}\n`);
+    if (values.purge && !orphan) checkDeletion(await lossOf(located.dir, cluster), { peers: leaveFirst(located.dir) });
+    process.stdout.write(`stopping ${describe(located.dir, cluster)}\n`);
     using revived = orphan && (await reviveDataDir(located.dir.path, orphan));
     const { dir } = revived ?? located;
     const seconds = values["grace-period"];
@@ -67,5 +69,6 @@ export default command({
     process.stdout.write(
       `stopped${outcome}${etcd ? `; the objects stay in the etcd at ${etcd.servers.join(",")} below ${etcd.prefix}` : ""}\n`,
     );
+    if (values.purge && cluster.worker) process.stdout.write(`The Node is still in its cluster: ${removeThere(cluster)}\n`);
   },
 });

@@ -1,16 +1,18 @@
 // `kubun leave`: undoes `kubun join`.
-import { existsSync } from "node:fs";
+
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
+import { findSuccessor } from "../cluster/control-plane/machines/fence.ts";
 import { MEMBERSHIP_FILE } from "../cluster/control-plane/machines/membership.ts";
+import { checkDeletion, describe, localVolumes, removeThere } from "../cluster/deletion.ts";
 import { deregister, isConnected } from "../cluster/join/leave.ts";
 import { isWorker, type WorkerFile } from "../cluster/join/worker-dir.ts";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
-import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { type ClusterFile, roleOf } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
-import { nodeHome } from "../cluster/model/node-layout.ts";
 import { remedy, setSubject } from "../cluster/model/remedy.ts";
-import { readableNames, stateDir } from "../cluster/model/state-dir.ts";
+import { stateDir } from "../cluster/model/state-dir.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
 import { inits } from "../cluster/service/init.ts";
@@ -33,7 +35,8 @@ const isInstalled = (dir: DataDir): boolean =>
 /** Returns whether the cluster knows. */
 async function leaveAsWorker(dir: DataDir, cluster: WorkerFile, force: boolean): Promise<boolean> {
   const connected = await isConnected(dir, cluster);
-  if (!connected && !force)
+  // Without a certificate, it is what an interrupted join or leave has left.
+  if (!connected && !force && existsSync(dir.file("node/pki/kubelet-client.pem")))
     throw new Error(`the API server at ${cluster.server} does not answer or refuses this node: try again later, or add --force`);
   await takeDown(dir, impatient());
   if (connected) await deregister(dir, cluster);
@@ -42,13 +45,19 @@ async function leaveAsWorker(dir: DataDir, cluster: WorkerFile, force: boolean):
 
 async function leaveAsControlPlane(dir: DataDir, cluster: ClusterFile, force: boolean): Promise<boolean> {
   const { leaveControlPlane, otherMachines } = await import("../cluster/join/control-plane-leave.ts");
-  const others = await otherMachines(dir, cluster).catch((error: Error) => {
-    if (force) return undefined;
-    throw new Error(`no API server with a quorum responds (${error.message}): try again later, or add --force`);
-  });
+  const isMember = existsSync(dir.file(MEMBERSHIP_FILE)) && !(await findSuccessor(dir, cluster));
+  const withoutQuorum = (error: Error): undefined => {
+    if (force) return;
+    throw new Error(
+      `no API server with a quorum responds (${error.message}): start the control plane machines, this one too, or add --force, after which the others may need 'kubun machines recover'`,
+    );
+  };
+  const others = isMember ? await otherMachines(dir, cluster).catch(withoutQuorum) : undefined;
   const stop = () => takeDown(dir, impatient());
   await (others ? leaveControlPlane(dir, cluster, others, stop) : stop());
   for (const problem of await leaveKubeconfigs(dir)) process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
+  // Before its keys are deleted, so that a leave that is killed can be repeated without them.
+  if (roleOf(cluster) !== "first") rmSync(dir.file(MEMBERSHIP_FILE), { force: true });
   return others !== undefined;
 }
 
@@ -58,37 +67,43 @@ export default command({
   summary: "Takes this machine out of the cluster that it joined, and deletes its node's data",
   examples: [
     ["kubun leave", "Stop this node's pods, remove it from the cluster, and undo its changes to the machine"],
+    ["kubun leave --keep-volumes", "The same, but keep the data of its volumes"],
     ["kubun leave --force --purge", "The same if the cluster is gone, and even if the node holds volumes"],
   ],
   flags: {
     "data-dir": optionalText("DIR", "data directory of the node (default: /var/lib/kubun/join)"),
     purge: bool(false, "leave even if the node holds PersistentVolumes, and delete their data"),
+    "keep-volumes": bool(false, "leave even if the node holds PersistentVolumes, and keep their data for a later join"),
     force: bool(false, "leave even if the API server does not answer; the Node then stays in the cluster"),
   },
   async run(values) {
+    const keepsVolumes = values["keep-volumes"];
+    if (keepsVolumes && values.purge) throw new UsageError("--purge deletes the volumes that --keep-volumes keeps: choose one");
     const dir = values["data-dir"] === undefined ? defaultDir() : new DataDir(values["data-dir"]);
     setSubject(dir);
     const cluster = dir.read();
     if (!cluster) return void process.stdout.write(`no node in ${dir.path}: this machine has not joined a cluster\n`);
-    if (!isWorker(cluster) && !existsSync(dir.file(MEMBERSHIP_FILE)))
+    if (roleOf(cluster) === "first" && !existsSync(dir.file(MEMBERSHIP_FILE)))
       throw new UsageError(`${dir.path} holds a cluster of its own: ${remedy("down --purge")} deletes it`);
     checkMayChange(cluster);
     // The service has the token, and would join again.
     if (isWorker(cluster) && isInstalled(dir))
       throw new UsageError("this node is a system service: 'kubun uninstall join' removes that and leaves the cluster");
-    const volumes = readableNames(join(nodeHome(dir, cluster, 0).dir, "volumes"));
-    if (volumes.length > 0 && !values.purge)
-      throw new UsageError(
-        `this node holds the data of the PersistentVolumes ${volumes.join(", ")}: delete their claims first, or add --purge`,
+    const volumes = localVolumes(dir, cluster);
+    if (!keepsVolumes && !values.purge)
+      checkDeletion(
+        { machine: "this node", peers: [], volumes },
+        { volumes: "add --keep-volumes to keep it, or add --purge to delete it" },
       );
+    process.stdout.write(`leaving ${isWorker(cluster) ? `the cluster at ${cluster.server}` : describe(dir, cluster)}\n`);
     const connected = await (isWorker(cluster)
       ? leaveAsWorker(dir, cluster, values.force)
       : leaveAsControlPlane(dir, cluster, values.force));
-    await dir.purge();
+    await dir.purge({ keepsVolumes });
     const { nodeName } = cluster;
-    process.stdout.write(
-      `node ${nodeName} ${connected ? `has left the cluster at ${cluster.server}` : `is stopped: run 'kubun machines remove ${nodeName}' on a control plane machine`}\n`,
-    );
+    process.stdout.write(`node ${nodeName} ${connected ? "has left the cluster" : `is stopped: ${removeThere(cluster)}`}\n`);
+    if (keepsVolumes && volumes.length > 0)
+      process.stdout.write(`Its volumes stay in ${dir.path}. A join with this --data-dir and the node name ${nodeName} uses them again.\n`);
     if (isInstalled(dir)) process.stdout.write("'kubun uninstall join' removes its service\n");
   },
 });

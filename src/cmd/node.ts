@@ -23,7 +23,10 @@ const read = (file: string): string => readFileSync(file, "utf8");
 async function startFirst({ dir, cluster, progress }: PartStart, file: NodeProcessFile, undo: AsyncDisposableStack): Promise<RunningNode> {
   const renewal = undo.adopt(new Renewal(), (renewal) => renewal.stop());
   const node = { nodeName: nodeName(cluster, 0), address: file.ip, ca: read(dir.file("pki/ca.crt")) };
-  const servers = undo.adopt(new ServerList(dir.file(SERVERS_FILE), { local: file.server }), (servers) => servers.stop());
+  const servers = undo.adopt(
+    new ServerList(dir.file(SERVERS_FILE), { local: file.server, generation: cluster.generation ?? 0 }),
+    (servers) => servers.stop(),
+  );
   const follow = ({ name }: LeafSpec): Certificate => {
     const [cert, key] = [dir.file("pki", `${name}.crt`), dir.file("pki", `${name}.key`)];
     return renewal.followFiles(cert, () => ({ cert: read(cert), key: read(key) }));

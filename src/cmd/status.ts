@@ -6,7 +6,7 @@ import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { rowTitle } from "../cluster/model/component-names.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
-import { type Problem, problem } from "../cluster/model/problems.ts";
+import { type Problem, preventsStart, problem } from "../cluster/model/problems.ts";
 import { remedy, startRemedy } from "../cluster/model/remedy.ts";
 import type { ClusterStatus, ComponentStatus } from "../cluster/processes/status-socket.ts";
 import { isRestarting, restartProblems } from "../cluster/processes/supervisor.ts";
@@ -79,8 +79,11 @@ export default command({
         ...restartProblems(cluster),
         ...examineFiles(dir, cluster),
       ]);
-    if (!isRunning(cluster))
-      return unavailable(`the cluster in ${dir.path} is not running; ${startRemedy()} starts it`, examineFiles(dir, cluster));
+    if (!isRunning(cluster)) {
+      const problems = examineFiles(dir, cluster);
+      const advice = problems.some(preventsStart) ? "" : `; ${startRemedy()} starts it`;
+      return unavailable(`the cluster in ${dir.path} is not running${advice}`, problems);
+    }
     if (cluster.path !== undefined && !existsSync(join(cluster.path, "cluster.json")))
       return unavailable(`${cluster.path} was moved while its cluster was running: run ${remedy("down")} and ${startRemedy()}`, []);
     const status = await examineRunning(dir, cluster);

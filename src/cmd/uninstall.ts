@@ -1,6 +1,7 @@
 // `kubun uninstall`: takes away what `install` made, and nothing else.
+
 import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
-import { MEMBERSHIP_FILE } from "../cluster/control-plane/machines/membership.ts";
+import { checkDeletion, leaveFirst, lossOf } from "../cluster/deletion.ts";
 import { readBackupRecord } from "../cluster/health/backups.ts";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { displayName, shortName } from "../cluster/model/component-names.ts";
@@ -41,15 +42,11 @@ async function removeData(root: string, name: string): Promise<string[]> {
   return left;
 }
 
-/** Deleting a member's data behind etcd's back can cost the other machines their quorum. */
-async function checkNoMember(dir: DataDir): Promise<void> {
+async function checkData(dir: DataDir): Promise<void> {
   const cluster = dir.read();
-  if (!cluster || !existsSync(dir.file(MEMBERSHIP_FILE))) return;
-  const { otherMachines } = await import("../cluster/join/control-plane-leave.ts");
-  // If none answers, there is no quorum left to protect.
-  const others = await otherMachines(dir, cluster).catch(() => undefined);
-  if (others?.size)
-    throw new UsageError(`this machine shares a control plane with ${[...others.keys()].join(", ")}: run ${remedy("leave", dir)} first`);
+  if (!cluster) return;
+  const volumes = `add --keep-data, and then run ${remedy("leave --keep-volumes", dir)} or ${remedy("leave --purge", dir)}`;
+  checkDeletion(await lossOf(dir, cluster), { peers: leaveFirst(dir), volumes });
 }
 
 /** Has a component undo what it did to the machine, such as rules, mounts and cgroups. */
@@ -102,7 +99,7 @@ export default command({
         `${args.join(" ")} is not installed; ${there.length > 0 ? `installed: ${there.map(displayName).join(", ")}` : "nothing is"}`,
       );
     if (root === "" && !o["keep-data"])
-      for (const name of names) if (hasDataDir.includes(name)) await checkNoMember(new DataDir(await clusterFolder(root, name)));
+      for (const name of names) if (hasDataDir.includes(name)) await checkData(new DataDir(await clusterFolder(root, name)));
     const progress = new Checklist();
     const left: string[] = [];
     for (const name of names)

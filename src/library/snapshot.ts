@@ -1,12 +1,14 @@
 // What a cluster of the library starts from, if it is a clone.
+
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import { readPages, stateOfObjects } from "../cluster/backup/read-objects.ts";
+import { edited } from "../cluster/backup/separate.ts";
 import { pathOf, prefixOf } from "../cluster/backup/state.ts";
-import { edited, withoutIdentity } from "../cluster/clone/identity.ts";
+import { withoutIdentity } from "../cluster/clone/identity.ts";
 import type { Snapshot } from "../cluster/clone/rewind.ts";
 import { readSource } from "../cluster/clone/source.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";

@@ -2,10 +2,10 @@
 
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { networkInterfaces } from "node:os";
 import { isAbsolute } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { familyOf, formatNetwork, overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import { isOwnAddress } from "../machine/address.ts";
 import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
 import { claimsOfNeighbours, machineClaims } from "../machine/claims.ts";
 import { type Neighbour, neighbours } from "../machine/neighbours.ts";
@@ -22,9 +22,6 @@ import { isRootless } from "../model/user.ts";
 export type Networks = Pick<ClusterFile, "podCidr" | "serviceCidr" | "ipv6">;
 
 const kinds = ["podCidr", "serviceCidr"] as const;
-
-const isOwnAddress = (ip: string): boolean =>
-  Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === ip));
 
 /**
  * A new cluster with the settings of the original, and nothing of its run. It keeps the node's name, by which pods

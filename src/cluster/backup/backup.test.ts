@@ -91,11 +91,8 @@ test("a copy has the objects, keys and volumes, another ID, and a revision above
   expect(await keysOf(copy)).toEqual(["/registry/secrets/default/a"]);
   await withStore(copy.file("etcd"), async (client) => {
     const { kvs, revision } = await client.range(bytes("/registry/secrets/default/a"));
-    expect([Buffer.from(kvs[0]!.value).toString(), kvs[0]!.modRevision, revision]).toEqual([
-      "k8s:enc:aesgcm:v1:key:sealed",
-      2,
-      REVISION_BUMP + 3,
-    ]);
+    expect([Buffer.from(kvs[0]!.value).toString(), kvs[0]!.modRevision]).toEqual(["k8s:enc:aesgcm:v1:key:sealed", 2]);
+    expect(revision).toBeGreaterThanOrEqual(REVISION_BUMP + 3);
     await expect(client.range(bytes("/"), { revision: 3 })).rejects.toThrow("compacted");
   });
 });
@@ -105,7 +102,7 @@ test("a backup keeps the Kubernetes version, in a format that earlier releases r
   const parts = readState(dir, { ...settings, kubernetesVersion: "1.37" }, { volumes: false, note });
   const file = Buffer.concat(await Array.fromAsync(encodeArchive(parts)));
   expect([await backUp(dir), file].map((archive) => archive.readUInt32LE("kubunbak".length))).toEqual([1, 2]);
-  expect((await restore(file)).read()).toMatchObject({ kubernetesVersion: "1.37", format: 3 });
+  expect((await restore(file)).read()).toMatchObject({ kubernetesVersion: "1.37", format: 5 });
 });
 
 test("without their contents, volumes are restored as empty directories", async () => {

@@ -1,10 +1,11 @@
 // Makes a stopped cluster out of a state, in a directory that holds nothing yet.
+
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { check, libc, tryLock } from "../../platform/ffi.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { clusterOfOne, createStore, REVISION_BUMP } from "../../store/backup/create.ts";
+import { clusterOfOne, createStore } from "../../store/backup/create.ts";
 import { planeDir } from "../control-plane/several.ts";
 import { markGrowing } from "../control-plane/store-growth.ts";
 import { lockChoices, type Neighbour } from "../machine/neighbours.ts";
@@ -17,10 +18,11 @@ import { isClusterFile } from "../model/layout.ts";
 import { nodeName, podCidrOf, RUNTIME_FS } from "../model/node-layout.ts";
 import { makeDirectories } from "../model/owner.ts";
 import { remedy } from "../model/remedy.ts";
-import { copyOf, networksFor } from "./adapt.ts";
+import { networksFor } from "./adapt.ts";
 import { stateOfObjects } from "./read-objects.ts";
 import { CannotRenumber, type Move, renumber, swapPodCidrs } from "./renumber.ts";
-import { type Header, isOfControlPlanes, type Part, pathOf, prefixOf, type StoredObject } from "./state.ts";
+import { restoredCluster, restoredObjects, restoredRevision } from "./restored.ts";
+import { type Header, type Part, prefixOf, type StoredObject } from "./state.ts";
 import { TreeWriter } from "./write-tree.ts";
 
 export interface WriteOptions {
@@ -155,13 +157,12 @@ async function unpack(parts: AsyncIterable<Part>, dir: DataDir, options: WriteOp
   tree.finish();
   if (!header || all.length === 0) throw new Error("the backup has no Kubernetes objects");
   if (tree.lostXattrs.size > 0) options.note(`These extended attributes could not be set here: ${[...tree.lostXattrs].join(", ")}.`);
-  const prefix = prefixOf(header.cluster);
-  const wanted = all.filter((object) => !isOfControlPlanes(pathOf(object, prefix)));
+  const cluster = restoredCluster(header.cluster, dir, options.name, options.note);
   return {
     ...options,
-    cluster: copyOf(header.cluster, options.name, options.note),
-    objects: asFirstMachine(header.cluster, wanted),
-    revision: revision + REVISION_BUMP,
+    cluster,
+    objects: asFirstMachine(header.cluster, await restoredObjects(all, cluster, dir, options.note)),
+    revision: restoredRevision(revision, header),
     hasUnsyncedFiles: true,
   };
 }

@@ -1,21 +1,25 @@
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { MACHINE_ADDRESS } from "../../api/rules/node-join.ts";
 import { HistoryRecorder } from "../../apiserver/history/recorder.ts";
 import { AUTHOR_KEY, authorOp } from "../../apiserver/storage/author.ts";
 import { Codec } from "../../apiserver/storage/codec.ts";
 import { protobufForm } from "../../apiserver/stored-form.ts";
 import { Store } from "../../store/mod.ts";
+import { encryptionOf } from "../backup/encryption.ts";
+import { readState } from "../backup/read-state.ts";
 import { pathOf } from "../backup/state.ts";
+import { writeState } from "../backup/write-state.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { DataDir } from "../model/data-dir.ts";
+import { DataDir, newIdentity } from "../model/data-dir.ts";
 import { encryptFromTheStart } from "../spec/encryption.ts";
 import { type CloneOptions, cloneCluster } from "./clone.ts";
 import { copyVolumes, shareImages } from "./node-files.ts";
 import { cloneSettings } from "./settings.ts";
-import { encryptionOf, readSource } from "./source.ts";
+import { readSource } from "./source.ts";
 
 const roots: string[] = [];
 afterEach(() => {
@@ -212,4 +216,67 @@ test("a clone shares no runtime, etcd, port, log or directory of manifests with 
   expect([clone.apiServerArgs, clone.kubeletArgs]).toEqual([["audit-log-path=log/audit.log"], ["max-pods=9"]]);
   for (const key of ["etcd", "runtimeEndpoint", "manifests", "registryPort", "ingressHttpPort", "backupSchedule"])
     expect(clone).not.toHaveProperty(key);
+});
+
+async function restoreOf(source: DataDir, cluster = settings, options: Partial<CloneOptions> = {}): Promise<DataDir> {
+  const dir = newDir();
+  await writeState(readState(source, cluster, { volumes: false, note }), dir, { note, ...options });
+  return dir;
+}
+
+describe.each([
+  ["clone", cloneOf],
+  ["restore", restoreOf],
+])("a %s", (_, copy) => {
+  test.each(["plain", "encrypted"])("cannot delete shared storage or reach other machines, with %s objects", async (form) => {
+    const source = newDir();
+    const providers = [{ aesgcm: { keys: [{ name: "key", secret: btoa("k".repeat(32)) }] } }];
+    const resources = [{ resources: [form === "plain" ? "secrets" : "*.*"], providers }];
+    write(source, { "own.json": JSON.stringify({ apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration", resources }) });
+    const cluster = { ...settings, nodeName: "one", apiServerArgs: [`encryption-provider-config=${source.file("own.json")}`] };
+    const volume = (policy: string, annotations = {}) => ({ metadata: { annotations }, spec: { persistentVolumeReclaimPolicy: policy } });
+    const node = { metadata: { annotations: { [MACHINE_ADDRESS]: "192.0.2.2" } }, status: { addresses: [{ address: "192.0.2.2" }] } };
+    const unchanged = {
+      "persistentvolumes/own": volume("Delete", { "pv.kubernetes.io/provisioned-by": "kubun.dev/local" }),
+      "minions/one": node,
+    };
+    const snapshot = "snapshot.storage.k8s.io/volumesnapshotcontents/a";
+    const objects = {
+      ...unchanged,
+      "persistentvolumes/shared": volume("Delete"),
+      "minions/two": node,
+      [snapshot]: { spec: { deletionPolicy: "Delete" } },
+    };
+    await run(source, cluster, (put) => Promise.all(Object.entries(objects).map(([path, object]) => put(path, object))), false);
+    const notes: string[] = [];
+    expect(await objectsIn(await copy(source, cluster, { note: (line) => void notes.push(line) }))).toEqual({
+      ...unchanged,
+      "persistentvolumes/shared": volume("Retain"),
+      "minions/two": { metadata: { annotations: {}, labels: {} }, status: {} },
+      [snapshot]: { spec: { deletionPolicy: "Retain" } },
+    });
+    expect(notes.join()).toContain("shared");
+  });
+
+  test("beside its stopped original takes neither its port, its runtime nor its audit log", async () => {
+    const source = newDir();
+    const apiServerArgs = ["audit-log-path=/var/log/audit.log"];
+    const cluster = source.create({ ...settings, ...newIdentity(), runtime: "external", runtimeEndpoint: "/run/cri.sock", apiServerArgs });
+    await run(source, cluster, (put) => put("configmaps/default/a", {}), false);
+    expect((await copy(source, cluster)).read()).toMatchObject({
+      port: 0,
+      runtime: "embedded",
+      apiServerArgs: ["audit-log-path=log/audit.log"],
+    });
+  });
+});
+
+test("each restore is a newer generation than the one before, and a clone is another cluster", async () => {
+  const source = newDir();
+  await run(source, settings, (put) => put("configmaps/default/a", {}), false);
+  const [first, second] = [await restoreOf(source), await instant().then(() => restoreOf(source))];
+  expect(second.read()!.generation).toBeGreaterThan(first.read()!.generation!);
+  const ahead = Date.now() * 2;
+  expect((await restoreOf(source, { ...settings, generation: ahead })).read()!.generation).toBe(ahead + 1);
+  expect((await cloneOf(first, first.read())).read()!.generation).toBeUndefined();
 });

@@ -1,7 +1,10 @@
 // Makes a stopped cluster that has another's objects, images and volumes, and shares nothing with it that can change.
+
 import { cpSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { encryptionOf } from "../backup/encryption.ts";
+import { disconnectMachines } from "../backup/separate.ts";
 import { pathOf, type StoredObject } from "../backup/state.ts";
 import { plural } from "../backup/summary.ts";
 import { asFirstMachine, createCluster } from "../backup/write-state.ts";
@@ -15,7 +18,7 @@ import { withoutIdentity } from "./identity.ts";
 import { copyVolumes, shareImages } from "./node-files.ts";
 import type { Snapshot } from "./rewind.ts";
 import { cloneSettings } from "./settings.ts";
-import { encryptionOf, readSource, type SourceOptions } from "./source.ts";
+import { readSource, type SourceOptions } from "./source.ts";
 
 export interface CloneOptions extends SourceOptions {
   name?: string | undefined;
@@ -80,9 +83,10 @@ export async function cloneCluster(source: DataDir, original: ClusterFile, dir: 
     const cluster = { ...settings, encryptionKey: encryptFromTheStart(settings, dir) };
     copySpecFiles(source, dir);
     const files = await copyNodeFiles(source, original, dir, note);
-    if (original.runtime !== "none") noteOutsideVolumes(snapshot, dir, cluster, note);
+    noteOutsideVolumes(snapshot, dir, cluster, note);
     const ownNodes = new Set(nodeHomes(source, original).map(({ index }) => nodeName(original, index)));
-    const objects = withoutIdentity(asFirstMachine(original, snapshot.objects), prefix, ownNodes);
+    const alone = disconnectMachines(asFirstMachine(original, snapshot.objects), prefix, nodeName(original, 0));
+    const objects = withoutIdentity(alone, prefix, ownNodes);
     copied = [plural(objects.length, "object"), ...files.copied];
     return {
       cluster,

@@ -1,8 +1,7 @@
 // Takes out of a cluster's objects what belongs to its keys and to its run. A core.
+
 import type * as core from "../../api/gen/core/v1.ts";
-import { LOCAL_PROVISIONER } from "../../api/rules/local-volumes.ts";
-import { volumeAnnotations } from "../../api/rules/volumes.ts";
-import { jsonOf } from "../backup/renumber.ts";
+import { edited, retainSharedData } from "../backup/separate.ts";
 import { isOfControlPlanes, pathOf, type StoredObject } from "../backup/state.ts";
 
 /** The clone's components write these again, with its own CA and address. Join tokens and the keys behind them are gone for good. */
@@ -13,17 +12,6 @@ const ofSource: readonly RegExp[] = [
   /^(services\/endpoints|endpointslices)\/default\/kubernetes$/,
   /^leases\/kube-system\/apiserver-[a-z0-9]{26}$/,
 ];
-
-/** @param change returns undefined to leave it as it is */
-export function edited<T>(object: StoredObject, change: (stored: T) => T | undefined): StoredObject {
-  try {
-    const changed = change(JSON.parse(jsonOf("", object.value)) as T);
-    return changed ? { ...object, value: Buffer.from(JSON.stringify(changed)) } : object;
-  } catch {
-    // The source can't read it either.
-    return object;
-  }
-}
 
 /** The token controller fills in a new one. */
 function withoutToken(secret: core.Secret): core.Secret | undefined {
@@ -40,22 +28,15 @@ function notReady(pod: core.Pod): core.Pod | undefined {
   return { ...pod, status: { ...pod.status, conditions, containerStatuses } };
 }
 
-/** Data outside the data directory is the source's too, and must outlive the clone's claim. */
-function retained(volume: core.PersistentVolume): core.PersistentVolume | undefined {
-  const isCopied = volume.metadata.annotations?.[volumeAnnotations.provisionedBy] === LOCAL_PROVISIONER;
-  return isCopied ? undefined : { ...volume, spec: { ...volume.spec, persistentVolumeReclaimPolicy: "Retain" } };
-}
-
 /**
  * @param objects those that are still encrypted stay as they are
  * @param ownNodes the nodes whose containers start again
  */
 export function withoutIdentity(objects: readonly StoredObject[], prefix: string, ownNodes: ReadonlySet<string>): StoredObject[] {
-  return objects.flatMap((object) => {
+  return retainSharedData(objects, prefix).flatMap((object) => {
     const path = pathOf(object, prefix);
     if (isOfControlPlanes(path) || ofSource.some((pattern) => pattern.test(path))) return [];
     if (path.startsWith("secrets/")) return edited(object, withoutToken);
-    if (ownNodes.size > 0 && path.startsWith("persistentvolumes/")) return edited(object, retained);
     if (ownNodes.size === 0 || !path.startsWith("pods/")) return object;
     return edited<core.Pod>(object, (pod) => (ownNodes.has(pod.spec.nodeName ?? "") ? notReady(pod) : undefined));
   });

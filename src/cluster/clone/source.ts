@@ -1,15 +1,15 @@
 // Reads the objects of a cluster that is to be cloned.
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Encryption } from "../../apiserver/encryption/mod.ts";
+import { encryptionOf } from "../backup/encryption.ts";
 import { isServed, readObjects } from "../backup/read-objects.ts";
 import { pathOf, prefixOf, type StoredObject } from "../backup/state.ts";
-import { locatePath } from "../components/model/paths.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { planeDirs } from "../model/members.ts";
-import { type ClusterSpec, ENCRYPTION_FILE, ownEncryptionConfig } from "../model/spec.ts";
 import type { Snapshot } from "./rewind.ts";
 import { rewind } from "./rewind.ts";
 
@@ -18,17 +18,6 @@ export interface SourceOptions {
   at?: number | undefined;
   /** Gets lines for the user. */
   note(line: string): void;
-}
-
-/** Undefined for a cluster that encrypts nothing. The caller closes it. */
-export async function encryptionOf(spec: ClusterSpec, dataDir: string): Promise<Encryption | undefined> {
-  const file = spec.encryptionKey ? ENCRYPTION_FILE : ownEncryptionConfig(spec);
-  if (!file) return undefined;
-  const path = locatePath(file, "input", dataDir);
-  const { Encryption } = await import("../../apiserver/encryption/mod.ts");
-  return Encryption.open({ path, reload: false }).catch((error: Error) => {
-    throw new UsageError(`the cluster's encryption configuration ${path} can't be used: ${error.message}`);
-  });
 }
 
 async function decrypt({ objects, prefix }: Snapshot, encryption: Encryption): Promise<StoredObject[]> {

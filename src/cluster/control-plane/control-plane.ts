@@ -120,6 +120,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     },
     serviceCidr: rangesOf(spec, "serviceCidr").join(),
     bootstrapTokens: true,
+    generation: spec.generation,
     enabledAdmission: ["NodeRestriction"],
     explainers,
     history: historyOptions(spec, place.historyDir),

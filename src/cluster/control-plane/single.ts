@@ -16,9 +16,11 @@ import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
+import { versionOf } from "../model/upgrade.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { controlPlane } from "./control-plane.ts";
+import { Fence } from "./machines/fence.ts";
 import { ControlPlaneMachine, type MachineOptions } from "./machines/machine.ts";
 import { electionIdentity, readMembership } from "./machines/membership.ts";
 import type { MemberPlace } from "./machines/store-member.ts";
@@ -85,6 +87,9 @@ export async function startControlPlane(
   const membership = readMembership(dir);
   const place = { dir, name: nodeName(cluster, 0), address, renewal };
   return group.rollBackOnError(async () => {
+    const fence = new Fence(dir, cluster);
+    group.adopt(fence);
+    if (membership) await fence.start();
     // The store opens while the certificates are made.
     const [store, { pki, certificates, admin }] = await Promise.all([
       openStore(cluster, { ...place, progress }, membership !== undefined).then((opened) =>
@@ -128,6 +133,8 @@ export async function startControlPlane(
       api: transport("system:kubun", ADMIN),
       client,
       store,
+      fence,
+      version: versionOf(cluster),
       standForElection,
     });
     return {

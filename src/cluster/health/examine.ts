@@ -1,11 +1,14 @@
 // Examines a cluster from outside, as the user who runs `status` or `doctor`.
+
 import { accessSync, constants } from "node:fs";
 import { basename } from "node:path";
 import { HttpTransport } from "../../client/http.ts";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { readTextFile } from "../../platform/text-file.ts";
+import { withTimeout } from "../../platform/wait.ts";
 import { findDamage } from "../../store/repair/scan.ts";
 import { expiryOf } from "../certificates/pki.ts";
+import { readMembership } from "../control-plane/machines/membership.ts";
 import { Entries } from "../kubeconfig/entries.ts";
 import { contextName } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
@@ -15,7 +18,7 @@ import { isError, type Problem, problem } from "../model/problems.ts";
 import { type ClusterStatus, fetchStatus } from "../processes/status-socket.ts";
 import { certificateProblems, diskProblems, stateProblems } from "./data-dir.ts";
 
-/** Milliseconds that the API server has to answer. */
+/** Milliseconds that the API server has to answer, and the main process, which waits for machines that are off. */
 const TIMEOUT = 10_000;
 
 export type Examined = ClusterStatus & { problems: Problem[] };
@@ -37,22 +40,20 @@ async function clientProblems(dir: DataDir, { name, kubeconfig: file }: ClusterF
     const expiring = config.cert ? certificateProblems(`in ${file}`, expiryOf(config.cert), Date.now()) : [];
     if (expiring.some(isError)) return expiring;
     const target = { group: "", version: "v1", resource: "namespaces", name: "default" };
-    await withTimeout(new HttpTransport(config).get(target, { resourceVersion: "0" }));
+    await withTimeout(
+      new HttpTransport(config).get(target, { resourceVersion: "0" }),
+      TIMEOUT,
+      () => new Error(`no response within ${TIMEOUT / 1000} s`),
+    );
     return expiring;
   } catch (error) {
     return [problem("KubeconfigUnusable", file, (error as Error).message)];
   }
 }
 
-function withTimeout(request: Promise<unknown>): Promise<unknown> {
-  const { promise, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => reject(new Error(`no response within ${TIMEOUT / 1000} s`)), TIMEOUT);
-  return Promise.race([request, promise]).finally(() => clearTimeout(timer));
-}
-
 /** The cluster's own report, and whether a client can use it. Undefined if its process does not respond. */
 export async function examineRunning(dir: DataDir, cluster: ClusterFile & RunState): Promise<Examined | undefined> {
-  const status = await fetchStatus(cluster.runDir).catch(() => undefined);
+  const status = await fetchStatus(cluster.runDir, TIMEOUT).catch(() => undefined);
   if (!status) return undefined;
   const problems = [...(status.problems ?? []), ...(status.starting || cluster.worker ? [] : await clientProblems(dir, cluster))];
   return { ...status, ready: status.ready && !problems.some(isError), problems };
@@ -70,6 +71,8 @@ function damageProblems(dir: DataDir, cluster: ClusterFile): Problem[] {
 /** What the files show, as far as this user may read them. */
 export function examineFiles(dir: DataDir, cluster: ClusterFile): Problem[] {
   try {
+    const { supersededBy } = readMembership(dir) ?? {};
+    if (supersededBy) return [problem("Superseded", supersededBy)];
     return [...stateProblems(dir, cluster, false, Date.now()), ...damageProblems(dir, cluster), ...diskProblems(dir)];
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EACCES") throw error;

@@ -1,9 +1,11 @@
 // Takes this control plane machine out of its cluster, through the others.
+
 import { existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { removeNode } from "../../controllers/nodejoin/removal.ts";
-import { adminApi, etcdMembersOf, knownServers } from "../control-plane/machines/admin.ts";
+import { adminApi, etcdMembersOf, knownServers, PROBE_TIMEOUT, storedPeers } from "../control-plane/machines/admin.ts";
 import { EtcdMembers } from "../control-plane/machines/etcd-members.ts";
+import { findSuccessor } from "../control-plane/machines/fence.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { deleteRecord, type MachineRecords, readRecords } from "../control-plane/machines/records.ts";
 import { removeMember } from "../control-plane/machines/removal.ts";
@@ -14,12 +16,29 @@ import type { DataDir } from "../model/data-dir.ts";
 import { nodeHomes, nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 
+async function fetchRecords(dir: DataDir, cluster: ClusterFile, timeout?: number): Promise<MachineRecords> {
+  using api = adminApi(dir, cluster, knownServers(dir, cluster), timeout);
+  return await readRecords(api);
+}
+
 /** The other control plane machines. Rejects unless the cluster has a quorum. */
 export async function otherMachines(dir: DataDir, cluster: ClusterFile): Promise<MachineRecords> {
-  using api = adminApi(dir, cluster, knownServers(dir, cluster));
-  const records = new Map(await readRecords(api));
+  const records = new Map(await fetchRecords(dir, cluster));
   records.delete(nodeName(cluster, 0));
   return records;
+}
+
+/**
+ * The machines that count this one as a member, and whether the cluster ends with it. Without a quorum, it goes by
+ * what it saw last: the missing vote may be its own.
+ */
+export async function standingOf(dir: DataDir, cluster: ClusterFile): Promise<{ peers: string[]; isLast: boolean }> {
+  if (await findSuccessor(dir, cluster)) return { peers: [], isLast: false };
+  const name = nodeName(cluster, 0);
+  const records = await fetchRecords(dir, cluster, PROBE_TIMEOUT).catch(() => undefined);
+  const others = records ? [...records.keys()].filter((other) => other !== name) : Object.keys(storedPeers(dir));
+  const wasRemoved = records?.has(name) === false && readMembership(dir)?.peers !== undefined;
+  return { peers: wasRemoved ? [] : others, isLast: others.length === 0 };
 }
 
 /**

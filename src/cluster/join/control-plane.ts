@@ -1,27 +1,37 @@
 // The part of `kubun join --control-plane` that needs the token. It ends with a data directory that `up` can start.
 
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { dirname, normalize } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { nodes, resource } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
 import { ignoreMissing, readmitNode } from "../../controllers/nodejoin/removal.ts";
 import { writeDurable } from "../../platform/files.ts";
+import { removeTree } from "../../platform/remove-tree.ts";
 import { adminSpec } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import { adminApi } from "../control-plane/machines/admin.ts";
 import { type Bundle, downloadBundle, WORKER_TOKEN } from "../control-plane/machines/bundle.ts";
 import { EtcdMembers } from "../control-plane/machines/etcd-members.ts";
+import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import { checkVoters } from "../control-plane/machines/learner.ts";
-import { newMembership, writeMembership } from "../control-plane/machines/membership.ts";
+import { type Membership, newMembership, readMembership, writeMembership } from "../control-plane/machines/membership.ts";
 import { readRecords } from "../control-plane/machines/records.ts";
+import { BEFORE_RECOVERY } from "../control-plane/machines/recover.ts";
+import { SERVERS_FILE } from "../control-plane/machines/server-list.ts";
 import { etcdClientTls } from "../control-plane/machines/store-member.ts";
 import { machineClaims } from "../machine/claims.ts";
 import { freePort } from "../machine/free-port.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
 import { machinesProblem } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { HISTORY_DIR } from "../model/history-settings.ts";
+import { nodeName } from "../model/node-layout.ts";
+import { remedy } from "../model/remedy.ts";
 import type { EtcdSettings } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
+import { pickSpec, withSpec } from "../model/spec-values.ts";
 import { checkSupported } from "../model/upgrade.ts";
 import type { JoinToken } from "../tokens/text.ts";
 import type { Discovered } from "./discovery.ts";
@@ -51,45 +61,107 @@ async function checkEtcd(dir: DataDir, endpoints: readonly string[], name: strin
   await checkVoters(etcd, members, { name, peerUrl: "" });
 }
 
-/** Changes nothing in the cluster but the list of removed nodes. If it fails, nothing is left on the machine. */
-export async function enrollControlPlane(
-  dir: DataDir,
-  server: string,
-  token: JoinToken,
-  found: Discovered,
-  choices: WorkerChoices,
-): Promise<void> {
+/** A server whose CA and token have been verified. */
+export interface Invitation {
+  server: string;
+  token: JoinToken;
+  found: Discovered;
+}
+
+/**
+ * Changes nothing. Returns the cluster's files, and the part of this machine's record that comes with them.
+ *
+ * @param own this machine's record in an earlier generation
+ */
+async function prepare(dir: DataDir, { server, token, found }: Invitation, choices: WorkerChoices, own?: ClusterFile) {
   if (token.key === undefined) throw new UsageError(WORKER_TOKEN);
-  const problem = machinesProblem(found.settings) ?? networkProblem(found.settings, machineClaims(undefined));
+  // The routes of a machine that moves lead to the same networks.
+  const problem = machinesProblem(found.settings) ?? networkProblem(found.settings, own ? [] : machineClaims(undefined));
   if (problem) throw new UsageError(problem);
   const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
   if (name !== (found.nodeName ?? name)) throw new SpecError(`{nodes.name} ${name}: the token is only for the node ${found.nodeName}`);
   const bundle = await downloadBundle(found.transport, token.id, token.key);
   const { spec, port } = bundle;
-  await freePort("0.0.0.0", port).catch(() => {
-    throw new UsageError(`TCP port ${port} is in use on this machine, and all API servers of a cluster need the same port`);
-  });
-  const joinedControlPlane = { address: await addressOf(server, choices.nodeIp) };
-  const settings = { ...spec, ...choices, etcd: spec.etcd && locateEtcdFiles(dir, spec.etcd), nodeName: name, joinedControlPlane };
+  if (port !== own?.port)
+    await freePort("0.0.0.0", port).catch(() => {
+      throw new UsageError(`TCP port ${port} is in use on this machine, and all API servers of a cluster need the same port`);
+    });
   checkSupported(spec, "the cluster");
-  const cluster = dir.create({ ...settings, port });
+  const joinedControlPlane = { address: await addressOf(server, choices.nodeIp) };
+  // Not from the bundle: a token can outlive a recovery.
+  const generation = (await fetchGeneration(server, found.ca)) || undefined;
+  const etcd = spec.etcd && locateEtcdFiles(dir, spec.etcd);
+  return { bundle, settings: { ...spec, ...choices, etcd, nodeName: name, joinedControlPlane, port, generation } };
+}
+
+/** Changes nothing. Throws a UsageError if the node's name is taken. */
+async function membershipIn(api: ApiTransport, server: string, name: string, mayReplaceNode: boolean): Promise<Membership> {
+  const records = await readRecords(api);
+  if (records.has(name) || (!mayReplaceNode && (await resource(api, nodes).get(name).catch(ignoreMissing)))) {
+    throw new SpecError(
+      `the cluster already has a node named ${name}: choose another name with {nodes.name}, or run 'kubun machines remove ${name}' on a control plane machine if this machine replaces it`,
+    );
+  }
+  if (records.size === 0)
+    throw new UsageError("the token is from before the cluster was restored: create another with 'kubun token create --control-plane'");
+  const endpoints = Array.from(records.values(), ({ etcd }) => etcd).filter((url) => url !== undefined);
+  return { ...newMembership(), joinedBy: server, joining: { server, endpoints } };
+}
+
+/** Changes nothing in the cluster but the list of removed nodes. If it fails, nothing new is left on the machine. */
+export async function enrollControlPlane(dir: DataDir, invitation: Invitation, choices: WorkerChoices): Promise<void> {
+  const { server, found } = invitation;
+  const { bundle, settings } = await prepare(dir, invitation, choices);
+  const name = settings.nodeName;
+  const cluster = dir.create(settings);
   try {
     unpack(dir, bundle);
     Pki.open(dir.file("pki")).leaf(adminSpec);
     using api = adminApi(dir, cluster, [server]);
-    const records = await readRecords(api);
-    if (records.has(name) || (found.nodeName !== name && (await resource(api, nodes).get(name).catch(ignoreMissing)))) {
-      throw new SpecError(
-        `the cluster already has a node named ${name}: choose another name with {nodes.name}, or run 'kubun machines remove ${name}' on a control plane machine if this machine replaces it`,
-      );
-    }
-    const endpoints = Array.from(records.values(), ({ etcd }) => etcd).filter((url) => url !== undefined);
-    if (!spec.etcd) await checkEtcd(dir, endpoints, name);
+    const membership = await membershipIn(api, server, name, found.nodeName === name);
+    if (!settings.etcd) await checkEtcd(dir, membership.joining!.endpoints, name);
     await readmitNode(api, name);
     // Last: without it, the directory counts as the remains of an interrupted join.
-    writeMembership(dir, { ...newMembership(), joining: { server, endpoints } });
+    writeMembership(dir, membership);
   } catch (error) {
-    await dir.purge();
+    await dir.purge({ keepsVolumes: true });
     throw error;
   }
+}
+
+/**
+ * Stops a control plane machine, and makes it one that is joining a newer generation of its cluster. It keeps its node,
+ * images and volumes, and its etcd data in {@link BEFORE_RECOVERY}. If it is interrupted, it can be run again.
+ */
+export async function moveControlPlane(
+  dir: DataDir,
+  own: ClusterFile,
+  invitation: Invitation,
+  stop: () => Promise<unknown>,
+): Promise<void> {
+  const { server } = invitation;
+  const { runtime, runtimeEndpoint, nodeIp, nodes: count = 1 } = own;
+  if (runtime === "none" || count > 1)
+    throw new UsageError(`a machine that joins has exactly one node: run ${remedy("leave --force --keep-volumes")} first`);
+  const name = nodeName(own, 0);
+  const { bundle, settings } = await prepare(dir, invitation, { nodeIp, nodeName: name }, own);
+  using api = adminApi(dir, { ...own, generation: settings.generation }, [server]);
+  const membership = await membershipIn(api, server, name, true);
+  await readmitNode(api, name);
+  await stop();
+  writeMembership(dir, { ...readMembership(dir)!, supersededBy: server });
+  if (existsSync(dir.file("etcd"))) {
+    await removeTree(dir.file(BEFORE_RECOVERY));
+    renameSync(dir.file("etcd"), dir.file(BEFORE_RECOVERY));
+  }
+  for (const path of [HISTORY_DIR, SERVERS_FILE, "pki/etcd"]) await removeTree(dir.file(path));
+  unpack(dir, bundle);
+  // Without `server`, it counts as a machine that has never had etcd data.
+  dir.write(
+    withSpec(
+      { ...dir.read()!, server: undefined },
+      { ...pickSpec(own, ({ scope }) => scope === "machine"), ...settings, runtime, runtimeEndpoint },
+    ),
+  );
+  writeMembership(dir, membership);
 }

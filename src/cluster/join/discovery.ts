@@ -10,7 +10,9 @@ import { HttpTransport } from "../../client/http.ts";
 import { builtin } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
+import { remedy } from "../model/remedy.ts";
 import { versionOf } from "../model/upgrade.ts";
 import { clusterInfo, fetchSettings, readClusterInfo } from "../tokens/published.ts";
 import { bearerOf, caHashOf, type JoinToken } from "../tokens/text.ts";
@@ -105,11 +107,14 @@ export async function discover(server: string, token: JoinToken): Promise<Discov
   return { ca, transport, groups, nodeName: boundNode(groups), settings: await fetchNodeSettings(transport) };
 }
 
-/** Throws a UsageError unless an API server with this CA answers at the URL. */
-export async function checkServer(server: string, ca: string): Promise<void> {
-  await new HttpTransport({ server, ca, tlsServerName: API_SERVER_NAME }, { timeout: TIMEOUT }).raw("/version").catch((error: Error) => {
-    // A refusal has passed the TLS handshake.
-    if (!(error instanceof StatusError))
-      throw new UsageError(`no API server of this node's cluster answers at ${server} (${error.message}); the node was not changed`);
+/** Returns the server's generation. Throws a UsageError unless it has this CA, and at least the generation that this machine is in. */
+export async function checkServer(server: string, ca: string, own: number): Promise<number> {
+  const generation = await fetchGeneration(server, ca, TIMEOUT).catch((error: Error) => {
+    throw new UsageError(`no API server of this node's cluster answers at ${server} (${error.message}); the node was not changed`);
   });
+  if (generation < own)
+    throw new UsageError(
+      `${server} is left from before the cluster was restored or recovered, and a node does not go back: stop that machine, or run ${remedy("leave --force --keep-volumes")} first`,
+    );
+  return generation;
 }

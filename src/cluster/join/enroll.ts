@@ -62,11 +62,11 @@ export async function enroll(
   const worker = { ca, settings, address: await addressOf(server, choices.nodeIp, familyOf(settings.podCidr)) };
   const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
   const { podCidr, serviceCidr, clusterDomain } = settings;
-  const created = dir.create({ podCidr, serviceCidr, clusterDomain, worker });
-  const cluster = withSettings({ ...created, ...choices, nodeName: name, nodes: 1, server, worker }, settings);
+  const created = dir.create({ podCidr, serviceCidr, clusterDomain, ...choices, nodeName: name, nodes: 1, server, worker });
+  const cluster = withSettings({ ...created, server, worker }, settings);
   try {
     dir.write(cluster);
-    mkdirSync(nodeHome(dir, cluster, 0).dir, { mode: 0o700 });
+    mkdirSync(nodeHome(dir, cluster, 0).dir, { recursive: true, mode: 0o700 });
     await using session = openSession(dir, cluster, bearerOf(token));
     await session.identity.start();
     const node = await createNode(session.identity.kubelet, { name, ...nodeSettingsOf(cluster) }).catch((error: unknown) => {
@@ -75,7 +75,7 @@ export async function enroll(
     });
     return { isNewNode: node !== undefined };
   } catch (error) {
-    await dir.purge();
+    await dir.purge({ keepsVolumes: true });
     throw error;
   }
 }

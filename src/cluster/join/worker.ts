@@ -151,5 +151,10 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     await stop();
     throw error;
   }
-  return { server: cluster.server, status: () => statusOf(dir, cluster, identity, [...group.members, ...(node?.components ?? [])]), stop };
+  return {
+    server: cluster.server,
+    status: () =>
+      statusOf(dir, { ...cluster, server: session.servers.pool.current }, identity, [...group.members, ...(node?.components ?? [])]),
+    stop,
+  };
 }

@@ -1,26 +1,71 @@
 // `kubun join --control-plane`. Once its data directory is made, such a machine runs as one of `up` does.
+
 import { readFileSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { adminApi, PROBE_TIMEOUT } from "../control-plane/machines/admin.ts";
+import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import { MEMBERSHIP_FILE, readMembership } from "../control-plane/machines/membership.ts";
-import { enrollControlPlane } from "../join/control-plane.ts";
+import { readRecords } from "../control-plane/machines/records.ts";
+import { BEFORE_RECOVERY } from "../control-plane/machines/recover.ts";
+import { enrollControlPlane, moveControlPlane } from "../join/control-plane.ts";
 import { abandonJoin } from "../join/control-plane-leave.ts";
-import { discover } from "../join/discovery.ts";
-import { roleOf } from "../model/cluster-file.ts";
+import { checkServer, discover } from "../join/discovery.ts";
+import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { nodeName } from "../model/node-layout.ts";
 import { sudoUser } from "../model/owner.ts";
 import { remedy, startRemedy } from "../model/remedy.ts";
+import { impatient } from "../node/end-programs.ts";
 import { Checklist } from "../progress/checklist.ts";
 import { takeDown } from "../take-down.ts";
 import { caHashOf } from "../tokens/text.ts";
 import type { Join } from "./join-worker.ts";
+import { resolveOnMachine } from "./launch.ts";
 import { checkNodeArguments } from "./node-arguments.ts";
 import type { Reporter } from "./up.ts";
 import { up } from "./up.ts";
 
-/** For the same line again, after a reboot or an interrupted join. */
-function checkSameCA({ dir, token }: Join): void {
-  if (token && token.caHash !== caHashOf(readFileSync(dir.file("pki/ca.crt"), "utf8")))
+const holdsOwnCluster = (dir: DataDir): UsageError =>
+  new UsageError(`${dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`);
+
+/** Throws a UsageError if the server's cluster no longer lists this machine, as after its removal. */
+async function checkListed(dir: DataDir, stored: ClusterFile, server: string): Promise<void> {
+  if (!readMembership(dir)?.peers) return;
+  using api = adminApi(dir, stored, [server], PROBE_TIMEOUT);
+  const records = await readRecords(api).catch(() => undefined);
+  if (records?.has(nodeName(stored, 0)) === false)
+    throw new UsageError(
+      `this machine was removed from the cluster at ${server}: run ${remedy("leave --force --keep-volumes")}, and join again`,
+    );
+}
+
+/**
+ * Acts on the URL and the token of a machine that has joined before. They repeat that join, as after a reboot,
+ * or move it to a newer generation of its cluster. Throws a UsageError for any others.
+ */
+async function followArguments({ dir, server, token, choices }: Join, stored: ClusterFile): Promise<void> {
+  const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
+  if (token && token.caHash !== caHashOf(ca))
     throw new UsageError(`this machine is a control plane of a cluster with another CA: run ${remedy("leave")} first`);
+  if (!server) return;
+  const own = stored.generation ?? 0;
+  // Earlier releases did not record the URL. A service repeats it at every boot, also while that machine is down.
+  const { joinedBy = server, supersededBy } = readMembership(dir) ?? {};
+  const generation = await (server === joinedBy ? fetchGeneration(server, ca).catch(() => undefined) : checkServer(server, ca, own));
+  if (generation === undefined || generation < own)
+    return void process.stderr.write(
+      `warning: ${server} does not serve this cluster now; using the control plane machines that this one knows\n`,
+    );
+  if (generation === own && !supersededBy) return checkListed(dir, stored, server);
+  if (!token)
+    throw new UsageError(
+      `the cluster was restored or recovered at ${server}: add a --token from 'kubun token create --control-plane' there`,
+    );
+  const found = await discover(server, token);
+  await checkNodeArguments(choices, found.settings);
+  resolveOnMachine(dir, stored, choices);
+  await moveControlPlane(dir, stored, { server, token, found }, () => takeDown(dir, impatient()));
+  process.stdout.write(`moving to the cluster at ${server}; this machine's earlier etcd data is in ${dir.file(BEFORE_RECOVERY)}\n`);
 }
 
 /** Leaves nothing of a first start that failed, least of all the CA keys, unless etcd may depend on this machine. */
@@ -28,7 +73,7 @@ async function undo(dir: DataDir): Promise<void> {
   const cluster = dir.read();
   if (!cluster || !readMembership(dir)?.joining) return;
   await takeDown(dir, { gracePeriod: 0 });
-  if (await abandonJoin(dir, cluster).catch(() => false)) await dir.purge();
+  if (await abandonJoin(dir, cluster).catch(() => false)) await dir.purge({ keepsVolumes: true });
   else process.stderr.write(`The join could not be undone: run the same line again to complete it, or ${remedy("leave")}.\n`);
 }
 
@@ -36,10 +81,10 @@ export async function joinControlPlane(join: Join, report: Reporter): Promise<nu
   const { dir, server, token, choices } = join;
   const stored = dir.read();
   if (stored?.worker) throw new UsageError(`this machine is a worker node: run ${remedy("leave")} first`);
-  if (stored && roleOf(stored) === "first")
-    throw new UsageError(`${dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`);
+  if (stored && roleOf(stored) === "first" && !readMembership(dir)) throw holdsOwnCluster(dir);
   if (stored && (readMembership(dir) || isRunning(stored))) {
-    checkSameCA(join);
+    await followArguments(join, stored);
+    if (roleOf(dir.read()) === "first") throw holdsOwnCluster(dir);
     return up(dir, choices, join, report);
   }
   if (!server || !token)
@@ -48,12 +93,13 @@ export async function joinControlPlane(join: Join, report: Reporter): Promise<nu
     );
   const found = await discover(server, token);
   await checkNodeArguments(choices, found.settings);
-  if (stored?.server) throw new UsageError(`${dir.file(MEMBERSHIP_FILE)} is missing: run ${remedy("down --purge")}, and join again`);
+  if (stored?.server)
+    throw new UsageError(`${dir.file(MEMBERSHIP_FILE)} is missing: run ${remedy("leave --keep-volumes")}, and join again`);
   // An earlier join was killed while it wrote the keys.
-  if (stored) await dir.purge();
+  if (stored) await dir.purge({ keepsVolumes: true });
   const checklist = new Checklist();
   await checklist
-    .run("cluster keys", () => enrollControlPlane(dir, server, token, found, { runtime: "embedded", owner: sudoUser(), ...choices }))
+    .run("cluster keys", () => enrollControlPlane(dir, { server, token, found }, { runtime: "embedded", owner: sudoUser(), ...choices }))
     .finally(() => checklist.close());
   try {
     return await up(dir, {}, join, report);

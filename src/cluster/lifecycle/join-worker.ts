@@ -1,9 +1,9 @@
 // Adds this machine to a cluster as a worker node, or starts that node again.
 
-import { rmSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { familyOf } from "../../api/rules/ip.ts";
-import { SERVERS_FILE } from "../control-plane/machines/server-list.ts";
+import { fetchGeneration } from "../control-plane/machines/fence.ts";
+import { resetServers, SERVERS_FILE, storedGeneration } from "../control-plane/machines/server-list.ts";
 import { checkServer, discover } from "../join/discovery.ts";
 import type { WorkerChoices } from "../join/enroll.ts";
 import { addressOf, checkSameCluster, enroll, enrollAgain } from "../join/enroll.ts";
@@ -39,7 +39,7 @@ async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
   await takeDown(dir, { gracePeriod: 0 });
   // A Node that this machine was to replace stays as it is.
   if (isNewNode) for (const line of await tryDeregister(dir)) process.stderr.write(`${line}\n`);
-  await dir.purge();
+  await dir.purge({ keepsVolumes: true });
 }
 
 const mainProcess = ({ dir, verbosity }: Join, spec: ResolvedSpec, onReady: () => Promise<void>): MainProcess => ({
@@ -75,11 +75,15 @@ async function joinFirstTime(join: Join, onReady: () => Promise<void>): Promise<
 
 /** Stops the main process, which has the earlier URLs. Throws a UsageError first if no API server with the cluster's CA is there. */
 async function moveTo(server: string, dir: DataDir, stored: WorkerFile): Promise<void> {
-  await checkServer(server, stored.worker.ca);
+  const generation = await checkServer(server, stored.worker.ca, storedGeneration(dir.file(SERVERS_FILE)));
   await cancelRestart(dir, stored);
-  rmSync(dir.file(SERVERS_FILE), { force: true });
+  resetServers(dir.file(SERVERS_FILE), server, generation);
   dir.write({ ...stored, server });
 }
+
+/** At the URL that the node joined by, which it may have stopped using. A service also starts while that is down. */
+const hasNewerGeneration = async (dir: DataDir, { server, worker }: WorkerFile): Promise<boolean> =>
+  (await fetchGeneration(server, worker.ca).catch(() => 0)) > storedGeneration(dir.file(SERVERS_FILE));
 
 async function restart(join: Join, stored: WorkerFile, onReady: () => Promise<void>): Promise<number> {
   const { dir, server = stored.server, token, choices } = join;
@@ -93,8 +97,9 @@ async function restart(join: Join, stored: WorkerFile, onReady: () => Promise<vo
     choices,
     runs,
   );
-  const moves = server !== stored.server;
+  const moves = server !== stored.server || (join.server !== undefined && (await hasNewerGeneration(dir, stored)));
   if (runs && !moves) {
+    if (token) await enrollAgain(dir, stored, token);
     process.stdout.write(`already running (process ${stored.pid})\n`);
     await onReady();
     return 0;

@@ -26,3 +26,6 @@ export function nodeAddress(family: Family = "IPv4"): string | undefined {
   ];
   return candidates.find((a) => a.family === family && !a.internal && !a.address.startsWith("fe80:"))?.address;
 }
+
+export const isOwnAddress = (ip: string): boolean =>
+  Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === ip));

@@ -24,12 +24,12 @@ import { identify } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { isLinux } from "../../platform/system.ts";
-import type { ClusterFile, RunState } from "./cluster-file.ts";
+import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
 import { FORMAT, formatOf } from "./format.ts";
-import { isClusterFile } from "./layout.ts";
+import { isClusterFile, isNodeDir } from "./layout.ts";
 import { Access, isMachineRoot, isRoot, makeDirectories, share, shareOpenFile } from "./owner.ts";
 import { remedy } from "./remedy.ts";
-import { readableJson, StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
+import { readableJson, readableNames, StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
 import { addToIndex, removeFromIndex } from "./state-index.ts";
 import { checkSupported } from "./upgrade.ts";
 
@@ -120,7 +120,7 @@ export class DataDir {
     );
   }
 
-  /** Creates the directory and its record. Throws UsageError if it holds anything. */
+  /** Creates the directory and its record. Throws UsageError if it holds anything but, for a machine that joins, kept volumes. */
   create(config: Omit<ClusterFile, keyof ReturnType<typeof newIdentity>>): ClusterFile {
     if (Buffer.byteLength(this.path) > MAX_PATH)
       throw new UsageError(
@@ -129,7 +129,7 @@ export class DataDir {
     try {
       makeDirectories(dirname(this.path));
       mkdirSync(this.path, { recursive: true, mode: 0o700 });
-      const others = this.contents();
+      const others = this.contents().filter((name) => roleOf(config) === "first" || !this.#hasOnlyVolumes(name));
       if (others.length > 0)
         throw new UsageError(
           `--data-dir ${this.path} is not empty and holds no cluster (${others.slice(0, 3).join(", ")}): choose another directory`,
@@ -205,13 +205,23 @@ export class DataDir {
     return name.startsWith(PROBE_PREFIX) || (name === ".gitignore" && readText(this.file(name)) === GITIGNORE);
   }
 
+  #hasOnlyVolumes(name: string): boolean {
+    return isNodeDir(name) && readableNames(this.file(name)).join() === "volumes";
+  }
+
+  /** The paths to delete of an entry, so that only volumes are left. */
+  #withoutVolumes(name: string): string[] {
+    if (!isNodeDir(name) || readableNames(this.file(name, "volumes")).length === 0) return [name];
+    return readdirSync(this.file(name)).flatMap((child) => (child === "volumes" ? [] : join(name, child)));
+  }
+
   /** Deletes the cluster. Returns the names of what else lies there: it stays, and with it the directory. */
-  async purge(): Promise<string[]> {
+  async purge({ keepsVolumes = false } = {}): Promise<string[]> {
     const [names, cluster] = [this.#names(), this.read()];
     const own = names.filter((name) => isClusterFile(name) || this.#isDisposable(name));
     // Last what says that there is a cluster, so that a purge that failed can be done again.
     for (const name of own.toSorted((a, b) => Number(a === "cluster.json") - Number(b === "cluster.json")))
-      await removeTree(this.file(name));
+      for (const path of keepsVolumes ? this.#withoutVolumes(name) : [name]) await removeTree(this.file(path));
     try {
       rmdirSync(this.path);
     } catch (e) {

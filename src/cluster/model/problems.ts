@@ -49,6 +49,18 @@ export const problemKinds = {
     message: (name, why) => `the control plane machine ${name} does not respond: ${why}`,
     remedy: (name) => `start it; if it is lost for good, run ${remedy(`machines remove ${name}`)} and join another`,
   },
+  Superseded: {
+    severity: "error",
+    preventsStart: true,
+    message: (server) => `the cluster was restored or recovered at ${server}, so this control plane no longer serves`,
+    remedy: () =>
+      `to move this machine there with its volumes, create a control plane token there and run ${remedy("join URL --control-plane --token TOKEN --detach")}; otherwise run ${remedy("leave")}`,
+  },
+  UpgradeIncomplete: {
+    severity: "warning",
+    message: (names, version) => `the API server on ${names} is not yet upgraded to Kubernetes ${version}`,
+    remedy: (names) => `upgrade ${names} with --kubernetes-version, one machine at a time`,
+  },
   TwoEtcdMembers: {
     severity: "warning",
     message: (names) => `etcd has two members (${names}), so the failure of either stops the API`,

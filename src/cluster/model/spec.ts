@@ -178,6 +178,8 @@ export interface ClusterSpec extends SpecSettings {
   etcd?: EtcdSettings;
   /** Of the keys in the built-in etcd, where it is not the default. */
   storePrefix?: string;
+  /** Set by a restore or a recovery: see api/rules/generation.ts. */
+  generation?: number;
   /** The name of the key in ENCRYPTION_FILE, from the first start with `secretsEncryption` on. */
   encryptionKey?: string;
 }

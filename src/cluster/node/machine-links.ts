@@ -14,6 +14,7 @@ import { Resync } from "../../network/resync.ts";
 import { realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { isControlPlaneUp } from "../control-plane/machines/records.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { rangesOf } from "../model/dual-stack.ts";
 import { machinesTag } from "../model/node-layout.ts";
@@ -69,7 +70,11 @@ export class MachineLinks implements Component {
       this.#settings = new Informer<core.ConfigMap>(options.transport, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
     this.#cluster = options.cluster;
     this.#firewall = new Firewall(machinesTag(options.host.id));
-    this.#probe = new NetworkProbe(() => this.#peers.find(({ probe }) => probe), options.between.requirement);
+    this.#probe = new NetworkProbe(
+      () => this.#peers.find(({ probe }) => probe),
+      options.between.requirement,
+      ({ name }) => isControlPlaneUp(options.transport, name),
+    );
   }
 
   /** Whether it has anything to do. */

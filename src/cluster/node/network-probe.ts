@@ -13,12 +13,17 @@ const GRACE = 20_000;
 export class NetworkProbe {
   readonly #peer: () => Peer | undefined;
   readonly #requirement: string;
+  readonly #isUp: (peer: Peer) => Promise<boolean>;
   readonly #end = new AbortController();
   #first: PromiseWithResolvers<void> | undefined;
   #problem: string | undefined;
 
-  /** @param requirement what the pod network needs between machines, in words */
-  constructor(peer: () => Peer | undefined, requirement: string) {
+  /**
+   * @param requirement what the pod network needs between machines, in words
+   * @param isUp whether the peer responds outside the pod network, which is not at fault otherwise
+   */
+  constructor(peer: () => Peer | undefined, requirement: string, isUp: (peer: Peer) => Promise<boolean>) {
+    this.#isUp = isUp;
     this.#peer = peer;
     this.#requirement = requirement;
   }
@@ -49,7 +54,7 @@ export class NetworkProbe {
     let failingSince: number | undefined;
     while (!signal.aborted) {
       const [peer, started] = [this.#peer(), realClock.elapsed()];
-      const works = !peer?.probe || (await canConnect(peer.probe));
+      const works = !peer?.probe || (await canConnect(peer.probe)) || !(await this.#isUp(peer));
       failingSince = works ? undefined : (failingSince ?? started);
       const isBroken = realClock.elapsed() - (failingSince ?? Number.POSITIVE_INFINITY) >= GRACE;
       this.#problem = isBroken ? `pods here cannot reach node ${peer!.name} at ${peer!.address}: ${this.#requirement}` : undefined;

@@ -177,6 +177,7 @@ describe.each(groups.map((keys) => [keys.slice(0, 3).join(), keys] as const))("t
     const state = (async function* () {
       yield* [headerOf(cluster, false), ...parts];
     })();
+    await dir.purge();
     const restored = newDir();
     await writeState(decodeArchive(encodeArchive(state), "backup"), restored, { note });
     expect(lostIn(resolveOnMachine(restored, restored.read(), {}))).toEqual(among(notRestored));

@@ -1,10 +1,11 @@
 // `kubun machines recover`
 
-import { hasQuorum } from "../../cluster/control-plane/machines/admin.ts";
+import { hasQuorum, storedPeers } from "../../cluster/control-plane/machines/admin.ts";
 import { readMembership } from "../../cluster/control-plane/machines/membership.ts";
 import { BEFORE_RECOVERY, recoverStore } from "../../cluster/control-plane/machines/recover.ts";
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
+import { endGroup } from "../../cluster/processes/process-group.ts";
 import { endMainProcess } from "../../cluster/processes/supervisor.ts";
 import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { bool, command, UsageError } from "../model/flags.ts";
@@ -32,13 +33,16 @@ export default command({
         "this drops all other control plane machines from the cluster, and loses the writes that this machine did not receive; if they are lost for good, run it again with --force",
       );
     }
+    const lost = Object.keys(storedPeers(dir));
     await endMainProcess(dir, cluster);
+    // A node process keeps to the generation in which it started.
+    await endGroup(dir, "node");
     await recoverStore(dir);
     process.stdout.write(`This machine is now the only etcd member; its former data is in ${dir.file(BEFORE_RECOVERY)}.
 
 1. Start it with ${startRemedy()}, or start its service.
-2. Remove each lost machine with ${remedy("machines remove MACHINE")}.
-3. Join new ones with ${remedy("token create --control-plane")}.
+2. Keep the other control plane machines${lost.length > 0 ? ` (${lost.join(", ")})` : ""} off, and remove each with ${remedy("machines remove MACHINE")}.
+3. Join new ones, or move those that are left here, with ${remedy("token create --control-plane")}.
 `);
   },
 });

@@ -1,14 +1,32 @@
 // `kubun machines remove`
-import { adminApi, etcdMembersOf } from "../../cluster/control-plane/machines/admin.ts";
+
+import type * as core from "../../api/gen/core/v1.ts";
+import { nodes, persistentVolumes, resource } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { adminApi, etcdMembersOf, PROBE_TIMEOUT } from "../../cluster/control-plane/machines/admin.ts";
 import { deleteRecord, readRecords } from "../../cluster/control-plane/machines/records.ts";
 import { removeMember, untilEndpointGone } from "../../cluster/control-plane/machines/removal.ts";
+import { checkDeletion, describe } from "../../cluster/deletion.ts";
 import { nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
-import { removeNode } from "../../controllers/nodejoin/removal.ts";
+import { ignoreMissing, removeNode } from "../../controllers/nodejoin/removal.ts";
+import { waitAtMost } from "../../platform/wait.ts";
+import { isOnNode } from "../../provisioner/core.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
 import { runningControlPlane } from "./common.ts";
+
+async function volumesOn(api: ApiTransport, node: core.Node): Promise<string[]> {
+  const { items } = await resource(api, persistentVolumes).list();
+  return items.filter((volume) => volume.spec.local && isOnNode(volume, node)).map(({ metadata }) => metadata.name!);
+}
+
+/** Asks the kubelet, as a Node stays Ready for almost a minute after its machine has failed. */
+async function responds(api: ApiTransport, name: string): Promise<boolean> {
+  const health = api.raw(`/api/v1/nodes/${name}/proxy/healthz`).catch(() => undefined);
+  return (await waitAtMost(health, PROBE_TIMEOUT)) !== undefined;
+}
 
 export default command({
   name: "machines remove",
@@ -30,9 +48,15 @@ export default command({
     const member = status.members?.find((m) => m.name === name);
     if (!member && !status.nodes.some((node) => node.name === name))
       throw new UsageError(`the cluster has no machine named ${name}: see ${remedy("machines list")}`);
-    if (member?.healthy) throw new UsageError(`the control plane on ${name} is running: run 'kubun leave' there, or stop it first`);
     using api = adminApi(dir, cluster, [cluster.server]);
     const records = await readRecords(api);
+    const node = await resource(api, nodes).get(name).catch(ignoreMissing);
+    const volumes = node ? await volumesOn(api, node) : [];
+    if (member ? member.healthy : volumes.length > 0 && (await responds(api, name))) {
+      const peers = member ? [...records.keys()].filter((other) => other !== name) : [];
+      const advice = "it is running, so run 'kubun leave' there, or stop it first";
+      checkDeletion({ machine: name, peers, volumes }, { peers: advice, volumes: advice });
+    }
     if (member) {
       const etcd = etcdMembersOf(dir, records);
       if (etcd) await removeMember(etcd, name);
@@ -44,7 +68,11 @@ export default command({
       await untilEndpointGone(api, address).catch(() =>
         process.stderr.write(`warning: ${address} is still an endpoint of the kubernetes Service: make sure that ${name} is stopped\n`),
       );
-    process.stdout.write(`removed ${name}\n`);
+    process.stdout.write(`removed ${name} from ${describe(dir, cluster)}\n`);
+    if (volumes.length > 0)
+      process.stdout.write(
+        `The data of the PersistentVolumes ${volumes.join(", ")} stays on it, and their pods wait until it joins again.\n`,
+      );
     if (member)
       process.stdout.write("Its disk has the cluster's CA keys and Secrets: erase it, or run 'kubun leave' there if it comes back.\n");
   },

@@ -3,6 +3,7 @@
 import { ServerPool } from "../../../client/failover.ts";
 import { HttpTransport } from "../../../client/http.ts";
 import { adminAccess } from "../../kubeconfig/kubeconfig.ts";
+import { isOwnAddress } from "../../machine/address.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { EtcdMembers } from "./etcd-members.ts";
@@ -13,11 +14,11 @@ import { etcdClientTls } from "./store-member.ts";
 
 /** Milliseconds for a request, which includes a failover. */
 const TIMEOUT = 20_000;
-const PROBE_TIMEOUT = 5000;
+export const PROBE_TIMEOUT = 5000;
 
 /** Throws EACCES unless this user may read the cluster's keys. */
 export function adminApi(dir: DataDir, cluster: ClusterFile, servers: readonly string[], timeout = TIMEOUT): HttpTransport & Disposable {
-  const pool = new ServerPool({ servers });
+  const pool = new ServerPool({ servers, accepts: (generation) => generation === (cluster.generation ?? 0) });
   const { caPem: ca, certPem: cert, keyPem: key } = adminAccess(dir, { ...cluster, server: pool.current });
   const api = new HttpTransport(
     { server: pool.current, ca, cert, key, tlsServerName: "kubernetes.default.svc" },
@@ -34,11 +35,19 @@ export function etcdMembersOf(dir: DataDir, records: MachineRecords): EtcdMember
   return new EtcdMembers([httpsUrl("127.0.0.1", ports.client), ...new Set([...others, ...(joining?.endpoints ?? [])])], etcdClientTls(dir));
 }
 
-/** This machine's API server, and the others that its node has learned of. */
+/** The other control plane machines as last seen: the URLs of their API servers, by name. */
+export function storedPeers(dir: DataDir): Record<string, string> {
+  const { peers, joining } = readMembership(dir) ?? {};
+  if (peers) return peers;
+  // Earlier releases kept only the node's list, which has no names.
+  const servers = joining ? [joining.server] : storedServers(dir.file(SERVERS_FILE));
+  return Object.fromEntries(servers.map((server) => [new URL(server).hostname, server] as const).filter(([host]) => !isOwnAddress(host)));
+}
+
+/** This machine's API server first. */
 export const knownServers = (dir: DataDir, { port = 0 }: ClusterFile): string[] => [
   httpsUrl("127.0.0.1", port),
-  ...storedServers(dir.file(SERVERS_FILE)),
-  ...[readMembership(dir)?.joining?.server].filter((server) => server !== undefined),
+  ...Object.values(storedPeers(dir)),
 ];
 
 /** Whether any control plane machine that this one knows can serve a linearizable read. */

@@ -1,6 +1,8 @@
 // What makes the control plane of `up` one of several. It lies dormant until membership.json appears, which
 // `kubun token create --control-plane` writes, and then admits peers without a restart.
+
 import { setTimeout as delay } from "node:timers/promises";
+import { deepEqual } from "../../../api/equal.ts";
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import type { StoreClient } from "../../../client/etcd.ts";
 import { pingStore } from "../../../client/external-etcd.ts";
@@ -15,10 +17,11 @@ import { DNS, type DnsEndpoint } from "../../model/dns-slice.ts";
 import type { Problem } from "../../model/problems.ts";
 import type { MemberStatus } from "../../processes/status-socket.ts";
 import { SLICE_SELECTOR } from "./dns-slices.ts";
-import { memberProblems } from "./member-status.ts";
+import type { Fence } from "./fence.ts";
+import { memberProblems, versionProblems } from "./member-status.ts";
 import { electionIdentity, type Membership, readMembership, writeMembership } from "./membership.ts";
 import { RecordKeeper, syncDnsSlices } from "./record-keeper.ts";
-import { deleteRecord, httpsUrl, type MachineRecord, readRecords } from "./records.ts";
+import { deleteRecord, httpsUrl, type MachineRecord, type MachineRecords, readRecords } from "./records.ts";
 import type { MemberPlace, StoreMember } from "./store-member.ts";
 
 const log = logger("kubun");
@@ -44,6 +47,9 @@ export interface MachineOptions extends MemberPlace {
   client: StoreClient;
   /** A built-in etcd that started alone, or one that started as a member. Neither with an external etcd. */
   store: { alone?: Store; member?: StoreMember };
+  fence: Fence;
+  /** Of Kubernetes. */
+  version: string;
   /** Makes the controllers and the scheduler depend on leader election. Idempotent. */
   standForElection(identity: string): Promise<void>;
 }
@@ -105,7 +111,7 @@ export class ControlPlaneMachine implements Component {
     ]);
     const members = await (this.#member ? this.#etcdMembers(this.#member) : this.#apiServers(this.#keeper));
     members.sort((a, b) => a.name.localeCompare(b.name));
-    return { members, problems: memberProblems(members, await hasQuorum) };
+    return { members, problems: [...memberProblems(members, await hasQuorum), ...versionProblems(this.#keeper.records)] };
   }
 
   async #etcdMembers({ store }: StoreMember): Promise<MemberStatus[]> {
@@ -151,7 +157,8 @@ export class ControlPlaneMachine implements Component {
   /** The record comes last, and no machine can join before it is there: two controller managers are never active at once. */
   async #admitPeers(membership: Membership): Promise<void> {
     if (this.#keeper) return;
-    const { name, api, store, standForElection } = this.#options;
+    const { name, api, store, fence, standForElection } = this.#options;
+    await fence.start();
     await standForElection(electionIdentity(name, membership));
     if (store.alone) {
       const { StoreMember } = await import("./store-member.ts");
@@ -160,14 +167,22 @@ export class ControlPlaneMachine implements Component {
     }
     if (this.#stopping) return;
     const isMember = (machine: string) => this.#member?.store.member.state.membership.members.some((m) => m.name === machine) ?? true;
-    this.#keeper = new RecordKeeper({ api, name, record: this.#record(), isMember });
+    this.#keeper = new RecordKeeper({ api, name, record: this.#record(), isMember, onListed: (records) => this.#savePeers(records) });
     await this.#keeper.start();
   }
 
+  /** For the times without a quorum, and for commands while this machine is stopped. */
+  #savePeers(records: MachineRecords): void {
+    const { dir, name } = this.#options;
+    const { [name]: _, ...peers } = Object.fromEntries(Array.from(records, ([machine, { server }]) => [machine, server]));
+    const membership = readMembership(dir);
+    if (membership && !deepEqual(membership.peers, peers)) writeMembership(dir, { ...membership, peers });
+  }
+
   #record(): MachineRecord {
-    const { name, hasJoined, address, port, endpoint } = this.#options;
+    const { name, hasJoined, address, port, endpoint, version } = this.#options;
     const dns = this.#dns && { slice: hasJoined ? `${DNS}-${name}` : DNS, ...this.#dns };
-    return { server: httpsUrl(address, port), endpoint, etcd: this.#member?.address, dns };
+    return { server: httpsUrl(address, port), endpoint, etcd: this.#member?.address, version, dns };
   }
 
   async #stop(): Promise<void> {

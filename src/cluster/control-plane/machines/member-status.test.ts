@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { MemberStatus } from "../../processes/status-socket.ts";
-import { memberProblems } from "./member-status.ts";
+import { memberProblems, versionProblems } from "./member-status.ts";
 
 /** "a b! c?": b is down, and c is a learner. */
 const membersOf = (text: string, etcd: MemberStatus["etcd"] = "follower"): MemberStatus[] =>
@@ -35,4 +35,13 @@ test("messages say how far the quorum is", () => {
 test("two machines on an external etcd are no problem", () => {
   expect(memberProblems(membersOf("a b", "external"), true)).toEqual([]);
   expect(memberProblems(membersOf("a b!", "external"), true).map(({ code }) => code)).toEqual(["ControlPlaneDown"]);
+});
+
+test("an unfinished upgrade names the machines that are behind", () => {
+  const messagesOf = (versions: Record<string, string | undefined>) =>
+    versionProblems(new Map(Object.entries(versions).map(([name, version]) => [name, { server: "", endpoint: "", version }]))).map(
+      ({ message }) => message,
+    );
+  expect(messagesOf({ a: "1.35", b: "1.36", c: "1.35" })).toEqual(["the API server on a, c is not yet upgraded to Kubernetes 1.36"]);
+  expect(messagesOf({ a: "1.36", b: "1.36", c: undefined })).toEqual([]);
 });

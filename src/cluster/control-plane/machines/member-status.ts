@@ -1,8 +1,11 @@
 // What `status` reports about the control plane machines and their quorum.
+
+import { minorOf } from "../../../api/version.ts";
 import { type Problem, problem } from "../../model/problems.ts";
 import type { MemberStatus } from "../../processes/status-socket.ts";
+import type { MachineRecords } from "./records.ts";
 
-const names = (members: readonly MemberStatus[]): string => members.map(({ name }) => name).join(", ");
+const names = (members: readonly { name: string }[]): string => members.map(({ name }) => name).join(", ");
 
 /** @param hasQuorum whether a linearizable read has just succeeded on this machine */
 export function memberProblems(members: readonly MemberStatus[], hasQuorum: boolean): Problem[] {
@@ -23,4 +26,11 @@ export function memberProblems(members: readonly MemberStatus[], hasQuorum: bool
   problems.push(...down.map(({ name, message }) => problem("ControlPlaneDown", name, message + margin)));
   if (full.length === 2) problems.push(problem("TwoEtcdMembers", names(full)));
   return problems;
+}
+
+export function versionProblems(records: MachineRecords): Problem[] {
+  const minors = [...records].flatMap(([name, { version }]) => (version ? [{ name, minor: minorOf(version) }] : []));
+  const newest = Math.max(...minors.map(({ minor }) => minor));
+  const behind = minors.filter(({ minor }) => minor < newest);
+  return behind.length > 0 ? [problem("UpgradeIncomplete", names(behind), `1.${newest}`)] : [];
 }

@@ -24,6 +24,12 @@ export interface Membership {
   id: string;
   /** Of its etcd member. Absent until they are chosen, and with an external etcd. */
   ports?: { client: number; peer: number };
+  /** The other control plane machines as last seen: the URLs of their API servers, by name. Absent until this one is listed with them. */
+  peers?: Record<string, string>;
+  /** The URL that it joined by. */
+  joinedBy?: string;
+  /** Set once it has learned of a newer generation of its cluster, and no longer serves: the URL of an API server of that. */
+  supersededBy?: string;
   /** Set until the join is complete, and the etcd member votes. */
   joining?: {
     /** The URL of the API server that it joins through. */

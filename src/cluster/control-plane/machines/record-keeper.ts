@@ -20,6 +20,8 @@ export interface RecordKeeperOptions {
   record: MachineRecord;
   /** Whether the machine of a record still belongs to the control plane. */
   isMember(name: string): boolean;
+  /** Gets all records, after each pass in which this machine's is among them. */
+  onListed(records: MachineRecords): void;
 }
 
 export class RecordKeeper {
@@ -94,6 +96,7 @@ export class RecordKeeper {
       await deleteRecord(api, former);
       records.delete(former);
     }
+    this.#options.onListed(records);
     await syncDnsSlices(api, records, this.#slices.lister.list());
   }
 }

@@ -1,9 +1,11 @@
 // The ConfigMap in which control plane machines list themselves, by node name. Nodes learn their API servers from it.
+
 import type * as core from "../../../api/gen/core/v1.ts";
 import { isNotFound } from "../../../api/status.ts";
 import { Informer, type InformerOptions } from "../../../client/informer.ts";
 import { configMaps } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
+import { canConnect } from "../../../platform/runtime/can-connect.ts";
 
 export const RECORDS_NAME = "kubun-control-planes";
 const NAMESPACE = "kube-system";
@@ -16,6 +18,8 @@ export interface MachineRecord {
   endpoint: string;
   /** The client URL of its etcd member. Absent with an external etcd. */
   etcd?: string;
+  /** Of Kubernetes, such as "1.36". Earlier releases publish none. */
+  version?: string;
   /** Its DNS server, and the name of the EndpointSlice for it. */
   dns?: { slice: string; host: string; port: number };
 }
@@ -50,6 +54,13 @@ const ignoreNotFound = (error: unknown): undefined => {
 /** Empty in a cluster that has only ever had one control plane machine. */
 export const readRecords = async (api: ApiTransport): Promise<MachineRecords> =>
   recordsIn(await api.get<core.ConfigMap>(target).catch(ignoreNotFound));
+
+/** Whether a control plane machine's API server accepts connections. One without a record is the only one, and has just answered. */
+export async function isControlPlaneUp(api: ApiTransport, name: string): Promise<boolean> {
+  const records = await readRecords(api).catch(() => undefined);
+  const url = URL.parse(records?.get(name)?.server ?? "");
+  return url ? canConnect({ host: url.hostname, port: Number(url.port || 443) }) : records?.size === 0;
+}
 
 export const recordsInformer = (api: ApiTransport, options: InformerOptions = {}): Informer<core.ConfigMap> =>
   new Informer(api, configMaps, { ...options, namespace: NAMESPACE, fieldSelector: `metadata.name=${RECORDS_NAME}` });

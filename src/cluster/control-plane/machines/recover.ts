@@ -1,8 +1,10 @@
 // The way back from a lost quorum: one member's data becomes a new etcd cluster of one.
+
 import { randomUUID } from "node:crypto";
 import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { nextGeneration } from "../../../api/rules/generation.ts";
 import { syncDirectory } from "../../../platform/files.ts";
 import { offlineSnapshot } from "../../../store/backup/offline.ts";
 import { restoreSnapshot } from "../../../store/backup/restore.ts";
@@ -11,6 +13,7 @@ import { Member } from "../../../store/member/member.ts";
 import { lockDirectory } from "../../../store/wal/lock.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { readMembership, writeMembership } from "./membership.ts";
+import { SERVERS_FILE } from "./server-list.ts";
 
 /** Nodes may have seen revisions that this member never got. Above all of them, every watch starts over with a list. */
 const REVISION_BUMP = 1_000_000_000;
@@ -37,6 +40,14 @@ async function buildStore(from: string, work: string, to: string): Promise<void>
   });
 }
 
+function startGeneration(dir: DataDir): void {
+  const cluster = dir.read()!;
+  const { joining, supersededBy, ...membership } = readMembership(dir)!;
+  dir.write({ ...cluster, generation: nextGeneration(cluster.generation ?? 0, Date.now()) });
+  writeMembership(dir, { ...membership, peers: {} });
+  rmSync(dir.file(SERVERS_FILE), { force: true });
+}
+
 /**
  * Keeps the member's former data in {@link BEFORE_RECOVERY}. If it is interrupted, it can be run again.
  * @throws DirectoryLocked while the member runs
@@ -44,19 +55,19 @@ async function buildStore(from: string, work: string, to: string): Promise<void>
 export async function recoverStore(dir: DataDir): Promise<void> {
   const [store, work, before] = [dir.file("etcd"), dir.file("etcd.recovering"), dir.file(BEFORE_RECOVERY)];
   const rebuilt = join(work, "etcd");
-  const { joining: _, ...membership } = readMembership(dir)!;
   if (existsSync(store) || !existsSync(rebuilt)) {
     if (!existsSync(join(store, "wal"))) throw new Error(`${store} has no data to recover from; use another machine, or 'kubun restore'`);
     const lock = lockDirectory(store);
     try {
       await buildStore(store, work, rebuilt);
-      writeMembership(dir, membership);
       rmSync(before, { recursive: true, force: true });
       renameSync(store, before);
     } finally {
       lock.release();
     }
   }
+  // While there is no store, so that the machine never serves one generation's data as that of another.
+  startGeneration(dir);
   renameSync(rebuilt, store);
   syncDirectory(dir.path);
   rmSync(work, { recursive: true, force: true });

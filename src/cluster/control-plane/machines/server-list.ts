@@ -16,12 +16,24 @@ interface Stored {
   members: string[];
   /** The URL that the machine joined by, such as a DNS name. Dropped once it turns out to be that of a member, which may leave. */
   seed?: string | undefined;
+  /** On a worker: the newest generation of the cluster that it has seen. 0 where absent. */
+  generation?: number | undefined;
 }
+
+/** A worker has the URL that it joined by. A control plane machine has its own API server, and stays in the generation of that. */
+type Origin = { seed: string; local?: undefined } | { seed?: undefined; local: string; generation: number };
 
 const serversOf = ({ seed, members }: Stored): string[] => (seed === undefined ? members : [seed, ...members]);
 
 /** The API servers of the control plane machines, as last seen. */
 export const storedServers = (file: string): string[] => readJson<Stored>(file)?.members ?? [];
+
+export const storedGeneration = (file: string): number => readJson<Stored>(file)?.generation ?? 0;
+
+const store = (file: string, stored: Stored): void => writeDurable(file, `${JSON.stringify(stored)}\n`);
+
+/** Gives a stopped worker one server in place of all that it knew. */
+export const resetServers = (file: string, seed: string, generation: number): void => store(file, { members: [], seed, generation });
 
 export class ServerList {
   readonly name = "API server list";
@@ -31,15 +43,16 @@ export class ServerList {
   #stored: Stored;
   #informer: Informer<core.ConfigMap> | undefined;
 
-  /**
-   * @param seed is used until the cluster's own list is known
-   * @param local the API server of this machine, which is tried first
-   */
-  constructor(file: string, { seed, local }: { seed?: string; local?: string }) {
+  constructor(file: string, origin: Origin) {
+    const { seed, local } = origin;
     this.#file = file;
     this.#local = local === undefined ? [] : [local];
     this.#stored = readJson<Stored>(file) ?? { members: [], seed };
-    this.pool = new ServerPool({ servers: [...this.#local, ...serversOf(this.#stored)] });
+    this.pool = new ServerPool({
+      servers: [...this.#local, ...serversOf(this.#stored)],
+      accepts: (generation, server) =>
+        origin.local === undefined ? this.#advanceTo(generation, server) : generation === origin.generation,
+    });
   }
 
   /** Follows the cluster's list from now on. */
@@ -55,13 +68,27 @@ export class ServerList {
     this.pool[Symbol.dispose]();
   }
 
+  /** A worker follows its cluster into a newer generation, forgets the servers of the older one, and never goes back. */
+  #advanceTo(generation: number, server: string): boolean {
+    const known = this.#stored.generation ?? 0;
+    if (generation > known) {
+      log.info("Following the cluster into a newer generation", { server, generation });
+      this.#use({ members: [], seed: server, generation });
+    }
+    return generation >= known;
+  }
+
   #learn(members: string[]): void {
     const { seed, members: known } = this.#stored;
     if (members.length === 0 || members.join() === known.join()) return;
-    this.#stored = { members, seed: members.some((member) => member === seed) ? undefined : seed };
+    this.#use({ ...this.#stored, members, seed: members.some((member) => member === seed) ? undefined : seed });
+  }
+
+  #use(stored: Stored): void {
+    this.#stored = stored;
     this.pool.setServers([...this.#local, ...serversOf(this.#stored)]);
     try {
-      writeDurable(this.#file, `${JSON.stringify(this.#stored)}\n`);
+      store(this.#file, stored);
     } catch (error) {
       log.error("Failed to save the list of API servers", error, { file: this.#file });
     }

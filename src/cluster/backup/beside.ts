@@ -1,0 +1,37 @@
+// The settings of a copy on its original's machine, where the two must not share a port, a file or a runtime.
+import { basename, isAbsolute } from "node:path";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { pickSpec, withSpec } from "../model/spec-values.ts";
+
+/** An argument that gives a component a fixed port. */
+const FIXED_PORT = /^([a-z-]+-)?(port|bind-address)=/;
+
+/** Undefined is the default port, or else a free one. 0 is none. */
+const freePort = (port: number | undefined): 0 | undefined => (port === 0 ? 0 : undefined);
+
+function ownAuditLog(argument: string, note: (line: string) => void): string {
+  const [, path = ""] = /^audit-log-path=(.*)$/.exec(argument) ?? [];
+  if (!isAbsolute(path) && !path.startsWith("..")) return argument;
+  note(`The copy writes its audit log to log/${basename(path)} in its data directory.`);
+  return `audit-log-path=log/${basename(path)}`;
+}
+
+export function settingsBeside(source: ClusterFile, note: (line: string) => void): ClusterFile {
+  if (source.registry) note("The copy's registry has another port. Pods that name the source's port still pull from the source.");
+  if (source.runtime === "external") note(`The copy uses the embedded runtime instead of ${source.runtimeEndpoint}.`);
+  const withoutPorts = (args: readonly string[] | undefined) => args?.filter((argument) => !FIXED_PORT.test(argument));
+  return {
+    ...withSpec(
+      source,
+      pickSpec(source, ({ isExclusive }) => !isExclusive),
+    ),
+    port: 0,
+    ingressHttpPort: freePort(source.ingressHttpPort),
+    ingressHttpsPort: freePort(source.ingressHttpsPort),
+    apiServerArgs: source.apiServerArgs?.map((argument) => ownAuditLog(argument, note)),
+    controllerManagerArgs: withoutPorts(source.controllerManagerArgs),
+    schedulerArgs: withoutPorts(source.schedulerArgs),
+    kubeletArgs: withoutPorts(source.kubeletArgs),
+    proxyArgs: withoutPorts(source.proxyArgs),
+  };
+}

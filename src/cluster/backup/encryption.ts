@@ -1,0 +1,40 @@
+// The encryption at rest of a cluster that is copied.
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { Encryption } from "../../apiserver/encryption/mod.ts";
+import { locatePath } from "../components/model/paths.ts";
+import { type ClusterSpec, ENCRYPTION_FILE, ownEncryptionConfig } from "../model/spec.ts";
+import { pathOf, prefixOf, type StoredObject } from "./state.ts";
+
+/** Undefined for a cluster that encrypts nothing. The caller closes it. */
+export async function encryptionOf(spec: ClusterSpec, dataDir: string): Promise<Encryption | undefined> {
+  const file = spec.encryptionKey ? ENCRYPTION_FILE : ownEncryptionConfig(spec);
+  if (!file) return undefined;
+  const path = locatePath(file, "input", dataDir);
+  const { Encryption } = await import("../../apiserver/encryption/mod.ts");
+  return Encryption.open({ path, reload: false }).catch((error: Error) => {
+    throw new UsageError(`the cluster's encryption configuration ${path} can't be used: ${error.message}`);
+  });
+}
+
+export const isEncrypted = ({ value }: StoredObject): boolean => Buffer.from(value.subarray(0, 8)).toString() === "k8s:enc:";
+
+/** Edits encrypted objects in plain text, and returns those that have changed by their earlier forms. */
+export async function editEncrypted(
+  objects: readonly StoredObject[],
+  spec: ClusterSpec,
+  dataDir: string,
+  edit: (object: StoredObject) => StoredObject,
+): Promise<Map<StoredObject, StoredObject>> {
+  const changes = new Map<StoredObject, StoredObject>();
+  const encryption = objects.length > 0 ? await encryptionOf(spec, dataDir) : undefined;
+  if (!encryption) return changes;
+  using _ = { [Symbol.dispose]: () => encryption.close() };
+  const prefix = prefixOf(spec);
+  for (const object of objects) {
+    const path = pathOf(object, prefix);
+    const plain = { ...object, value: await encryption.unseal(prefix, path, object.value) };
+    const changed = edit(plain);
+    if (changed !== plain) changes.set(object, { ...object, value: encryption.seal(prefix, path, changed.value) });
+  }
+  return changes;
+}

@@ -1,0 +1,89 @@
+// What a restore changes: the cluster becomes a new generation, and leaves its original alone.
+
+import { join } from "node:path";
+import { nextGeneration } from "../../api/rules/generation.ts";
+import { readText } from "../../platform/files.ts";
+import { REVISION_BUMP } from "../../store/backup/create.ts";
+import { knownClusters } from "../catalog/catalog.ts";
+import { RECORDS_NAME, recordsIn } from "../control-plane/machines/records.ts";
+import { isOwnAddress } from "../machine/address.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { nodeName } from "../model/node-layout.ts";
+import { isRoot } from "../model/user.ts";
+import { copyOf } from "./adapt.ts";
+import { settingsBeside } from "./beside.ts";
+import { editEncrypted, isEncrypted } from "./encryption.ts";
+import { jsonOf } from "./renumber.ts";
+import { disconnectMachines, refersToStorage, retainSharedData } from "./separate.ts";
+import { type Header, isOfControlPlanes, pathOf, prefixOf, type StoredObject } from "./state.ts";
+
+type Note = (line: string) => void;
+
+/** More than a cluster sustains. */
+const WRITES_PER_MILLISECOND = 10;
+
+/** Above all revisions that clients have seen, also those of an earlier restore of the same backup. */
+export const restoredRevision = (revision: number, { takenAt }: Header): number =>
+  revision + REVISION_BUMP + Math.max(0, Date.now() - Date.parse(takenAt) || 0) * WRITES_PER_MILLISECOND;
+
+/** The data directory of a control plane on this machine whose clients would accept the restored cluster as theirs. */
+function findOriginal(dir: DataDir, { id }: ClusterFile): string | undefined {
+  const caOf = (path: string): string | undefined => readText(join(path, "pki/ca.crt"));
+  const ca = caOf(dir.path);
+  const readable = knownClusters().filter(({ state, cluster }) => cluster && state !== "orphaned" && (isRoot() || !cluster.owner));
+  return readable.find((known) => known.id === id || (ca !== undefined && caOf(known.path) === ca))?.path;
+}
+
+/** @param dir has the backup's files */
+export function restoredCluster(original: ClusterFile, dir: DataDir, name: string | undefined, note: Note): ClusterFile {
+  const beside = findOriginal(dir, original);
+  if (beside)
+    note(`The cluster in ${beside} is still on this machine and keeps its ports, clients and machines; this copy gets free ports.`);
+  // Backups are named after each cluster's ID, and manifests are only read.
+  const { backupSchedule, manifests } = original;
+  const settings = beside ? { ...settingsBeside(original, note), backupSchedule, manifests } : original;
+  return { ...copyOf(settings, name, note), generation: nextGeneration(original.generation ?? 0, Date.now()) };
+}
+
+/** The original's control plane machines other than this one, each with its URL. */
+function otherControlPlanes(objects: readonly StoredObject[], prefix: string): string[] {
+  const list = objects.find((object) => pathOf(object, prefix) === `configmaps/kube-system/${RECORDS_NAME}` && !isEncrypted(object));
+  const records = [...recordsIn(list && JSON.parse(jsonOf(RECORDS_NAME, list.value)))];
+  return records.filter(([, { server }]) => !isOwnAddress(new URL(server).hostname)).map(([name, { server }]) => `${name} (${server})`);
+}
+
+function noteChanges(paths: readonly string[], planes: readonly string[], note: Note): void {
+  const { storage, nodes } = Object.groupBy(paths, (path) => (refersToStorage(path) ? "storage" : "nodes"));
+  const names = (some: readonly string[]): string => some.map((path) => path.split("/").at(-1)).join(", ");
+  if (storage)
+    note(`These volumes and snapshots now have the policy Retain, since the original may still use their data: ${names(storage)}.`);
+  if (planes.length > 0)
+    note(`If this cluster replaces the original, first stop the control plane machines ${planes.join(", ")}, and any that joined later.`);
+  if (nodes)
+    note(
+      `These nodes are on other machines: ${names(nodes)}. Workers reconnect if the cluster has its earlier address. To move any other here with its volumes, run a new 'kubun join' line on it.`,
+    );
+}
+
+export async function restoredObjects(
+  all: readonly StoredObject[],
+  cluster: ClusterFile,
+  dir: DataDir,
+  note: Note,
+): Promise<StoredObject[]> {
+  const prefix = prefixOf(cluster);
+  const separate = (objects: readonly StoredObject[]) =>
+    disconnectMachines(retainSharedData(objects, prefix), prefix, nodeName(cluster, 0));
+  const kept = all.filter((object) => !isOfControlPlanes(pathOf(object, prefix)));
+  const isAffected = (path: string): boolean => refersToStorage(path) || path.startsWith("minions/");
+  const encrypted = kept.filter((object) => isAffected(pathOf(object, prefix)) && isEncrypted(object));
+  // A KMS that is down must not prevent a restore.
+  const sealed = await editEncrypted(encrypted, cluster, dir.path, (object) => separate([object])[0]!).catch((error: Error) =>
+    note(`Encrypted PersistentVolumes keep their reclaim policy, so this cluster can delete the original's data: ${error.message}.`),
+  );
+  const objects = separate(kept).map((object) => sealed?.get(object) ?? object);
+  const changed = objects.filter((object, i) => object !== kept[i]).map((object) => pathOf(object, prefix));
+  noteChanges(changed, otherControlPlanes(all, prefix), note);
+  return objects;
+}

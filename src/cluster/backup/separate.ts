@@ -1,0 +1,67 @@
+// Edits the objects of a restored or cloned cluster so that it cannot harm its original, which may still run. A core.
+import type * as core from "../../api/gen/core/v1.ts";
+import { LOCAL_PROVISIONER } from "../../api/rules/local-volumes.ts";
+import { MACHINE_ADDRESS, MACHINE_LABEL } from "../../api/rules/node-join.ts";
+import { volumeAnnotations } from "../../api/rules/volumes.ts";
+import { jsonOf } from "./renumber.ts";
+import { pathOf, type StoredObject } from "./state.ts";
+
+const SNAPSHOT_CONTENT = /^(group)?snapshot\.storage\.k8s\.io\/volume(group)?snapshotcontents\//;
+
+interface SnapshotContent {
+  spec: { deletionPolicy: string };
+}
+
+/** @param change returns undefined to leave it as it is */
+export function edited<T>(object: StoredObject, change: (stored: T) => T | undefined): StoredObject {
+  try {
+    const changed = change(JSON.parse(jsonOf("", object.value)) as T);
+    return changed ? { ...object, value: Buffer.from(JSON.stringify(changed)) } : object;
+  } catch {
+    // The source can't read it either.
+    return object;
+  }
+}
+
+/** A node looks for a volume of the default StorageClass only in its own data directory. */
+function retainedVolume(volume: core.PersistentVolume): core.PersistentVolume | undefined {
+  const isOwn = volume.metadata.annotations?.[volumeAnnotations.provisionedBy] === LOCAL_PROVISIONER;
+  if (isOwn || volume.spec.persistentVolumeReclaimPolicy === "Retain") return undefined;
+  return { ...volume, spec: { ...volume.spec, persistentVolumeReclaimPolicy: "Retain" } };
+}
+
+const retainedSnapshot = (content: SnapshotContent): SnapshotContent | undefined =>
+  content.spec.deletionPolicy === "Retain" ? undefined : { ...content, spec: { ...content.spec, deletionPolicy: "Retain" } };
+
+export const refersToStorage = (path: string): boolean => path.startsWith("persistentvolumes/") || SNAPSHOT_CONTENT.test(path);
+
+/** Volumes and snapshots outside the data directory are the original's too, and must outlive the copy's claims. */
+export function retainSharedData(objects: readonly StoredObject[], prefix: string): StoredObject[] {
+  return objects.map((object) => {
+    const path = pathOf(object, prefix);
+    if (!refersToStorage(path)) return object;
+    return SNAPSHOT_CONTENT.test(path) ? edited(object, retainedSnapshot) : edited(object, retainedVolume);
+  });
+}
+
+function disconnected(node: core.Node): core.Node | undefined {
+  const { [MACHINE_ADDRESS]: address, ...annotations } = node.metadata.annotations ?? {};
+  if (address === undefined) return undefined;
+  const { [MACHINE_LABEL]: _, ...labels } = node.metadata.labels ?? {};
+  const unknown = {
+    status: "Unknown",
+    reason: "NodeStatusUnknown",
+    message: "Its machine has not connected to this copy of the cluster.",
+  } as const;
+  const conditions = node.status?.conditions?.map((condition) => (condition.type === "Ready" ? { ...condition, ...unknown } : condition));
+  return { ...node, metadata: { ...node.metadata, labels, annotations }, status: { ...node.status, conditions, addresses: undefined } };
+}
+
+/**
+ * Takes the addresses from the Nodes of other machines. They would lead `kubectl exec` and pod traffic of the copy
+ * into the original's containers. A node that moves to the copy reports them again.
+ */
+export function disconnectMachines(objects: readonly StoredObject[], prefix: string, ownNode: string): StoredObject[] {
+  const isOtherNode = (path: string): boolean => path.startsWith("minions/") && path !== `minions/${ownNode}`;
+  return objects.map((object) => (isOtherNode(pathOf(object, prefix)) ? edited(object, disconnected) : object));
+}

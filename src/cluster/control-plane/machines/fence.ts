@@ -1,0 +1,102 @@
+// Stops a control plane machine once a newer generation of its cluster has taken the place of one of its peers.
+// Otherwise the survivors of a restore or a recovery would go on as a second cluster, with the same CA and nodes.
+
+import { UsageError } from "../../../api/options/usage-error.ts";
+import { generationOf } from "../../../api/rules/generation.ts";
+import type { Component, ComponentStatus } from "../../../platform/component.ts";
+import { trusting } from "../../../platform/crypto/trust.ts";
+import { readText } from "../../../platform/files.ts";
+import { logger } from "../../../platform/log.ts";
+import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
+import { pollUntil } from "../../../platform/wait.ts";
+import type { ClusterFile } from "../../model/cluster-file.ts";
+import type { DataDir } from "../../model/data-dir.ts";
+import { problem } from "../../model/problems.ts";
+import { adminApi, knownServers, PROBE_TIMEOUT, storedPeers } from "./admin.ts";
+import { readMembership, writeMembership } from "./membership.ts";
+import { readRecords } from "./records.ts";
+
+const log = logger("kubun");
+
+/** Milliseconds between two checks, and for a peer's response. A peer that is off delays a start by this much. */
+const INTERVAL = 2000;
+
+/** Rejects unless the server has a certificate of this CA. It needs neither credentials nor a quorum. */
+export async function fetchGeneration(server: string, ca: string, timeout = PROBE_TIMEOUT): Promise<number> {
+  const tls = { ...trusting(ca), serverName: "kubernetes.default.svc" };
+  const response = await directFetch(`${server}/version`, { tls, signal: AbortSignal.timeout(timeout) });
+  await response.arrayBuffer();
+  return generationOf(response);
+}
+
+/**
+ * The URL of an API server whose generation has replaced this machine's. Only the peers' addresses count: a restored
+ * copy that runs anywhere else leaves its original alone.
+ */
+export async function findSuccessor(dir: DataDir, cluster: ClusterFile): Promise<string | undefined> {
+  const { supersededBy } = readMembership(dir) ?? {};
+  const peers = Object.values(storedPeers(dir));
+  if (supersededBy || peers.length === 0) return supersededBy;
+  const ca = readText(dir.file("pki/ca.crt"));
+  if (!ca) return undefined;
+  const generations = await Promise.all(peers.map((server) => fetchGeneration(server, ca, INTERVAL).catch(() => 0)));
+  const newer = peers.filter((_, i) => generations[i]! > (cluster.generation ?? 0));
+  if (newer.length === 0) return undefined;
+  // That peer may have left while this machine was off.
+  using api = adminApi(dir, cluster, knownServers(dir, cluster), PROBE_TIMEOUT);
+  const records = await readRecords(api).catch(() => undefined);
+  return newer.find((server) => records?.values().some((record) => record.server === server) ?? true);
+}
+
+export class Fence implements Component {
+  readonly name = "fence";
+  readonly #dir: DataDir;
+  readonly #cluster: ClusterFile;
+  readonly #end = new AbortController();
+  #watching: Promise<void> | undefined;
+
+  constructor(dir: DataDir, cluster: ClusterFile) {
+    this.#dir = dir;
+    this.#cluster = cluster;
+  }
+
+  /** Throws UsageError if this machine is superseded, and ends its process if that happens later. Idempotent. */
+  async start(): Promise<void> {
+    if (this.#watching) return;
+    const successor = await this.#check();
+    if (successor) {
+      const { message, remedy } = problem("Superseded", successor);
+      throw new UsageError(`${message}: ${remedy}`);
+    }
+    this.#watching = this.#watch();
+  }
+
+  notReady(): undefined {}
+
+  async rows(): Promise<ComponentStatus[]> {
+    return [];
+  }
+
+  async stop(): Promise<void> {
+    this.#end.abort();
+  }
+
+  async #watch(): Promise<void> {
+    const successor = await pollUntil(() => this.#check(), { interval: INTERVAL, signal: this.#end.signal });
+    if (!successor) return;
+    log.warn("A newer generation of the cluster has replaced this one; stopping", { server: successor });
+    // As for an upgrade: nothing restarts the process, and containers keep running.
+    process.kill(process.pid, "SIGTERM");
+  }
+
+  async #check(): Promise<string | undefined> {
+    let supersededBy: string | undefined;
+    try {
+      supersededBy = await findSuccessor(this.#dir, this.#cluster);
+      if (supersededBy) writeMembership(this.#dir, { ...readMembership(this.#dir)!, supersededBy });
+    } catch (error) {
+      log.warn("Failed to check or record the cluster's generation", { err: error });
+    }
+    return supersededBy;
+  }
+}

@@ -1,0 +1,65 @@
+import { afterAll, expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { type Membership, writeMembership } from "./control-plane/machines/membership.ts";
+import { checkDeletion, lossOf } from "./deletion.ts";
+import type { ClusterFile, Worker } from "./model/cluster-file.ts";
+import { DataDir } from "./model/data-dir.ts";
+
+const root = mkdtempSync(join(tmpdir(), "kubun-deletion-"));
+process.env.KUBUN_HOME ??= join(root, "home");
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+const spec = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local", nodeName: "one" };
+const worker = { worker: {} as Worker };
+const peers = { two: "https://203.0.113.77:6443" };
+
+/** It has no keys, so it sends no request. */
+function stoppedMachine(role: Partial<ClusterFile>, membership?: Partial<Membership>): DataDir {
+  const dir = new DataDir(mkdtempSync(join(root, "machine-")));
+  dir.create({ ...spec, ...role });
+  if (membership) writeMembership(dir, { id: "id", ...membership });
+  for (const path of ["node/volumes/pvc-1/data", "node/kubelet/state", "node2/kubelet/state"]) {
+    mkdirSync(dirname(dir.file(path)), { recursive: true });
+    writeFileSync(dir.file(path), "");
+  }
+  return dir;
+}
+
+test.each<[string, Partial<ClusterFile>, Partial<Membership> | undefined, string[], string[]]>([
+  ["the only machine", {}, undefined, [], []],
+  ["the last control plane machine", {}, { peers: {} }, [], []],
+  ["a worker", worker, undefined, [], ["pvc-1"]],
+  ["one of two control plane machines", {}, { peers }, ["two"], ["pvc-1"]],
+  ["a superseded machine", {}, { peers, supersededBy: peers.two }, [], ["pvc-1"]],
+])("the loss of %s is known while it is stopped", async (_, role, membership, peers, volumes) => {
+  const dir = stoppedMachine(role, membership);
+  expect(await lossOf(dir, dir.read()!)).toEqual({ machine: "one", peers, volumes });
+});
+
+test("the peers of an earlier release's machine come from its node's list of servers", async () => {
+  const dir = stoppedMachine({}, {});
+  writeFileSync(dir.file("servers.json"), JSON.stringify({ members: ["https://127.0.0.1:6443", peers.two] }));
+  expect((await lossOf(dir, dir.read()!)).peers).toEqual(["203.0.113.77"]);
+});
+
+test("a loss is refused with the command's advice, unless the command accepts it", () => {
+  const loss = { machine: "one", peers: ["two"], volumes: ["pvc-1"] };
+  expect(() => checkDeletion(loss, { peers: "leave", volumes: "keep" })).toThrow(/with two, .*: leave$/);
+  expect(() => checkDeletion(loss, { volumes: "keep" })).toThrow("pvc-1: keep");
+  expect(() => checkDeletion({ ...loss, peers: [] }, { peers: "leave" })).not.toThrow();
+});
+
+test("kept volumes are all that a purge leaves, and only a join takes them over", async () => {
+  const dir = stoppedMachine(worker);
+  await dir.purge({ keepsVolumes: true });
+  expect(readdirSync(dir.path, { recursive: true }).sort()).toEqual([
+    "node",
+    "node/volumes",
+    "node/volumes/pvc-1",
+    "node/volumes/pvc-1/data",
+  ]);
+  expect(() => dir.create(spec)).toThrow("is not empty");
+  expect((await lossOf(dir, dir.create({ ...spec, ...worker }))).volumes).toEqual(["pvc-1"]);
+});

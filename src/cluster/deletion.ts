@@ -1,0 +1,53 @@
+// What every command checks before it deletes a machine's part of a cluster: the others' quorum, and volume data.
+import { join } from "node:path";
+import { UsageError } from "../api/options/usage-error.ts";
+import { readMembership } from "./control-plane/machines/membership.ts";
+import type { ClusterFile } from "./model/cluster-file.ts";
+import type { DataDir } from "./model/data-dir.ts";
+import { nodeHomes, nodeName } from "./model/node-layout.ts";
+import { remedy } from "./model/remedy.ts";
+import { readableNames } from "./model/state-dir.ts";
+
+/** What the rest of a cluster would lose with one machine. */
+export interface Loss {
+  machine: string;
+  /** The control plane machines that would go on counting it as a member. */
+  peers: readonly string[];
+  /** The PersistentVolumes whose only data it has. */
+  volumes: readonly string[];
+}
+
+/**
+ * Throws UsageError for a loss that the user has not asked for.
+ *
+ * @param advice what to do instead. A command gives none for a loss that it prevents itself, or was told to accept
+ */
+export function checkDeletion({ machine, peers, volumes }: Loss, advice: Partial<Record<"peers" | "volumes", string>>): void {
+  if (advice.peers && peers.length > 0)
+    throw new UsageError(`${machine} shares a control plane with ${peers.join(", ")}, and counts toward the quorum: ${advice.peers}`);
+  if (advice.volumes && volumes.length > 0)
+    throw new UsageError(`${machine} holds the data of the PersistentVolumes ${volumes.join(", ")}: ${advice.volumes}`);
+}
+
+export const leaveFirst = (dir: DataDir): string => `run ${remedy("leave", dir)} first`;
+
+/** The names of the PersistentVolumes in a data directory. */
+export const localVolumes = (dir: DataDir, cluster: ClusterFile): string[] =>
+  nodeHomes(dir, cluster).flatMap((home) => readableNames(join(home.dir, "volumes")));
+
+/** What goes with a data directory. Deleting that of the only control plane deletes the cluster, and leaves nobody to miss its volumes. */
+export async function lossOf(dir: DataDir, cluster: ClusterFile): Promise<Loss> {
+  const { peers, isLast } = readMembership(dir)
+    ? await (await import("./join/control-plane-leave.ts")).standingOf(dir, cluster)
+    : { peers: [], isLast: !cluster.worker && !cluster.joinedControlPlane };
+  return { machine: nodeName(cluster, 0), peers, volumes: isLast ? [] : localVolumes(dir, cluster) };
+}
+
+export const removeThere = (cluster: ClusterFile): string =>
+  `run 'kubun machines remove ${nodeName(cluster, 0)}' on a control plane machine`;
+
+/** How a command names what it stops or deletes. */
+export function describe({ path }: DataDir, cluster: ClusterFile): string {
+  if (cluster.worker) return `the node ${cluster.nodeName} of the cluster at ${cluster.server}, in ${path}`;
+  return `the cluster ${cluster.name ?? `in ${path}`}`;
+}
