@@ -54,6 +54,7 @@ const runtimeIndependent: readonly string[] = [
   "join-problems",
   "bad-input",
   "certificates",
+  "commands",
   "components",
   "console",
   "control-planes",
@@ -63,6 +64,7 @@ const runtimeIndependent: readonly string[] = [
   "example-suites",
   "first-run",
   "flannel",
+  "generations",
   "go-clients",
   "grpc-clients",
   "health",
@@ -88,7 +90,7 @@ const onOtherStores: readonly string[] = ["hello"];
 const onOtherStoresInAll: readonly string[] = ["hello", "kubectl", "helm", "clients", "resilience"];
 
 /** These run several control planes, whose elections and health checks time out after a second. */
-const highlyAvailable: readonly string[] = ["certificates", "console", "control-planes", "control-plane-machines"];
+const highlyAvailable: readonly string[] = ["certificates", "console", "control-planes", "control-plane-machines", "generations"];
 
 /** Started first, so that no long job is left to run alone at the end. */
 const longestFirst: readonly string[] = [
