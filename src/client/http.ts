@@ -9,8 +9,10 @@ import { userAgentOf } from "../api/version.ts";
 import { realClock, wait } from "../platform/clock.ts";
 import { trusting } from "../platform/crypto/trust.ts";
 import { fetchWith } from "../platform/runtime/direct-fetch.ts";
+import { FETCH_BUDGET } from "../platform/runtime/fetch-budget.ts";
 import { isBun } from "../platform/runtime/runtime.ts";
 import { pathOf, queryOf } from "./path.ts";
+import { RequestWindow } from "./request-window.ts";
 import type { ApiTransport, DeleteOptions, ListOptions, PatchType, Target, WatchEvent, WatchOptions, WriteOptions } from "./transport.ts";
 import { JsonLines } from "./watch-lines.ts";
 
@@ -82,6 +84,7 @@ export class HttpTransport implements ApiTransport {
   readonly #timeout: number;
   readonly #omitsManagers: boolean;
   readonly #fetch: NonNullable<HttpTransportOptions["fetch"]>;
+  readonly #window = new RequestWindow(FETCH_BUDGET);
   #protocol: "http2" | undefined;
   #token: { value: string; until: number } | undefined;
   #tokenRequest: Promise<{ value: string; until: number }> | undefined;
@@ -246,7 +249,8 @@ export class HttpTransport implements ApiTransport {
       if (this.#protocol) options.protocol = this.#protocol;
       let response: Response;
       try {
-        response = await this.#fetch(this.#base + path, options as RequestInit);
+        const send = (): Promise<Response> => this.#fetch(this.#base + path, options as RequestInit);
+        response = await (timeout ? this.#window.run(send) : send());
       } catch (error) {
         const code = (error as { code?: string }).code;
         if (code === "HTTP2Unsupported" && this.#protocol) {

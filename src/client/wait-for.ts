@@ -1,6 +1,7 @@
 // Watches an object until it meets a condition.
 import type { KubeObject } from "../api/object.ts";
 import { isGone } from "../api/status.ts";
+import { MAX_TIMER_DELAY } from "../platform/clock.ts";
 import type { Collection } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 
@@ -48,7 +49,7 @@ export async function waitFor<T extends KubeObject>(
   const target = { group, version, resource, ...(namespace ? { namespace } : {}) };
   const end = new AbortController();
   const stop = signal ? AbortSignal.any([end.signal, signal]) : end.signal;
-  const timer = setTimeout(() => end.abort(), timeout);
+  const timer = setTimeout(() => end.abort(), Math.min(timeout, MAX_TIMER_DELAY));
   let last: T | undefined;
   try {
     while (!stop.aborted) {

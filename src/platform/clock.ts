@@ -14,7 +14,7 @@ export interface Clock {
 }
 
 /** setTimeout fires at once past this many milliseconds (about 24.8 days). */
-const MAX_DELAY = 2 ** 31 - 1;
+export const MAX_TIMER_DELAY = 2 ** 31 - 1;
 
 export const realClock: Clock = {
   now: () => Date.now(),
@@ -23,7 +23,7 @@ export const realClock: Clock = {
     let handle: ReturnType<typeof setTimeout>;
     const due = performance.now() + ms;
     const arm = (left: number) => {
-      handle = left > MAX_DELAY ? setTimeout(() => arm(due - performance.now()), MAX_DELAY) : setTimeout(fn, Math.max(0, left));
+      handle = left > MAX_TIMER_DELAY ? setTimeout(() => arm(due - performance.now()), MAX_TIMER_DELAY) : setTimeout(fn, Math.max(0, left));
     };
     arm(ms);
     return { cancel: () => clearTimeout(handle) };

@@ -34,7 +34,7 @@ export class KubeletClient {
 
   /** The answer to a GET, as a stream. Throws the Status that the kubelet's error stands for. */
   async get(location: KubeletLocation, signal?: AbortSignal): Promise<Response> {
-    const response = await this.#fetch(location, { signal, timeout: !location.path.includes("follow=") });
+    const response = await this.#fetch(location, { signal, timeout: false });
     if (response.ok) return response;
     throw spoken(response.status, await response.text());
   }

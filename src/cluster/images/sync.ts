@@ -69,7 +69,7 @@ export class ImageSync implements Component {
       try {
         // In a process of its own, because it packs and reads whole images.
         const [program, ...args] = selfCommand("image", "sync", `--data-dir=${this.#dataDir}`);
-        const { stdout } = await promisify(execFile)(program!, args, { signal });
+        const { stdout } = await promisify(execFile)(program!, args, { signal, maxBuffer: Number.POSITIVE_INFINITY });
         for (const line of stdout.split("\n").filter(Boolean)) log.info("Copied an image", { copy: line });
         this.#delay = FIRST_RETRY;
       } catch (error) {

@@ -3,6 +3,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { MAX_TIMER_DELAY } from "../../platform/clock.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
 import type { RecordEvent } from "../images/manager.ts";
 import { resolvePort } from "../probes/actions.ts";
@@ -58,7 +59,7 @@ async function http(action: coreV1.HTTPGetAction, { container, podIP, version, r
 
 async function sleep(action: coreV1.SleepAction, { signal }: HookInput): Promise<void> {
   const { setTimeout: delay } = await import("node:timers/promises");
-  await delay(action.seconds * 1000, undefined, { signal });
+  await delay(Math.min(action.seconds * 1000, MAX_TIMER_DELAY), undefined, { signal });
 }
 
 async function run(handler: coreV1.LifecycleHandler, input: HookInput): Promise<void> {

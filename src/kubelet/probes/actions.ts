@@ -3,6 +3,7 @@
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { MAX_TIMER_DELAY } from "../../platform/clock.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
@@ -93,7 +94,7 @@ export interface ProbeTarget {
 }
 
 async function once(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> {
-  const timeout = (probe.timeoutSeconds || 1) * 1000;
+  const timeout = Math.min(probe.timeoutSeconds || 1, Math.floor(MAX_TIMER_DELAY / 1000)) * 1000;
   try {
     if (probe.exec) return await exec(target.cri, target.containerId, probe.exec.command ?? [], timeout);
     if (probe.httpGet) return await http(probe.httpGet, target, timeout);

@@ -3,6 +3,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
+import { MAX_TIMER_DELAY } from "../../platform/clock.ts";
 import { defaultBounds, Series } from "../../platform/metrics.ts";
 import { NativeBuckets } from "../../platform/native-buckets.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
@@ -93,7 +94,7 @@ class Worker {
   kick(): void {
     if (this.#busy || this.#stopped) return;
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => void this.#run(), Math.max(0, this.#next - performance.now()));
+    this.#timer = setTimeout(() => void this.#run(), Math.min(MAX_TIMER_DELAY, Math.max(0, this.#next - performance.now())));
   }
 
   stop(): void {

@@ -1,8 +1,10 @@
 // exec, attach and port-forward: the runtime tells where to stream, and the
 // client's upgraded connection is passed through to there byte by byte, so
 // that SPDY and WebSocket both work.
+
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
 import { execStreams } from "../../rpc/remotecommand/protocol.ts";
 import { rpcMessage } from "../cri/client.ts";
@@ -77,7 +79,9 @@ async function streamUrl(context: PodContext, pods: PodManager, verb: string, pa
     return new URL((await runtime.portForward({ podSandboxId: sandbox.id, port: ports })).url);
   } catch (error) {
     if (error instanceof HttpError) throw error;
-    throw new HttpError(500, rpcMessage(error), { cause: error });
+    throw new HttpError(error instanceof RpcError && error.code === Code.ResourceExhausted ? 429 : 500, rpcMessage(error), {
+      cause: error,
+    });
   }
 }
 

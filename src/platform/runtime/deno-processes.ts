@@ -55,7 +55,10 @@ export function spawn([program, ...args]: [string, ...string[]], options: Option
 }
 
 export function spawnSync([program, ...args]: [string, ...string[]], options: Options = {}) {
-  const { error, status, signal, stdout, stderr } = processes().spawnSync(program, args, { stdio: stdioOf(options) });
+  const { error, status, signal, stdout, stderr } = processes().spawnSync(program, args, {
+    stdio: stdioOf(options),
+    maxBuffer: Number.POSITIVE_INFINITY,
+  });
   if (error) throw error;
   return { exitCode: status ?? 128 + constants.signals[signal!], stdout, stderr };
 }

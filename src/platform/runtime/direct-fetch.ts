@@ -1,5 +1,5 @@
 import { unlessAborted } from "../wait.ts";
-import { fetchLongRunning } from "./long-requests.ts";
+import { fetchUnqueued } from "./fetch-budget.ts";
 import { needsLookup, withAddress } from "./lookup.ts";
 import { isBun } from "./runtime.ts";
 
@@ -7,18 +7,14 @@ import { isBun } from "./runtime.ts";
 export const directFetch = (input: string | URL, init: BunFetchRequestInit = {}): Promise<Response> =>
   fetchWith(input, { ...init, proxy: false });
 
-/** Bun's `fetch`, with its options, on every runtime. A request that stays open must have `timeout: false` (see long-requests.ts). */
+/** Bun's `fetch`, with its options, on every runtime. A request that stays open must have `timeout: false` (see fetch-budget.ts). */
 export const fetchWith = (input: string | URL, init: BunFetchRequestInit): Promise<Response> =>
   isBun ? fetchByAddress(input, init) : import("./node-fetch.ts").then(({ nodeFetch }) => nodeFetch(input, init));
-
-const fetchByName = (input: string | URL, init: BunFetchRequestInit): Promise<Response> =>
-  // biome-ignore lint/style/noRestrictedGlobals: the options say which proxy, or none
-  init.timeout === false ? fetchLongRunning(input, init) : fetch(input, init);
 
 /** The runtime's `fetch`, without its lookup of the host name (see lookup.ts). */
 export async function fetchByAddress(input: string | URL, init: BunFetchRequestInit): Promise<Response> {
   const url = new URL(input);
-  if (init.proxy || init.unix || !needsLookup(url.hostname)) return await fetchByName(input, init);
+  if (init.proxy || init.unix || !needsLookup(url.hostname)) return await fetchUnqueued(input, init);
   const { signal, redirect = "follow" } = init;
   signal?.throwIfAborted();
   const isSecure = url.protocol === "https:";
@@ -28,11 +24,11 @@ export async function fetchByAddress(input: string | URL, init: BunFetchRequestI
   const sent = withAddress(url.hostname, Number(url.port) || (isSecure ? 443 : 80), (address) => {
     const target = new URL(url);
     target.hostname = address.includes(":") ? `[${address}]` : address;
-    return fetchByName(target, { ...init, headers, tls, redirect: redirect === "follow" ? "manual" : redirect });
+    return fetchUnqueued(target, { ...init, headers, tls, redirect: redirect === "follow" ? "manual" : redirect });
   });
   const response = await unlessAborted(sent, signal);
   if (redirect !== "follow" || ![301, 302, 303, 307, 308].includes(response.status)) return response;
   // The runtime would keep the Host header and the server name for the next host.
   await response.body?.cancel();
-  return await fetchByName(input, init);
+  return await fetchUnqueued(input, init);
 }

@@ -13,8 +13,11 @@ interface Tls {
   serverName?: string;
 }
 
-/** Connections stay open for the next request. */
-const agents = { "http:": new HttpAgent({ keepAlive: true }), "https:": new HttpsAgent({ keepAlive: true }) };
+/** Idle connections are closed before the 90 seconds after which API servers close them. */
+const pooling = { keepAlive: true, maxSockets: Number.POSITIVE_INFINITY, maxFreeSockets: 256, timeout: 60_000 };
+const agents = { "http:": new HttpAgent(pooling), "https:": new HttpsAgent(pooling) };
+/** Of a response. The default of 16 KiB is less than a registry's redirect may have. */
+const MAX_HEADER_BYTES = 2 ** 20;
 
 const withoutBody = new Set([101, 204, 205, 304]);
 
@@ -65,6 +68,7 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
   const length: Record<string, string> = isStream ? { "transfer-encoding": "chunked" } : body ? { "content-length": `${body.length}` } : {};
   const options = {
     agent: agentFor(url, init.proxy),
+    maxHeaderSize: MAX_HEADER_BYTES,
     method: content.method,
     headers: { ...Object.fromEntries(content.headers), ...length },
     ...(init.signal ? { signal: init.signal } : {}),
@@ -75,7 +79,7 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
     url.protocol === "https:"
       ? requestHttps(url, { ...options, ...tls, ...expectingName(serverName) }, onResponse)
       : requestHttp(url, options, onResponse);
-  request.on("error", reject);
+  request.on("error", (error) => reject(init.signal?.aborted ? init.signal.reason : error));
   if (isStream) Readable.fromWeb(content.body as never).pipe(request);
   else request.end(body);
   return await promise;

@@ -20,9 +20,18 @@ export interface HttpServer {
   stop(): Promise<void>;
 }
 
+/** Bun counts the time that a handler takes, too. On a Unix socket, whose clients are our own, there is no limit. */
+const IDLE_SECONDS = 90;
+const MAX_BODY_BYTES = 16 * 2 ** 20;
+
 /** Answers requests until it is stopped. Throws an Error with a code, such as EADDRINUSE, where it can't listen. */
 export function serveHttp(address: HttpAddress, handler: (request: Request) => Response | Promise<Response>, tls?: HttpTls): HttpServer {
-  const options = { fetch: handler, ...(tls ? { tls } : {}) };
+  const options = {
+    fetch: handler,
+    maxRequestBodySize: MAX_BODY_BYTES,
+    idleTimeout: ("unix" in address ? 0 : IDLE_SECONDS) as never,
+    ...(tls ? { tls } : {}),
+  };
   const server =
     "unix" in address
       ? runtime.serve({ unix: address.unix, ...options })

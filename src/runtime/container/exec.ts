@@ -1,7 +1,9 @@
 // Commands inside running containers. The OCI runtime stays as our child for
 // as long as the command runs, so the session ends with us; the container doesn't.
+
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { MAX_TIMER_DELAY } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import { identify, signal } from "../../platform/process.ts";
 import { spawnPiped } from "../../platform/runtime/spawn.ts";
@@ -100,12 +102,15 @@ export async function execSync(target: ExecTarget, cmd: readonly string[], timeo
     const child = spawnPiped(session.argv);
     const timer =
       timeout > 0
-        ? setTimeout(() => {
-            timedOut = true;
-            session.kill();
-            // What the command left behind may hold the pipes open for ever.
-            child.kill("SIGKILL");
-          }, timeout)
+        ? setTimeout(
+            () => {
+              timedOut = true;
+              session.kill();
+              // What the command left behind may hold the pipes open for ever.
+              child.kill("SIGKILL");
+            },
+            Math.min(timeout, MAX_TIMER_DELAY),
+          )
         : undefined;
     const [stdout, stderr, exitCode] = await Promise.all([collect(child.stdout), collect(child.stderr), child.exited]);
     clearTimeout(timer);

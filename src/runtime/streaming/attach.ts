@@ -1,6 +1,9 @@
 // A container's own standard streams, by way of its conmon.
+
 import net from "node:net";
+import { Errno, SystemError } from "../../platform/ffi.ts";
 import { logger } from "../../platform/log.ts";
+import { retry } from "../../platform/wait.ts";
 import type { ExecSession } from "../../rpc/remotecommand/exec-server.ts";
 import { failureStatus, success } from "../../rpc/remotecommand/protocol.ts";
 import { connectAttach, resizeTerminal, STDERR } from "../container/conmon.ts";
@@ -16,6 +19,10 @@ export interface AttachRequest {
 
 /** conmon takes packets of up to 32 KiB, and each write has to stay one packet. */
 const MAX_PACKET = 8192;
+const CONNECT_TIMEOUT = 30_000;
+
+/** conmon lets only a few connections wait. */
+const isBacklogFull = (error: unknown): boolean => error instanceof SystemError && error.errno === Errno.EAGAIN;
 
 /**
  * Lasts until the container ends or the client leaves. One whose input ends also leaves, unless that ends the
@@ -23,8 +30,10 @@ const MAX_PACKET = 8192;
  */
 export async function serveAttach(client: ExecSession, request: AttachRequest): Promise<void> {
   try {
-    const socket = net.connect({ fd: connectAttach(request.bundle), allowHalfOpen: true } as unknown as net.NetConnectOpts);
+    const fd = await retry(() => connectAttach(request.bundle), { interval: 10, timeout: CONNECT_TIMEOUT, isRetriable: isBacklogFull });
+    const socket = net.connect({ fd, allowHalfOpen: true } as unknown as net.NetConnectOpts);
     const gone = () => socket.destroy();
+    if (client.signal.aborted) gone();
     client.signal.addEventListener("abort", gone);
     void pumpInput(client, socket, request.stdinOnce && !request.tty);
     void pumpSizes(client, request.bundle);

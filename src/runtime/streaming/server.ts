@@ -1,10 +1,13 @@
 // The server that exec, attach and port-forward are streamed through: on
 // loopback, at addresses with a token that works once and for a short time.
+
 import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Logger } from "../../platform/log.ts";
+import { unlessAborted } from "../../platform/wait.ts";
+import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { AttachRequest } from "./attach.ts";
 import type { ExecRequest } from "./exec.ts";
 import type { PortForwardRequest } from "./port-forward.ts";
@@ -23,12 +26,15 @@ type Pending =
 /** Milliseconds that a token waits for its client. */
 const TOKEN_LIFE = 60_000;
 const MAX_PENDING = 1000;
+/** Each is a process of the OCI runtime, whose memory no pod is charged for. */
+export const MAX_EXECS = 500;
 
 export class StreamingServer {
   readonly #log: Logger;
   readonly #pending = new Map<string, { what: Pending; until: number }>();
   #server: Server | undefined;
   #base = "";
+  #runningExecs = 0;
 
   constructor(log: Logger) {
     this.#log = log;
@@ -74,7 +80,8 @@ export class StreamingServer {
 
   #url(what: Pending): string {
     const now = performance.now();
-    for (const [token, { until }] of this.#pending) if (until < now || this.#pending.size >= MAX_PENDING) this.#pending.delete(token);
+    for (const [token, { until }] of this.#pending) if (until < now) this.#pending.delete(token);
+    if (this.#pending.size >= MAX_PENDING) throw new RpcError(Code.ResourceExhausted, "maximum number of in-flight requests exceeded");
     const token = randomBytes(24).toString("base64url");
     this.#pending.set(token, { what, until: now + TOKEN_LIFE });
     return `${this.#base}/${what.kind}/${token}`;
@@ -96,14 +103,19 @@ export class StreamingServer {
       return await servePortForward(upgrade, what.request, acceptPortForward);
     }
     const { stdin, stdout, stderr, tty } = what.request;
-    const client = await acceptExec(upgrade, { stdin, stdout, stderr: stderr && !tty, tty });
-    if (client === undefined) return;
-    if (what.kind === "exec") {
-      const { serveExec } = await import("./exec.ts");
-      await serveExec(client, what.request);
-    } else {
-      const { serveAttach } = await import("./attach.ts");
-      await serveAttach(client, what.request);
+    const accept = () => acceptExec(upgrade, { stdin, stdout, stderr: stderr && !tty, tty });
+    if (what.kind === "attach") {
+      const client = await accept();
+      return client && (await import("./attach.ts")).serveAttach(client, what.request);
+    }
+    if (this.#runningExecs >= MAX_EXECS) return refuse(upgrade, 429, `the node already runs ${MAX_EXECS} exec sessions`);
+    this.#runningExecs++;
+    // A command can outlive its client, and must then not keep others out.
+    try {
+      const client = await accept();
+      if (client) await unlessAborted((await import("./exec.ts")).serveExec(client, what.request), client.signal).catch(() => undefined);
+    } finally {
+      this.#runningExecs--;
     }
   }
 }

@@ -1,0 +1,52 @@
+// Keeps a burst of requests on one connection, without letting requests that hang hold up the others.
+import { type Clock, realClock, type Timer } from "../platform/clock.ts";
+
+/** Milliseconds without any response after which the requests in flight no longer count. */
+export const STALL_TIMEOUT = 500;
+
+export class RequestWindow {
+  readonly #size: number;
+  readonly #clock: Clock;
+  readonly #inFlight = new Set<object>();
+  readonly #waiting = new Set<() => void>();
+  #stall: Timer | undefined;
+
+  constructor(size: number, clock: Clock = realClock) {
+    this.#size = size;
+    this.#clock = clock;
+  }
+
+  async run<T>(request: () => Promise<T>): Promise<T> {
+    const { promise: admitted, resolve: admit } = Promise.withResolvers<void>();
+    if (this.#inFlight.size < this.#size) this.#inFlight.add(admit);
+    else {
+      this.#waiting.add(admit);
+      if (this.#waiting.size === 1) this.#restartTimer();
+      await admitted;
+    }
+    try {
+      return await request();
+    } finally {
+      if (this.#inFlight.delete(admit)) this.#admitNext();
+    }
+  }
+
+  #admitNext(): void {
+    const [next] = this.#waiting;
+    if (!next) return;
+    this.#waiting.delete(next);
+    this.#inFlight.add(next);
+    this.#restartTimer();
+    next();
+  }
+
+  #restartTimer(): void {
+    this.#stall?.cancel();
+    if (this.#waiting.size === 0) return;
+    this.#stall = this.#clock.after(STALL_TIMEOUT, () => {
+      for (const admit of this.#waiting) admit();
+      this.#waiting.clear();
+      this.#inFlight.clear();
+    });
+  }
+}

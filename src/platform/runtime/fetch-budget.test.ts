@@ -1,0 +1,52 @@
+import { expect, test } from "bun:test";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { HttpTransport } from "../../client/http.ts";
+import { httpGet } from "../../kubelet/probes/http-get.ts";
+import { exchange, readAll } from "../../runtime/images/exchange.ts";
+import { isExhaustive } from "../../testing/needs.ts";
+import { until } from "../../testing/until.ts";
+import { SimulatedClock } from "../clock.ts";
+import { directFetch } from "./direct-fetch.ts";
+
+/** More than Bun's fetch runs at a time. */
+const COUNT = isExhaustive ? 2000 : 270;
+
+const kinds: Record<string, (server: string, api: HttpTransport) => Promise<unknown>> = {
+  "API requests": (_, api) => api.raw("/hang"),
+  "webhook calls": async (server) => (await directFetch(`${server}/hang`, { method: "POST", body: "{}" })).text(),
+  "image downloads": (server) =>
+    exchange(
+      { url: new URL(`${server}/hang-in-body`), method: "GET", headers: {} },
+      () => ({}),
+      async (reply) => String(await readAll(reply, "layer", 100)),
+      new SimulatedClock(),
+    ),
+  "HTTP probes": async (server) => {
+    const port = Number(new URL(server).port);
+    return (await httpGet({ action: { path: "/hang", port }, host: "127.0.0.1", port, purpose: "probe" })).body;
+  },
+};
+
+test.each(Object.entries(kinds))(
+  `${COUNT} %s that hang delay no other request, and all complete`,
+  async (_, send) => {
+    const hanging: (() => void)[] = [];
+    await using server = createServer(({ url }, response) => {
+      if (url === "/hang-in-body") response.flushHeaders();
+      if (url === "/") response.end("ok");
+      else hanging.push(() => response.end("ok"));
+    });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    using _connections = { [Symbol.dispose]: () => server.closeAllConnections() };
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const api = new HttpTransport({ server: url });
+    const all = Promise.all(Array.from({ length: COUNT }, () => send(url, api)));
+    await until("all requests to arrive", () => hanging.length === COUNT);
+    expect(await api.raw("/")).toBe("ok");
+    expect(await (await fetch(url)).text()).toBe("ok");
+    for (const respond of hanging) respond();
+    expect(new Set(await all)).toEqual(new Set(["ok"]));
+  },
+  120_000,
+);

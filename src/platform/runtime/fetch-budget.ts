@@ -1,0 +1,46 @@
+// Bun's `fetch` runs 256 requests at a time in a process, also over HTTP/2, and queues the rest.
+// A running process cannot raise that limit. So kubun takes only a part of it, which leaves room for a
+// program that imports kubun, and further requests use node:http, which has no limit.
+import { unlessAborted } from "../wait.ts";
+
+/** For requests that may stay open for hours, and again for all others. */
+export const FETCH_BUDGET = 100;
+
+const inFetch = { longRunning: 0, other: 0 };
+
+/** The same body, with a call of `ended` when it is read to its end, fails, is canceled or aborted. */
+function observed(body: ReadableStream<Uint8Array>, ended: () => void, signal?: AbortSignal | null): ReadableStream<Uint8Array> {
+  const reader = body.getReader();
+  unlessAborted(reader.closed, signal).then(ended, ended);
+  return new ReadableStream(
+    {
+      async pull(controller) {
+        const { done, value } = await reader.read();
+        if (done) controller.close();
+        else controller.enqueue(value);
+      },
+      cancel: (reason) => reader.cancel(reason),
+    },
+    { highWaterMark: 0 },
+  );
+}
+
+/**
+ * `fetch` that never waits for other requests. The caller reads the body to the end, cancels it, or aborts.
+ * `init.timeout` is false for a response that may stay open for hours, and true for one whose body follows its headers at once.
+ */
+export async function fetchUnqueued(input: string | URL, init: BunFetchRequestInit): Promise<Response> {
+  const pool = init.timeout === false ? "longRunning" : "other";
+  if (inFetch[pool] >= FETCH_BUDGET) return (await import("./node-fetch.ts")).nodeFetch(input, init);
+  inFetch[pool]++;
+  const release = (): void => void inFetch[pool]--;
+  // Callers set their own deadlines. Bun's would end any request after five idle minutes.
+  // biome-ignore lint/style/noRestrictedGlobals: the options say which proxy, or none
+  const response = await fetch(input, { ...init, timeout: false }).catch((error: unknown) => {
+    release();
+    throw error;
+  });
+  if (init.timeout !== true && response.body) return new Response(observed(response.body, release, init.signal), response);
+  release();
+  return response;
+}
