@@ -12,6 +12,9 @@ export interface CniPlugin {
 
 export interface CniConfig {
   cniVersion: string;
+  /** If the configuration offers several: all that the runtime supports, the highest first. */
+  cniVersions?: string[];
+  disableGC?: boolean;
   name: string;
   plugins: CniPlugin[];
 }
@@ -20,6 +23,9 @@ export interface CniResult {
   cniVersion?: string;
   interfaces?: { name: string; mac?: string; sandbox?: string }[];
   ips?: { address: string; gateway?: string; interface?: number }[];
+  /** In place of `ips` before version 0.3.0. */
+  ip4?: { ip: string };
+  ip6?: { ip: string };
   routes?: { dst: string; gw?: string }[];
   dns?: { nameservers?: string[]; search?: string[] };
 }
@@ -46,9 +52,12 @@ export type CniPrograms = ReadonlyMap<string, CniProgram>;
 /** Runtimes use the first file in name order. Each cluster has its own directory. */
 const FILE = "10-kubun.conflist";
 
+/** Of kubun's own networks. Plugins before 1.0, as in Ubuntu 22.04, know no later one, and containerd does not ask them. */
+export const CNI_VERSION = "0.4.0";
+
 export function writeCniConfig(confDir: string, plugins: readonly CniPlugin[]): void {
   mkdirSync(confDir, { recursive: true });
-  const config: CniConfig = { cniVersion: "1.0.0", name: "kubun", plugins: [...plugins] };
+  const config: CniConfig = { cniVersion: CNI_VERSION, name: "kubun", plugins: [...plugins] };
   writeAtomic(join(confDir, FILE), `${JSON.stringify(config, null, 2)}\n`);
 }
 

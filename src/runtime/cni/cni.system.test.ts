@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseAddress } from "../../api/rules/ip.ts";
@@ -9,7 +9,7 @@ import { freePort } from "../../testing/ports.ts";
 import { loadConfig, parseConfig } from "./config.ts";
 import { addHostPorts, hostPortPlugin, hostPortProgram, removeHostPorts } from "./hostport.ts";
 import { hostPortRules, parseHostPort } from "./hostport-rules.ts";
-import { addNetwork, type CniTarget, delNetwork } from "./invoke.ts";
+import { addNetwork, addressesOf, type CniTarget, collectNetwork, delNetwork, negotiate, networkStatus } from "./invoke.ts";
 
 const target: CniTarget = {
   containerId: "c1",
@@ -25,8 +25,9 @@ function plugins(): { dir: string; calls: () => string[]; [Symbol.dispose]: () =
   const script = `#!/bin/sh
 read input
 echo "$(basename $0) $CNI_COMMAND $CNI_CONTAINERID $CNI_NETNS $CNI_IFNAME $CNI_ARGS $input" >> ${dir}/calls
-[ "$(basename $0)" = bad ] && [ $CNI_COMMAND = ADD ] && { echo '{"code":11,"msg":"try again","details":"later"}'; exit 1; }
+[ "$(basename $0)" = bad ] && [ $CNI_COMMAND != DEL ] && { echo '{"code":11,"msg":"try again","details":"later"}'; exit 1; }
 [ $CNI_COMMAND = ADD ] && echo '{"cniVersion":"1.0.0","ips":[{"address":"10.0.0.2/24"}]}'
+[ $CNI_COMMAND = VERSION ] && echo '{"supportedVersions":["0.3.1","0.4.0"]}'
 exit 0
 `;
   for (const name of ["one", "two", "bad"]) {
@@ -64,6 +65,44 @@ test("a plugin's failure is told in its words", async () => {
   await expect(addNetwork(config, target, [p.dir])).rejects.toThrow('plugin type="bad" failed (add): try again; later');
   const absent = parseConfig('{"cniVersion":"1.0.0","name":"n","type":"absent"}');
   await expect(addNetwork(absent, target, [p.dir])).rejects.toThrow(`failed to find plugin "absent" in path [${p.dir}]`);
+});
+
+test("the highest version is chosen that the configuration, the runtime and the plugins support", async () => {
+  using p = plugins();
+  const choose = async (cniVersion?: string, cniVersions?: string[]) =>
+    (await negotiate(parseConfig(JSON.stringify({ cniVersion, cniVersions, name: "n", type: "one" })), { cniBinDirs: [p.dir] })).cniVersion;
+  expect(await choose("0.3.1", ["0.4.0", "1.0.0", "9.0.0"])).toBe("0.4.0");
+  expect(await choose("9.0.0", ["0.3.1"])).toBe("0.3.1");
+  await expect(choose("9.0.0")).rejects.toThrow("CNI version 9.0.0 is not supported");
+  await expect(choose(undefined, ["1.0.0", "1.1.0"])).rejects.toThrow("share none of the CNI versions 1.1.0, 1.0.0");
+});
+
+test
+  .skipIf(lacks("/usr/lib/cni/host-local"))
+  .each([...["0.1.0", "0.2.0", "0.3.1", "0.4.0"].map((cniVersion) => ({ cniVersion })), { cniVersions: ["0.4.0", "1.0.0", "1.1.0"] }])(
+  "the reference plugins return an address with %j",
+  async (versions) => {
+    using p = plugins();
+    const cniBinDirs = ["/usr/lib/cni"];
+    const plugin = { type: "host-local", ipam: { type: "host-local", subnet: "192.0.2.0/24", dataDir: p.dir } };
+    const config = await negotiate(parseConfig(JSON.stringify({ ...versions, name: "n", plugins: [plugin] })), { cniBinDirs });
+    expect(addressesOf(await addNetwork(config, target, cniBinDirs), "eth0")).toEqual(["192.0.2.2"]);
+  },
+);
+
+test("STATUS and GC go to the plugins of a 1.1 network, also to those in its own directory", async () => {
+  using p = plugins();
+  const sources = { cniBinDirs: [p.dir] };
+  mkdirSync(join(p.dir, "n"));
+  writeFileSync(join(p.dir, "n", "more.conf"), '{"type":"two"}');
+  writeFileSync(join(p.dir, "n.conflist"), '{"cniVersion":"1.1.0","name":"n","plugins":[{"type":"bad"}]}');
+  const config = loadConfig(p.dir);
+  await networkStatus({ ...config, cniVersion: "1.0.0" }, sources);
+  await collectNetwork({ ...config, disableGC: true }, sources, []);
+  await expect(networkStatus(config, sources)).rejects.toThrow("failed (status): try again");
+  await expect(collectNetwork(config, sources, [{ containerID: "c1", ifname: "eth0" }])).rejects.toThrow("failed (gc)");
+  expect(p.calls().map((call) => call.split(" ", 2).join(" "))).toEqual(["bad STATUS", "two STATUS", "bad GC", "two GC"]);
+  expect(p.calls()[3]).toContain('"cni.dev/valid-attachments":[{"containerID":"c1","ifname":"eth0"}]');
 });
 
 test("the first configuration that can be used counts", () => {

@@ -1,11 +1,11 @@
-// Runs CNI plugins (containernetworking/cni SPEC 1.0.0, "Execution protocol").
+// Runs CNI plugins (containernetworking/cni SPEC 1.1.0, "Execution protocol").
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { CniPrograms, CniResult } from "../../network/cni.ts";
 import { run } from "../../platform/process.ts";
 import { ownBridge } from "./bridge/plugin.ts";
 import type { Capabilities } from "./capabilities.ts";
-import type { CniConfig, CniPlugin } from "./config.ts";
+import { type CniConfig, type CniPlugin, isAtLeast } from "./config.ts";
 
 export type { CniResult };
 
@@ -57,7 +57,7 @@ function runtimeConfig(plugin: CniPlugin, target: CniTarget): Record<string, unk
 }
 
 async function invoke(
-  command: "ADD" | "DEL" | "CHECK",
+  command: "ADD" | "DEL",
   config: CniConfig,
   plugin: CniPlugin,
   target: CniTarget,
@@ -74,23 +74,30 @@ async function invoke(
     });
   }
   const args = { IgnoreUnknown: "1", ...target.args };
-  const result = await run([pluginPath(plugin.type, binDirs)], {
+  return execute(plugin.type, command, input, binDirs, {
+    CNI_CONTAINERID: target.containerId,
+    CNI_NETNS: target.netns,
+    CNI_IFNAME: target.ifName,
+    CNI_ARGS: Object.entries(args)
+      .map(([k, v]) => `${k}=${v}`)
+      .join(";"),
+  });
+}
+
+async function execute<T>(
+  type: string,
+  command: string,
+  input: object,
+  binDirs: readonly string[],
+  env: Record<string, string> = {},
+): Promise<T | undefined> {
+  const result = await run([pluginPath(type, binDirs)], {
     input: JSON.stringify(input),
     timeout: TIMEOUT,
-    env: {
-      PATH: process.env.PATH,
-      CNI_COMMAND: command,
-      CNI_CONTAINERID: target.containerId,
-      CNI_NETNS: target.netns,
-      CNI_IFNAME: target.ifName,
-      CNI_PATH: binDirs.join(":"),
-      CNI_ARGS: Object.entries(args)
-        .map(([k, v]) => `${k}=${v}`)
-        .join(";"),
-    },
+    env: { ...process.env, ...env, CNI_COMMAND: command, CNI_PATH: binDirs.join(":") },
   });
-  if (result.code !== 0) throw failure(plugin.type, command, result.stdout, result.stderr || `exit code ${result.code}`);
-  return result.stdout.trim() === "" ? undefined : (JSON.parse(result.stdout) as CniResult);
+  if (result.code !== 0) throw failure(type, command, result.stdout, result.stderr || `exit code ${result.code}`);
+  return result.stdout.trim() === "" ? undefined : (JSON.parse(result.stdout) as T);
 }
 
 function failure(plugin: string, command: string, stdout: string, fallback: string): CniError {
@@ -115,7 +122,7 @@ export async function delNetwork(config: CniConfig, target: CniTarget, binDirs: 
   const failures: unknown[] = [];
   for (const plugin of [...config.plugins].reverse()) {
     try {
-      await invoke("DEL", config, plugin, target, binDirs, cached);
+      await invoke("DEL", config, plugin, target, binDirs, isAtLeast(config, "0.4.0") ? cached : undefined);
     } catch (error) {
       failures.push(error);
     }
@@ -123,7 +130,57 @@ export async function delNetwork(config: CniConfig, target: CniTarget, binDirs: 
   if (failures.length > 0) throw failures[0];
 }
 
-/** Asks whether what ADD made is still there. @throws CniError if not. */
-export async function checkNetwork(config: CniConfig, target: CniTarget, binDirs: readonly string[], cached: CniResult): Promise<void> {
-  for (const plugin of config.plugins) await invoke("CHECK", config, plugin, target, binDirs, cached);
+/** The pod's addresses in a result of any version. Plugins may also report those of the host's interfaces. */
+export function addressesOf({ ips = [], ip4, ip6, interfaces = [] }: CniResult, ifName: string): string[] {
+  const own = ips.filter(({ interface: index = -1 }) => (interfaces[index]?.name ?? ifName) === ifName);
+  return [...own.map(({ address }) => address), ip4?.ip, ip6?.ip].flatMap((cidr) => cidr?.split("/")[0] ?? []);
+}
+
+/** The versions of the specification that an executable plugin supports. */
+export async function pluginVersions(type: string, binDirs: readonly string[]): Promise<readonly string[]> {
+  return (await execute<{ supportedVersions?: string[] }>(type, "VERSION", { cniVersion: "1.1.0" }, binDirs))?.supportedVersions ?? [];
+}
+
+export interface PluginSources {
+  cniBinDirs: readonly string[];
+  /** Plugins that run in this process. */
+  cniPrograms?: CniPrograms | undefined;
+}
+
+const executablesOf = ({ name, plugins }: CniConfig, { cniPrograms }: PluginSources): CniPlugin[] =>
+  plugins.filter((plugin) => !cniPrograms?.has(plugin.type) && !ownBridge({ ...plugin, name }));
+
+/** Chooses the highest of a configuration's versions that all its plugins support (SPEC, "Version considerations"). */
+export async function negotiate({ cniVersions, ...config }: CniConfig, sources: PluginSources): Promise<CniConfig> {
+  if (!cniVersions) return config;
+  const types = new Set(executablesOf(config, sources).flatMap(({ type, ipam }) => (ipam?.type ? [type, basename(ipam.type)] : [type])));
+  const supported = await Promise.all(Array.from(types, (type) => pluginVersions(type, sources.cniBinDirs)));
+  const cniVersion = cniVersions.find((version) => supported.every((versions) => versions.includes(version)));
+  if (!cniVersion) throw new Error(`the plugins ${[...types].join(", ")} share none of the CNI versions ${cniVersions.join(", ")}`);
+  return { ...config, cniVersion };
+}
+
+/** Runs a command about the whole network. Every plugin is asked; the first failure is thrown at the end. */
+async function executeAll(command: "STATUS" | "GC", config: CniConfig, sources: PluginSources, more?: object): Promise<void> {
+  if (!isAtLeast(config, "1.1.0")) return;
+  const { cniVersion, name } = config;
+  const failures: unknown[] = [];
+  for (const plugin of executablesOf(config, sources))
+    await execute(plugin.type, command, { ...plugin, cniVersion, name, ...more }, sources.cniBinDirs).catch((error) =>
+      failures.push(error),
+    );
+  if (failures.length > 0) throw failures[0];
+}
+
+/** @throws CniError if a plugin cannot connect pods now. */
+export const networkStatus = (config: CniConfig, sources: PluginSources): Promise<void> => executeAll("STATUS", config, sources);
+
+/** Has plugins release what they hold for any other attachment. No ADD or DEL may run meanwhile. */
+export async function collectNetwork(
+  config: CniConfig,
+  sources: PluginSources,
+  valid: readonly { containerID: string; ifname: string }[],
+): Promise<void> {
+  // The specification has had both names.
+  if (!config.disableGC) await executeAll("GC", config, sources, { "cni.dev/valid-attachments": valid, "cni.dev/attachments": valid });
 }

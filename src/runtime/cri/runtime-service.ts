@@ -4,7 +4,6 @@ import { CgroupDriver, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import type { ServiceImpl } from "../../rpc/model/service-impl.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import { loadConfig } from "../cni/config.ts";
 import type { Containers } from "../container/containers.ts";
 import { type ExecTarget, execSync } from "../container/exec.ts";
 import type { ContainerRecord } from "../container/record.ts";
@@ -54,9 +53,9 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     await sandboxes.stop(record);
   }
 
-  function network(): { status: boolean; reason: string; message: string } {
+  async function network(): Promise<{ status: boolean; reason: string; message: string }> {
     try {
-      loadConfig(o.cniConfDir);
+      await sandboxes.checkNetwork();
       return { status: true, reason: "", message: "" };
     } catch (error) {
       return {
@@ -112,8 +111,8 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
   const impl: ServiceImpl<typeof RuntimeService> = {
     version: () => ({ version: "0.1.0", runtimeName: "kubun", runtimeVersion: o.version, runtimeApiVersion: "v1" }),
 
-    status: ({ verbose }) => {
-      const net = network();
+    status: async ({ verbose }) => {
+      const net = await network();
       return {
         status: {
           conditions: [

@@ -3,7 +3,8 @@
 
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { CniPrograms } from "../../network/cni.ts";
+import { deepEqual } from "../../api/equal.ts";
+import type { CniConfig } from "../../network/cni.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { detachMount, MountFlag, mount } from "../../platform/linux/mount.ts";
@@ -27,7 +28,17 @@ import { Code, RpcError } from "../../rpc/model/types.ts";
 import { capabilitiesOf } from "../cni/capabilities.ts";
 import { loadConfig } from "../cni/config.ts";
 import { addHostPorts, removeHostPorts } from "../cni/hostport.ts";
-import { addNetwork, type CniTarget, delNetwork, type PortMapping } from "../cni/invoke.ts";
+import {
+  addNetwork,
+  addressesOf,
+  type CniTarget,
+  collectNetwork,
+  delNetwork,
+  negotiate,
+  networkStatus,
+  type PluginSources,
+  type PortMapping,
+} from "../cni/invoke.ts";
 import { message, notFound, wrap } from "../model/errors.ts";
 import type { EventStream } from "../model/events.ts";
 import { newId } from "../model/ids.ts";
@@ -39,12 +50,9 @@ import { decodeSandbox, encodeSandbox, type SandboxRecord } from "./record.ts";
 import { sandboxSysctls } from "./sysctls.ts";
 import { usersOf } from "./users.ts";
 
-export interface SandboxOptions extends layout.RuntimePaths {
+export interface SandboxOptions extends layout.RuntimePaths, PluginSources {
   clusterId: string;
   cniConfDir: string;
-  cniBinDirs: readonly string[];
-  /** Plugins that run in this process. */
-  cniPrograms?: CniPrograms | undefined;
   /** Where groups go whose parent the kubelet doesn't name. */
   cgroupParent: string;
   oci: OciRuntime;
@@ -55,6 +63,7 @@ export interface SandboxOptions extends layout.RuntimePaths {
 /** RuntimeClass handlers that exist; all run on the same OCI runtime. */
 export const handlers = ["", "bun"] as const;
 
+const IF_NAME = "eth0";
 const SHM_SIZE = "65536k";
 const now = () => BigInt(Date.now()) * 1_000_000n;
 
@@ -72,6 +81,8 @@ export class Sandboxes {
   readonly #all = new Map<string, SandboxRecord>();
   /** Teardowns under way: a second one waits for the first. */
   readonly #stopping = new Map<string, Promise<void>>();
+  /** CNI's GC, which other calls of plugins have to wait for. */
+  #collecting: Promise<void> | undefined;
 
   constructor(options: SandboxOptions) {
     this.#options = options;
@@ -95,6 +106,27 @@ export class Sandboxes {
         await this.#removeTraces(id);
       }
     }
+    this.#collecting = this.#collectNetwork();
+  }
+
+  /** A power cut can lose the record of a sandbox whose address a plugin still holds. */
+  async #collectNetwork(): Promise<void> {
+    const valid = Array.from(this.#all.keys(), (containerID) => ({ containerID, ifname: IF_NAME }));
+    try {
+      await collectNetwork(await this.#network(), this.#options, valid);
+    } catch (error) {
+      // Routine on a node whose network is not installed yet.
+      this.#options.log.info("Skipped the garbage collection of the CNI network", { err: message(error) }, 2);
+    }
+  }
+
+  async #network(): Promise<CniConfig> {
+    return negotiate(loadConfig(this.#options.cniConfDir), this.#options);
+  }
+
+  /** @throws Error saying why pods cannot be connected now. */
+  async checkNetwork(): Promise<void> {
+    await networkStatus(await this.#network(), this.#options);
   }
 
   get(id: string): SandboxRecord {
@@ -157,7 +189,7 @@ export class Sandboxes {
     }
     mkdirSync(dir, { recursive: true, mode: 0o711 });
     try {
-      if (!hostNetwork) record.network = { config: loadConfig(this.#options.cniConfDir) };
+      if (!hostNetwork) record.network = { config: await this.#network() };
       this.#save(record);
       await this.#makeNamespaces(record);
       const joined = hostNetwork ? undefined : this.#joinNetwork(record);
@@ -266,7 +298,7 @@ export class Sandboxes {
     return {
       containerId: record.id,
       netns,
-      ifName: "eth0",
+      ifName: IF_NAME,
       args: {
         K8S_POD_NAMESPACE: m?.namespace ?? "",
         K8S_POD_NAME: m?.name ?? "",
@@ -283,9 +315,10 @@ export class Sandboxes {
     const { config } = record.network!;
     const target = this.#target(record, record.namespaces.net!);
     try {
+      await this.#collecting;
       const result = await addNetwork(config, target, this.#options.cniBinDirs);
       record.network = { config, result };
-      record.ips = (result.ips ?? []).map((ip) => ip.address.split("/")[0]!);
+      record.ips = addressesOf(result, IF_NAME);
       if (record.ips.length === 0) throw new Error(`network ${JSON.stringify(config.name)} returned no IP address`);
       const byPlugin = config.plugins.some((p) => p.capabilities?.portMappings);
       if (!byPlugin && target.portMappings.length > 0) {
@@ -303,14 +336,14 @@ export class Sandboxes {
     const target = {
       containerId: id,
       netns: existsSync(net) ? net : "",
-      ifName: "eth0",
+      ifName: IF_NAME,
       args: {},
       portMappings: [],
       programs: this.#options.cniPrograms,
     };
     try {
       await removeHostPorts(this.#options.clusterId, id);
-      await delNetwork(loadConfig(this.#options.cniConfDir), target, this.#options.cniBinDirs);
+      await delNetwork(await this.#network(), target, this.#options.cniBinDirs);
     } catch (error) {
       this.#options.log.warn("Failed to destroy network for sandbox", { podSandboxID: id, err: message(error) });
     }
@@ -330,7 +363,14 @@ export class Sandboxes {
       const ports = portMappings(record.config);
       if (ports.length > 0) await removeHostPorts(this.#options.clusterId, record.id, ports);
       try {
-        await delNetwork(config, this.#target(record, netns), this.#options.cniBinDirs, result);
+        await this.#collecting;
+        const target = this.#target(record, netns);
+        await delNetwork(config, target, this.#options.cniBinDirs, result).catch(async (error: unknown) => {
+          // The plugin may have been replaced or reconfigured since, and the pod could then neither restart nor go.
+          const current = await this.#network().catch(() => config);
+          if (deepEqual(current.plugins, config.plugins)) throw error;
+          await delNetwork(current, target, this.#options.cniBinDirs);
+        });
       } catch (error) {
         throw wrap(`failed to destroy network for sandbox ${JSON.stringify(record.id)}`, error);
       }

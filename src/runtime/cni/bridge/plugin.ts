@@ -62,7 +62,6 @@ export function ownBridge(config: CniCall["config"]): CniProgram | undefined {
   return async (call) => {
     if (call.command === "ADD") return add(settings, call);
     if (call.command === "DEL") await remove(settings, call);
-    else check(call);
     return undefined;
   };
 }
@@ -131,6 +130,7 @@ async function add(settings: Settings, { containerId, ifName, netns, config }: C
         { name: ifName, mac: podEnd.mac, sandbox: netns },
       ],
       ips: addresses.map((address, i) => ({
+        ...(config.cniVersion?.startsWith("0.") && { version: address.family === "IPv4" ? "4" : "6" }),
         address: `${formatAddress(address)}/${subnets[i]!.prefix}`,
         gateway: formatAddress(gatewayOf(subnets[i]!)),
         interface: 2,
@@ -170,12 +170,4 @@ async function remove(settings: Settings, { containerId, ifName, netns, config }
   if (netns !== "" && existsSync(netns)) await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", [`link del ${ifName}`]);
   // Last, or a new pod could get an address that this link still has.
   await new LocalAddresses(settings.addresses).release(containerId, ifName, known);
-}
-
-function check({ ifName, netns }: CniCall): void {
-  const link = inNamespace("net", netns, () => {
-    using netlink = new Netlink();
-    return find(netlink, ifName);
-  });
-  if (!link) throw new Error(`link ${ifName} not found in ${netns}`);
 }
