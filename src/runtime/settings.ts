@@ -9,3 +9,6 @@ export const runtimeOptions = {
     "directories of the CNI plugin binaries",
   ),
 };
+
+/** The names of containerd's command line client. openSUSE has the second. */
+export const ctrNames: readonly string[] = ["ctr", "containerd-ctr"];

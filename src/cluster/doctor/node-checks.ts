@@ -14,7 +14,8 @@ const minMinorVersions: Readonly<Record<string, number>> = { runc: 1, crun: 4 };
 export const nodeRules: readonly Rule<NodeFacts>[] = [
   {
     name: "programs",
-    judge: ({ missingPackages, installCommand }) => {
+    judge: ({ missingPackages, installCommand, cniPluginsError }) => {
+      if (cniPluginsError) return missing(`containerd cannot use the CNI plugins (${cniPluginsError}): install version 0.8 or later`);
       if (missingPackages.length === 0) return ok("every program that a node runs is installed");
       const list = missingPackages.map((p) => `${p.name} is missing, which ${p.why}`).join("; ");
       return installCommand ? missing(`${list}; 'kubun up' installs what is missing`, `sudo ${installCommand}`) : missing(list);

@@ -16,6 +16,7 @@ import {
   type OverlayFailure,
   probeBridgeNetfilter,
   probeCgroup,
+  probeCniPlugins,
   probeNamespaces,
   probeOciRuntime,
   probeOverlay,
@@ -36,6 +37,7 @@ export interface NodeFacts {
   missingPackages: { name: string; why: string }[];
   /** Installs the missing packages; undefined without a supported package manager. */
   installCommand?: string;
+  cniPluginsError?: string;
   namespacesError?: string;
   overlay?: OverlayFailure;
   supportsDiskImage: boolean;
@@ -62,15 +64,17 @@ export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack }: Node
   const manager = missing.length > 0 ? findPackageManager() : undefined;
   const families: Family[] = dualStack ? ["IPv4", "IPv6"] : ["IPv4"];
   const canRunNft = root && which("nft") !== undefined;
-  const [nftablesError, policyRulesError, namespacesError, overlay, ociRuntime, bridgeNetfilter, cgroupError] = await Promise.all([
-    canRunNft ? probeServiceRules(families) : undefined,
-    canRunNft ? probePolicyRules(families) : undefined,
-    root ? probeNamespaces() : undefined,
-    root && runtime !== "external" ? probeOverlay(directory) : undefined,
-    runtime !== "external" && missing.length === 0 ? probeOciRuntime(runtime) : undefined,
-    probeBridgeNetfilter(),
-    root ? probeCgroup() : undefined,
-  ]);
+  const [nftablesError, policyRulesError, namespacesError, overlay, ociRuntime, bridgeNetfilter, cgroupError, cniPluginsError] =
+    await Promise.all([
+      canRunNft ? probeServiceRules(families) : undefined,
+      canRunNft ? probePolicyRules(families) : undefined,
+      root ? probeNamespaces() : undefined,
+      root && runtime !== "external" ? probeOverlay(directory) : undefined,
+      runtime !== "external" && missing.length === 0 ? probeOciRuntime(runtime) : undefined,
+      probeBridgeNetfilter(),
+      root ? probeCgroup() : undefined,
+      runtime === "containerd" && missing.length === 0 ? probeCniPlugins() : undefined,
+    ]);
   const { version, hierarchies } = cgroups();
   const { bavail, bsize, files, ffree } = statfsSync(directory);
   return {
@@ -78,6 +82,7 @@ export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack }: Node
     clusterExists: dir.read() !== undefined,
     missingPackages: missing.map(({ name, why }) => ({ name, why })),
     installCommand: manager && installCommand(manager, missing),
+    cniPluginsError,
     namespacesError,
     overlay,
     supportsDiskImage: supportsDiskImage(),

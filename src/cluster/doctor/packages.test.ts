@@ -1,6 +1,11 @@
 import { expect, test } from "bun:test";
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { lacks } from "../../testing/needs.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { installCommand, missingOf, nodePackages, packagesByCommand, packagesByRuntime } from "./packages.ts";
+import { probeCniPlugins } from "./probes.ts";
 
 const names = (packages: readonly { name: string }[] = []) => packages.map(({ name }) => name);
 
@@ -35,10 +40,31 @@ test.each([
   ],
 ])("a distribution gets its own package manager and package names: %j", (osRelease, command) => {
   const manager = findPackageManager(osRelease, () => true)!;
-  expect(installCommand(manager, packagesByRuntime.containerd)).toBe(command);
+  expect(installCommand(manager, packagesByRuntime.containerd, 1)).toBe(command);
 });
 
 test("an unknown distribution gets the package manager that it has, if any", () => {
   expect(findPackageManager("ID=wolfi", (program) => program === "apk")?.name).toBe("apk");
   expect(findPackageManager("ID=nixos", () => false)).toBeUndefined();
+});
+
+test("RHEL 10 gets crun, and openSUSE's name for ctr counts", () => {
+  expect(installCommand(findPackageManager("ID=rhel", () => true)!, nodePackages, 2)).toContain("False crun conmon");
+  expect(missingOf(packagesByRuntime.containerd, (file) => file !== "ctr")).toEqual([]);
+});
+
+test.skipIf(lacks("busybox", "ip", "nsenter", "unshare"))("a program that lacks what kubun uses counts as missing", async () => {
+  const [dir, path] = [mkdtempSync(join(tmpdir(), "kubun-programs-")), process.env.PATH];
+  const packages = ["ip", "nsenter", "unshare"].map((name) => ({ name, why: "", files: [name] }));
+  try {
+    expect(missingOf(packages)).toEqual([]);
+    for (const { name } of packages) copyFileSync(Bun.which("busybox")!, join(dir, name));
+    process.env.PATH = `${dir}:${path}`;
+    expect(missingOf(packages)).toEqual(packages);
+    writeFileSync(join(dir, "bridge"), `#!/bin/sh\nread _; echo '{"supportedVersions":["0.3.1"]}'`, { mode: 0o755 });
+    expect(await probeCniPlugins([dir])).toBe("bridge does not support CNI 0.4.0");
+  } finally {
+    process.env.PATH = path;
+    rmSync(dir, { recursive: true });
+  }
 });

@@ -1,17 +1,19 @@
 // The system's programs that kubun runs, and how those that are missing are installed.
 import { spawnSync } from "node:child_process";
-import { existsSync, realpathSync } from "node:fs";
-import { basename, join } from "node:path";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { cgroups } from "../../platform/linux/cgroup.ts";
 import { systemDirectories, which } from "../../platform/runtime/which.ts";
-import { runtimeOptions } from "../../runtime/settings.ts";
+import { ctrNames, runtimeOptions } from "../../runtime/settings.ts";
 import { findPackageManager, type ManagerName, type PackageManager } from "./package-managers.ts";
 
 export interface SystemPackage {
   /** Its name in Debian, and wherever `names` has no other. */
   name: string;
   names?: Partial<Record<ManagerName, string>>;
+  /** Replaces `names` on a machine with cgroup v2. */
+  namesOnCgroupV2?: Partial<Record<ManagerName, string>>;
   /** What kubun needs it for. */
   why: string;
   /** Program names or absolute paths. The package counts as installed if any of them exists. */
@@ -20,7 +22,8 @@ export interface SystemPackage {
   services?: readonly string[];
 }
 
-const runc: SystemPackage = { name: "runc", why: "starts containers", files: ["runc", "crun"] };
+// RHEL 10 has no runc.
+const runc: SystemPackage = { name: "runc", namesOnCgroupV2: { dnf: "crun" }, why: "starts containers", files: ["runc", "crun"] };
 const conmon: SystemPackage = { name: "conmon", why: "records the logs and exit codes of containers", files: ["conmon"] };
 const nftables: SystemPackage = { name: "nftables", why: "implements Services and NetworkPolicies", files: ["nft"] };
 const iproute: SystemPackage = { name: "iproute2", names: { dnf: "iproute" }, why: "configures interfaces and routes", files: ["ip"] };
@@ -34,7 +37,7 @@ const ctr: SystemPackage = {
   name: "containerd",
   names: { apk: "containerd-ctr", zypper: "containerd-ctr" },
   why: "imports images into containerd",
-  files: ["ctr"],
+  files: ctrNames,
   services: ["containerd"],
 };
 
@@ -74,12 +77,19 @@ export const packagesByCommand: Readonly<Record<string, readonly SystemPackage[]
   "calico node": [nftables, iproute],
 };
 
+/** Arguments that succeed only with the options that kubun uses. BusyBox has programs of these names that lack them. */
+const capabilityProbes: Readonly<Record<string, readonly string[]>> = {
+  ip: ["-json", "-batch", "/dev/null"],
+  nsenter: ["--cgroup", "--preserve-credentials", "--version"],
+  unshare: ["--cgroup", "--propagation=slave", "--version"],
+};
+
 function isUsable(file: string): boolean {
   if (file.startsWith("/")) return existsSync(file);
   const path = which(file, ...systemDirectories);
   if (path === undefined) return false;
-  // BusyBox's ip has neither -json nor -batch.
-  if (file === "ip") return basename(realpathSync(path)) !== "busybox";
+  const probe = capabilityProbes[file];
+  if (probe) return failureOf(path, probe) === undefined;
   // crun refuses the hybrid cgroup layout.
   return file !== "crun" || cgroups().version === 2;
 }
@@ -87,19 +97,26 @@ function isUsable(file: string): boolean {
 export const missingOf = (packages: readonly SystemPackage[], exists: (file: string) => boolean = isUsable): readonly SystemPackage[] =>
   packages.filter(({ files }) => !files.some(exists));
 
-const namesFor = (manager: PackageManager, packages: readonly SystemPackage[]): string[] => [
-  ...new Set(packages.map(({ name, names }) => names?.[manager.name] ?? name)),
+const namesFor = (manager: PackageManager, packages: readonly SystemPackage[], cgroupVersion = cgroups().version): string[] => [
+  ...new Set(
+    packages.map(({ name, names, namesOnCgroupV2 = names }) => (cgroupVersion === 2 ? namesOnCgroupV2 : names)?.[manager.name] ?? name),
+  ),
 ];
 
 /** The command that installs these packages, for a user to run as root. */
-export const installCommand = (manager: PackageManager, packages: readonly SystemPackage[]): string =>
-  [manager.name, ...manager.install, ...namesFor(manager, packages)].join(" ");
+export const installCommand = (manager: PackageManager, packages: readonly SystemPackage[], cgroupVersion?: 1 | 2): string =>
+  [manager.name, ...manager.install, ...namesFor(manager, packages, cgroupVersion)].join(" ");
 
 /** Returns the program's output if it fails. */
 function failureOf(program: string, args: readonly string[]): string | undefined {
   // needrestart would restart the machine's services after an unattended install.
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive", NEEDRESTART_SUSPEND: "1" };
-  const { status, stdout, stderr, error } = spawnSync(program, args, { env, encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
+  const { status, stdout, stderr, error } = spawnSync(program, args, {
+    env,
+    maxBuffer: Number.POSITIVE_INFINITY,
+    encoding: "utf8",
+    stdio: ["ignore", "pipe", "pipe"],
+  });
   return status === 0 ? undefined : (error?.message ?? `${stdout}${stderr}`.trim());
 }
 

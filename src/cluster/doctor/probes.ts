@@ -1,15 +1,20 @@
 // Tries what a node will do, without changing the machine. Each probe returns why it failed.
+
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Family } from "../../api/rules/ip.ts";
 import { policyBase } from "../../calico/felix/rules/base.ts";
+import { CNI_VERSION } from "../../network/cni.ts";
 import { Nft } from "../../network/nft.ts";
 import { type NftBase, NftTable } from "../../network/table.ts";
 import { createCgroup, removeCgroup } from "../../platform/linux/cgroup.ts";
 import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { needsChainPerService, proxyBase } from "../../proxy/table.ts";
+import { pluginVersions } from "../../runtime/cni/invoke.ts";
+import { ociRuntimeName } from "../../runtime/containerd/config.ts";
 import { findOciRuntime } from "../../runtime/oci/runtime.ts";
+import { runtimeOptions } from "../../runtime/settings.ts";
 import { PROBE_PREFIX } from "../model/data-dir.ts";
 
 /** Milliseconds after which a program counts as hung. */
@@ -96,7 +101,7 @@ export type OciRuntimeFacts = { name: string; version: string } | { error: strin
 /** Runs the OCI runtime that the node would use, and conmon with its newest flags that the embedded runtime passes. */
 export async function probeOciRuntime(runtime: "embedded" | "containerd"): Promise<OciRuntimeFacts> {
   try {
-    const path = runtime === "embedded" ? findOciRuntime() : "runc";
+    const path = runtime === "embedded" ? findOciRuntime() : ociRuntimeName();
     const [{ code, stdout, stderr }, conmon] = await Promise.all([
       run([path, "--version"], { timeout: TIMEOUT }),
       runtime === "embedded" ? failureOf(["conmon", "--full-attach", "--no-sync-log", "--version"]) : undefined,
@@ -107,6 +112,17 @@ export async function probeOciRuntime(runtime: "embedded" | "containerd"): Promi
   } catch (error) {
     return { error: reasonOf(error) };
   }
+}
+
+/** Asks the plugins that containerd runs for the versions that they support. */
+export async function probeCniPlugins(binDirs: readonly string[] = runtimeOptions.cniBinDirs.fallback): Promise<string | undefined> {
+  const problems = ["bridge", "host-local", "loopback"].map((type) =>
+    pluginVersions(type, binDirs).then(
+      (versions) => (versions.includes(CNI_VERSION) ? undefined : `${type} does not support CNI ${CNI_VERSION}`),
+      reasonOf,
+    ),
+  );
+  return (await Promise.all(problems)).find((problem) => problem !== undefined);
 }
 
 /** The module is not loaded here, because it makes the firewall filter all bridges of the machine. */

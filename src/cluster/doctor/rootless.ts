@@ -23,7 +23,8 @@ const rootlessPackages: readonly SystemPackage[] = [
     files: ["newuidmap"],
   },
   { name: "slirp4netns", why: "connects the node to the network", files: ["slirp4netns", "pasta"] },
-  { name: "util-linux", why: "creates and enters namespaces", files: ["nsenter"] },
+  { name: "util-linux", why: "creates namespaces", files: ["unshare"] },
+  { name: "util-linux", why: "enters namespaces", files: ["nsenter"] },
 ];
 
 /** Settings with which distributions restrict user namespaces: the value that does, and one that does not. */
@@ -138,7 +139,7 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
   return {
     user,
     kernel: sysctl("kernel.osrelease") ?? "",
-    missingPackages: absent.map(({ name }) => name),
+    missingPackages: [...new Set(absent.map(({ name }) => name))],
     installCommand: manager && installCommand(manager, absent),
     sysctls: Object.entries(restrictions).flatMap(([name, [off, on]]) => (sysctl(name) === off ? [`${name}=${on}`] : [])),
     userNamespaceError: probeUserNamespace(),

@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { which } from "../../platform/runtime/which.ts";
 import type { InstalledPluginsOptions } from "../cni/installed-plugins.ts";
 import { standardFolders } from "../images/registry-hosts.ts";
 import type { ProgramsOptions } from "./programs.ts";
@@ -58,6 +59,9 @@ const disabled = [
 
 const CRI = '[plugins."io.containerd.grpc.v1.cri"';
 
+/** The OCI runtime that containerd runs. RHEL 10 has no runc. */
+export const ociRuntimeName = (): string => (!which("runc") && which("crun") ? "crun" : "runc");
+
 /** config.toml in version 2, which containerd 1.6 and 1.7 read as it is and 2.x migrates at each start. */
 export function containerdConfig(o: ContainerdOptions): string {
   const runtime = (name: string) => `${CRI}.containerd.runtimes.${name}]
@@ -65,6 +69,7 @@ export function containerdConfig(o: ContainerdOptions): string {
 ${CRI}.containerd.runtimes.${name}.options]
   Root = ${quoted(join(o.state, "runc"))}
   SystemdCgroup = false
+  BinaryName = ${quoted(ociRuntimeName())}
 `;
   const binDir = o.cniBinDirs.find((dir) => existsSync(dir)) ?? o.cniBinDirs[0] ?? "/opt/cni/bin";
   return `version = 2

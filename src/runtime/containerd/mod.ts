@@ -74,7 +74,7 @@ function running(o: ContainerdOptions): ProcessId | undefined {
 
 function spawn(o: ContainerdOptions): ProcessId {
   const program = which("containerd", "/usr/sbin");
-  if (program === undefined || which("ctr") === undefined) throw new Error("containerd not found: install the Debian package containerd");
+  if (program === undefined) throw new Error("containerd not found: install the package containerd");
   for (const dir of [o.root, o.state, dirname(o.socket)]) mkdirSync(dir, { recursive: true, mode: 0o711 });
   const root = rootFor(o);
   if (root !== o.root) {

@@ -18,7 +18,7 @@ export function findOciRuntime(): string {
     const path = which(name, "/usr/sbin", "/usr/local/sbin");
     if (path !== undefined) return path;
   }
-  throw new Error(`no OCI runtime found: install the Debian package runc`);
+  throw new Error(`no OCI runtime found: install ${wanted.join(" or ")}`);
 }
 
 /** What the runtime wrote last to its log, which is what it means to say. */

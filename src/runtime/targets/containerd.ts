@@ -1,10 +1,12 @@
 // Images of a containerd, where its CRI has no call for it: imports, and what an
 // image is built on.
+
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { normalise } from "../../api/rules/image-reference.ts";
 import { mustRun } from "../../platform/process.ts";
+import { which } from "../../platform/runtime/which.ts";
 import type { ExportedImage } from "../build/archive.ts";
 import { filesOfTars } from "../build/base-files.ts";
 import { rewriteArchive } from "../build/rewrite-archive.ts";
@@ -14,11 +16,13 @@ import { notThere } from "../images/errors.ts";
 import { hex, type ImageConfig, type Index, isIndex, isManifest, type Manifest, MediaType } from "../images/oci.ts";
 import { forThisMachine } from "../images/platforms.ts";
 import { message } from "../model/errors.ts";
+import { ctrNames } from "../settings.ts";
 import type { ImageTarget } from "./target.ts";
 
 /** What `ctr` does for the images of a containerd, behind its socket. */
 export function containerdImages(socket: string): Pick<ImageTarget, "import" | "base" | "export" | "transfers"> {
-  const ctr = (...args: string[]) => mustRun(["ctr", "--address", socket, "--namespace", "k8s.io", "images", ...args]);
+  const ctr = (...args: string[]) =>
+    mustRun([ctrNames.find((name) => which(name)) ?? "ctr", "--address", socket, "--namespace", "k8s.io", "images", ...args]);
   async function exportImage(name: string, dir: string): Promise<ExportedImage> {
     const full = normalise(name);
     if (!(await ctr("list", "--quiet", `name==${full}`)).includes(full)) throw notThere(name);
