@@ -25,6 +25,7 @@ import { ImageStore } from "./images/store.ts";
 import { message } from "./model/errors.ts";
 import { EventStream } from "./model/events.ts";
 import * as layout from "./model/layout.ts";
+import type { HostPathOf } from "./oci/cdi.ts";
 import { findOciRuntime, OciRuntime } from "./oci/runtime.ts";
 import { Sandboxes } from "./sandbox/sandboxes.ts";
 import { StreamingServer } from "./streaming/server.ts";
@@ -40,6 +41,8 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   cniPrograms?: CniPrograms | undefined;
   /** Plugins that pods install. Its `searchDir` is one of `cniBinDirs`. */
   installedPlugins?: InstalledPluginsOptions;
+  /** For the paths in CDI specs. */
+  hostPathOf?: HostPathOf;
   /** Group of pods for which the kubelet names none. */
   cgroupParent: string;
   /** Path of runc or crun; found on PATH if absent. */
@@ -156,6 +159,8 @@ export class EmbeddedRuntime implements Component {
       ],
       // The kubelet's limit for the same messages.
       maxReceiveSize: 16 << 20,
+      // The kubelet has one connection, on which pulls, hooks and probes that hang must not hold up its other calls.
+      http2: { maxConcurrentStreams: 0xffffffff },
     });
     rmSync(o.socketPath, { force: true });
     const listener = await server.listen({ unix: o.socketPath });

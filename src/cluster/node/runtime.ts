@@ -11,7 +11,7 @@ import { runtimeOptions } from "../../runtime/settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { NodeHome } from "../model/node-layout.ts";
 import type { RuntimeKind } from "../model/spec.ts";
-import { installedPlugins } from "./paths.ts";
+import { installedPlugins, kubeletPaths } from "./paths.ts";
 
 /** Where distributions put containerd's socket. */
 export const CONTAINERD_SOCKET = "/run/containerd/containerd.sock";
@@ -85,10 +85,18 @@ export async function makeRuntime(
   const { EmbeddedRuntime } = await import("../../runtime/mod.ts");
   const paths = embeddedPaths(spec);
   const netnsDir = embeddedNetnsDir(paths);
+  const nodePaths = kubeletPaths(spec, netnsDir).paths;
   return {
     kind: "embedded",
     endpoint: paths.socketPath,
     netnsDir,
-    component: new EmbeddedRuntime({ ...paths, ...cni(netnsDir), cniPrograms, clusterId: spec.clusterId, cgroupParent: spec.cgroupRoot }),
+    component: new EmbeddedRuntime({
+      ...paths,
+      ...cni(netnsDir),
+      cniPrograms,
+      clusterId: spec.clusterId,
+      cgroupParent: spec.cgroupRoot,
+      hostPathOf: (path) => nodePaths.actual(path),
+    }),
   };
 }

@@ -1,5 +1,6 @@
 // Containers from creation to removal. What they need to go on by themselves
 // is in their processes, in conmon and on disk; what is here can be lost.
+
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -18,6 +19,7 @@ import { newId } from "../model/ids.ts";
 import * as layout from "../model/layout.ts";
 import { signalName, signalNumber } from "../model/signals.ts";
 import { AppArmor, profileName } from "../oci/apparmor.ts";
+import type { HostPathOf } from "../oci/cdi.ts";
 import { closeRoot, openRoot } from "../oci/open-root.ts";
 import { resources, supported } from "../oci/resources.ts";
 import type { OciRuntime } from "../oci/runtime.ts";
@@ -35,6 +37,7 @@ import { mountRootfs, unmountRootfs } from "./rootfs.ts";
 
 export interface ContainersOptions extends layout.RuntimePaths {
   clusterId: string;
+  hostPathOf?: HostPathOf;
   oci: OciRuntime;
   images: ImageStore;
   sandboxes: Sandboxes;
@@ -158,6 +161,7 @@ export class Containers {
         {
           ...{ id, config, image: imageConfig, user, rootfs, cgroupPath, sandbox },
           sandboxDir: this.#options.sandboxes.dir(sandbox),
+          hostPathOf: this.#options.hostPathOf,
           apparmor: this.#apparmor,
         },
         (target) => this.#targetIn(sandbox, target).init?.pid,

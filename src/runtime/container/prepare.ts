@@ -16,7 +16,7 @@ import {
 import { resolveInside } from "../images/layer.ts";
 import type { ImageConfig } from "../images/oci.ts";
 import type { AppArmor } from "../oci/apparmor.ts";
-import { injectDevices } from "../oci/cdi.ts";
+import { cdiFolders, type HostPathOf, injectDevices } from "../oci/cdi.ts";
 import { containerDevices } from "../oci/devices.ts";
 import { oomScoreFloor } from "../oci/oom.ts";
 import { containerSpec } from "../oci/spec.ts";
@@ -66,6 +66,7 @@ export interface SpecParts {
   sandbox: SandboxRecord;
   sandboxDir: string;
   apparmor: AppArmor;
+  hostPathOf?: HostPathOf;
 }
 
 /** The OCI configuration. Makes host folders that mounts name and that don't exist. `pidOf` finds a running container's process. */
@@ -121,6 +122,8 @@ export async function prepareSpec(parts: SpecParts, pidOf: (container: string) =
   await injectDevices(
     spec,
     config.CDIDevices.map((d) => d.name),
+    cdiFolders,
+    parts.hostPathOf,
   );
   return spec;
 }

@@ -72,3 +72,22 @@ test("a device that no file describes is named, with what is wrong with the file
   // Nobody else is bothered.
   await injectDevices(spec(), [], folders);
 });
+
+test("paths that a driver in a pod names below /var/lib/kubelet are the node's", async () => {
+  const usual = "/var/lib/kubelet";
+  const hook = { path: `${usual}/hook`, args: ["hook", `--config=${usual}/a`, "/etc/b"], env: [`STATE=${usual}/c`] };
+  const containerEdits = {
+    deviceNodes: [{ path: "/dev/card", hostPath: `${usual}/null` }],
+    mounts: [{ hostPath: `${usual}/lib`, containerPath: `${usual}/lib` }],
+    hooks: ["createContainer", "startContainer"].map((hookName) => ({ hookName, ...hook })),
+  };
+  writeFileSync(join(folders[0]!, "usual.json"), JSON.stringify({ kind: "v.com/usual", devices: [{ name: "x", containerEdits }] }));
+  const s = spec();
+  await injectDevices(s, ["v.com/usual=x"], folders, (path) => path.replace(usual, "/dev"));
+  expect(s.linux.devices).toMatchObject([{ path: "/dev/card", type: "c" }]);
+  expect(s.mounts.at(-1)).toMatchObject({ source: "/dev/lib", destination: `${usual}/lib` });
+  expect(s.hooks).toEqual({
+    createContainer: [{ path: "/dev/hook", args: ["hook", "--config=/dev/a", "/etc/b"], env: ["STATE=/dev/c"] }],
+    startContainer: [hook],
+  });
+});

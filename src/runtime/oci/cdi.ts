@@ -93,8 +93,32 @@ async function devices(folders: readonly string[]): Promise<{ found: Map<string,
   return { found, errors };
 }
 
+/** Where a path that a driver in a pod has named, such as one below /var/lib/kubelet, is on the machine. */
+export type HostPathOf = (path: string) => string;
+
+function withHostPaths(edits: Edits, hostPathOf: HostPathOf): Edits {
+  /** "/path", "--flag=/path" or "NAME=/path". */
+  const argument = (text: string): string => text.replace(/(?<=^|^[\w-]+=)\/.*/, (path) => hostPathOf(path));
+  return {
+    ...edits,
+    deviceNodes: edits.deviceNodes?.map((node) => ({ ...node, hostPath: hostPathOf(node.hostPath ?? node.path) })),
+    mounts: edits.mounts?.map((mount) => ({ ...mount, hostPath: argument(mount.hostPath) })),
+    // Only startContainer runs in the container's root.
+    hooks: edits.hooks?.map((hook) =>
+      hook.hookName === "startContainer"
+        ? hook
+        : { ...hook, path: hostPathOf(hook.path), args: hook.args?.map(argument), env: hook.env?.map(argument) },
+    ),
+  };
+}
+
 /** Gives a container the devices of these names. Throws an Error for one that no file describes. */
-export async function injectDevices(spec: OciSpec, names: readonly string[], folders: readonly string[] = cdiFolders): Promise<void> {
+export async function injectDevices(
+  spec: OciSpec,
+  names: readonly string[],
+  folders: readonly string[] = cdiFolders,
+  hostPathOf: HostPathOf = (path) => path,
+): Promise<void> {
   if (names.length === 0) return;
   const { found, errors } = await devices(folders);
   const missing = names.filter((name) => !found.has(name));
@@ -104,8 +128,8 @@ export async function injectDevices(spec: OciSpec, names: readonly string[], fol
   }
   const wanted = names.map((name) => found.get(name)!);
   const general = new Set(wanted.map((w) => w.file));
-  for (const { containerEdits } of general) if (containerEdits) apply(spec, containerEdits);
-  for (const { edits } of wanted) apply(spec, edits);
+  for (const { containerEdits } of general) if (containerEdits) apply(spec, withHostPaths(containerEdits, hostPathOf));
+  for (const { edits } of wanted) apply(spec, withHostPaths(edits, hostPathOf));
 }
 
 const depth = (path: string) => path.split("/").filter((part) => part !== "").length;
