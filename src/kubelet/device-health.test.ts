@@ -64,7 +64,7 @@ test("a container's status lists the devices of its plugins and of its requests,
   });
   const DriverState = { "gpu.example.com": { Devices: [device("gpu0", "big/first"), device("gpu1", "small")] } };
   const sources: Omit<HealthSources, "gates"> = {
-    devices: { recall() {}, heldBy: () => [{ resource: "example.com/fpga", id: "f1", node: undefined }], isHealthy: () => false },
+    devices: { heldBy: () => [{ resource: "example.com/fpga", id: "f1", node: undefined }], isHealthy: () => false },
     claims: { preparedFor: () => [{ ClaimUID: "c", ClaimName: "c", Namespace: "ns", PodUIDs: {}, DriverState }] },
     drivers: { healthOf: () => ({ health: "Healthy", message: "fine" }) },
   };

@@ -8,7 +8,7 @@ import type { Devices } from "./plugins/devices.ts";
 
 export interface HealthSources {
   gates: FeatureGates;
-  devices: Pick<Devices, "heldBy" | "isHealthy" | "recall">;
+  devices: Pick<Devices, "heldBy" | "isHealthy">;
   claims: Pick<ClaimManager, "preparedFor">;
   drivers: Pick<DeviceDrivers, "healthOf">;
 }
@@ -19,7 +19,6 @@ export const usesDevices = ({ spec }: coreV1.Pod): boolean => Boolean(spec.resou
 
 function ofPlugins(pod: coreV1.Pod, container: coreV1.Container, { devices }: HealthSources): coreV1.ResourceStatus[] {
   if (!usesPlugins(container)) return [];
-  devices.recall();
   const byResource = Map.groupBy(devices.heldBy(pod.metadata.uid!, container.name), ({ resource }) => resource);
   return Array.from(byResource, ([name, held]) => ({
     name,

@@ -65,13 +65,6 @@ import { VolumeUpkeep } from "./volumes/upkeep.ts";
 const DIAL_PERIOD = 20;
 const DIAL_TIMEOUT = 60_000;
 
-/** The devices that containers of the node's pods have. */
-function* heldDevices(pleg: Pleg | undefined, pods: PodManager | undefined) {
-  for (const { metadata } of pods?.active ?? [])
-    for (const { name, devices } of pleg?.get(metadata.uid!).containers ?? [])
-      if (devices) yield { pod: metadata.uid!, container: name, devices };
-}
-
 export class Kubelet implements Component {
   readonly name = "kubelet";
   readonly #options: KubeletOptions & KubeletSettings;
@@ -129,8 +122,8 @@ export class Kubelet implements Component {
     });
     this.#devices = new Devices({
       rootDir: this.#options.rootDir,
-      held: () => heldDevices(this.#pleg, this.#pods),
-      isActive: (uid) => this.#isActive(uid),
+      // Until all pods are known, any may be.
+      isActive: (uid) => !this.#pods?.isSynced || this.#isActive(uid),
       changed: () => {
         void this.#node?.update();
         this.#deviceHealthChanged();
@@ -245,6 +238,7 @@ export class Kubelet implements Component {
       place: {
         room: { ...room, ...context.allocatable(), pods: o.maxPods },
         sysctls,
+        hasDevicePlugin: (resource) => this.#devices.manages(resource),
         declaredFeatures: gates.enabled("NodeDeclaredFeatures") ? declaredFeatures(gates) : undefined,
         pinnedBy: context.topology?.pinnedBy,
         noVolumeResize: !context.memoryVolumes ? "is disabled" : cgroups().version === 1 ? "is not supported on cgroups v1" : undefined,
@@ -260,6 +254,7 @@ export class Kubelet implements Component {
 
     serviceInformer.start();
     await Promise.all([pleg.start(), this.#serve(context, manager)]);
+    this.#devices.restore([...pleg.all.values()].filter(({ owner }) => owner === o.rootDir));
     const mirrors = await this.#staticPods(manager, context, node);
     informer.on({
       add: (pod) => (isMirrorPod(pod) ? mirrors?.putMirror(pod) : manager.put(pod)),
@@ -327,7 +322,7 @@ export class Kubelet implements Component {
   }
 
   #isActive(uid: string): boolean {
-    return this.#pods?.active.some((pod) => pod.metadata.uid === uid) ?? false;
+    return this.#pods?.isActive(uid) ?? false;
   }
 
   async #topology(cri: Cri, pleg: Pleg, room: Record<string, string>): Promise<TopologyManager> {

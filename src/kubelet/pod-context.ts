@@ -187,6 +187,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
           ? { factor: o.memoryThrottlingFactor, allocatable: toBytes(resources.memory) }
           : undefined,
       users: new PodUsers(o.rootDir),
+      volumeGroups: (pod) => context.volumes.groupsOf(pod),
     },
     version: o.kubernetesVersion,
     dns: () => ({ clusterDns: o.clusterDNS, clusterDomain: o.clusterDomain, host: inherited() }),

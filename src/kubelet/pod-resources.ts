@@ -17,7 +17,7 @@ import type { TopologyManager } from "./topology/manager.ts";
 export interface PodResourcesOptions {
   rootDir: string;
   active(): readonly coreV1.Pod[];
-  devices: Pick<Devices, "healthy" | "heldBy" | "recall">;
+  devices: Pick<Devices, "healthy" | "heldBy">;
   claims: Pick<ClaimManager, "preparedFor">;
   topology: Pick<TopologyManager, "shareOf" | "supply"> | undefined;
   gates: FeatureGates;
@@ -60,7 +60,6 @@ function ofContainer(o: PodResourcesOptions, pod: coreV1.Pod, container: coreV1.
 }
 
 function ofPods(o: PodResourcesOptions, pods: readonly coreV1.Pod[]) {
-  o.devices.recall();
   return pods.map((pod) => ({
     name: pod.metadata.name,
     namespace: pod.metadata.namespace,

@@ -9,10 +9,11 @@ import { isSamePath, realPath } from "../platform/real-path.ts";
 import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
 import { CLAIMS_FILE } from "./claims/checkpoint.ts";
 import { removeDeadLinks } from "./container-log-links.ts";
-import { type Cri, dial, isRpcNotFound } from "./cri/client.ts";
+import { type Cri, dial, ignoreNotFound } from "./cri/client.ts";
 import { IMAGES_FOLDER } from "./images/pull-records.ts";
 import { cgroupDrivers, podsCgroup, rootCgroup } from "./model/cgroup-names.ts";
 import { OWNER_ANNOTATION } from "./model/labels.ts";
+import { DEVICES_FILE } from "./plugins/device-checkpoint.ts";
 import { removeLogs } from "./pod/log-folders.ts";
 import { SHUTDOWN_FILE } from "./shutdown/manager.ts";
 import { ASSIGNMENTS_FILE } from "./topology/checkpoint.ts";
@@ -28,21 +29,18 @@ export interface RemoveAllOptions {
   containerLogsDir?: string;
   /** Of a kubelet whose cgroups nobody else removes. */
   cgroupRoot?: string;
-  /** Also what the kubelet knows of images: which pods' credentials have fetched them. */
+  /** Also what the same pods need when they start again: which credentials have pulled an image, and which devices they have. */
   purge?: boolean;
 }
 
 async function removeSandboxes(cri: Cri, rootDir: string): Promise<void> {
   const { items } = await cri.runtime.listPodSandbox({});
-  const ignore = (error: unknown) => {
-    if (!isRpcNotFound(error)) throw error;
-  };
   await Promise.all(
     items
       .filter(({ annotations: { [OWNER_ANNOTATION]: owner } }) => owner !== undefined && isSamePath(owner, rootDir))
       .map(async (s) => {
-        await cri.runtime.stopPodSandbox({ podSandboxId: s.id }).then(undefined, ignore);
-        await cri.runtime.removePodSandbox({ podSandboxId: s.id }).then(undefined, ignore);
+        await cri.runtime.stopPodSandbox({ podSandboxId: s.id }).catch(ignoreNotFound);
+        await cri.runtime.removePodSandbox({ podSandboxId: s.id }).catch(ignoreNotFound);
       }),
   );
 }
@@ -81,7 +79,7 @@ export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
       SHUTDOWN_FILE,
     ].map((d) => removeTree(join(rootDir, d))),
   );
-  if (options.purge) await removeTree(join(rootDir, IMAGES_FOLDER));
+  if (options.purge) for (const name of [IMAGES_FOLDER, DEVICES_FILE]) await removeTree(join(rootDir, name));
   removeEmpty(rootDir);
   if (options.podLogsDir !== undefined) {
     await removeLogs(options.podLogsDir, uids);

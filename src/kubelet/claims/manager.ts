@@ -1,11 +1,13 @@
 // Has drivers prepare the devices of a pod's claims before its containers start, and
 // take them back after the last pod that uses them (upstream's pkg/kubelet/cm/dra).
+
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { resourceClaims } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { rpcMessage } from "../cri/client.ts";
+import { KeyedLock } from "../model/keyed-lock.ts";
 import { type DriverState, type PreparedClaim, readCheckpoint, writeCheckpoint } from "./checkpoint.ts";
 import type { DeviceDrivers } from "./drivers.ts";
 
@@ -30,8 +32,8 @@ export class ClaimManager {
   readonly #claims: Map<string, PreparedClaim>;
   /** Those that drivers have prepared since this kubelet started. */
   readonly #ready = new Set<string>();
-  /** By claim: what is being done with it. */
-  readonly #working = new Map<string, Promise<void>>();
+  /** By claim. */
+  readonly #lock = new KeyedLock();
 
   /** Throws an Error for a damaged checkpoint. */
   constructor(options: ClaimManagerOptions) {
@@ -44,10 +46,19 @@ export class ClaimManager {
     if (!pod.spec.resourceClaims?.length && !pod.status?.extendedResourceClaimStatus) return;
     try {
       const keys = claimsOf(pod).map((c) => keyOf(pod.metadata.namespace, c.name));
-      await this.#inTurn(keys, () => this.#prepare(pod));
+      await this.#lock.run(keys, () => this.#prepare(pod));
     } catch (error) {
       throw new Error(`prepare dynamic resources: ${rpcMessage(error)}`, { cause: error });
     }
+  }
+
+  /** Whether the checkpoint has the devices of all its claims. */
+  isPrepared(pod: core.Pod): boolean {
+    return claimsOf(pod).every(({ name }) => {
+      const claim = this.#claims.get(keyOf(pod.metadata.namespace, name));
+      if (!claim || !(pod.metadata.uid! in claim.PodUIDs)) return false;
+      return Object.values(claim.DriverState).every((state) => state.Devices || skips(state, "NodePrepareResources"));
+    });
   }
 
   /** The containers of the pod have ended: drivers take back what no other pod uses. May be asked again. */
@@ -55,7 +66,7 @@ export class ClaimManager {
     const keys = [...this.#claims].flatMap(([key, c]) => (pod in c.PodUIDs ? [key] : []));
     if (keys.length === 0) return;
     try {
-      await this.#inTurn(keys, () => this.#unprepare(pod));
+      await this.#lock.run(keys, () => this.#unprepare(pod));
     } catch (error) {
       throw new Error(`unprepare dynamic resources: ${rpcMessage(error)}`, { cause: error });
     }
@@ -96,20 +107,6 @@ export class ClaimManager {
     return [...new Set(names)]
       .flatMap((name) => (name === undefined ? [] : (this.#claims.get(keyOf(metadata.namespace, name)) ?? [])))
       .filter((claim) => metadata.uid! in claim.PodUIDs);
-  }
-
-  /** Pods that share a claim come one after the other; no others wait for them. */
-  async #inTurn(keys: readonly string[], work: () => Promise<void>): Promise<void> {
-    const { promise: ended, resolve } = Promise.withResolvers<void>();
-    const before = keys.map((key) => this.#working.get(key));
-    for (const key of keys) this.#working.set(key, ended);
-    try {
-      await Promise.all(before);
-      await work();
-    } finally {
-      for (const key of keys) if (this.#working.get(key) === ended) this.#working.delete(key);
-      resolve();
-    }
   }
 
   #save(): void {

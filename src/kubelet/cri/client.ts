@@ -82,6 +82,10 @@ export const isUnimplemented = (error: unknown): boolean => error instanceof Rpc
 export const isTooLate = (error: unknown): boolean => error instanceof RpcError && error.code === Code.DeadlineExceeded;
 export const isRpcNotFound = (error: unknown): boolean => error instanceof RpcError && error.code === Code.NotFound;
 
+export function ignoreNotFound(error: unknown): void {
+  if (!isRpcNotFound(error)) throw error;
+}
+
 /** The text that a runtime gave, with the status code as upstream prints it. */
 export function rpcMessage(error: unknown): string {
   if (error instanceof RpcError) return `rpc error: code = ${Code[error.code]} desc = ${error.message}`;

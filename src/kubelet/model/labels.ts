@@ -35,6 +35,7 @@ export const OWNER_ANNOTATION = "kubun.dev/kubelet-root";
 
 /** Where a pod comes from: "api" unless a file says otherwise. */
 export const CONFIG_SOURCE_ANNOTATION = "kubernetes.io/config.source";
+const CONFIG_SEEN_ANNOTATION = "kubernetes.io/config.seen";
 export const CONFIG_HASH_ANNOTATION = "kubernetes.io/config.hash";
 
 export const isStaticPod = (pod: coreV1.Pod) => (pod.metadata.annotations?.[CONFIG_SOURCE_ANNOTATION] ?? "api") !== "api";
@@ -55,7 +56,13 @@ export function podLabels(pod: coreV1.Pod): Record<string, string> {
 }
 
 export function sandboxAnnotations(pod: coreV1.Pod, rootDir: string): Record<string, string> {
-  return { [CONFIG_SOURCE_ANNOTATION]: "api", ...pod.metadata.annotations, [OWNER_ANNOTATION]: rootDir };
+  const seen = pod.status?.startTime?.replace("Z", ".000000000Z");
+  return {
+    [CONFIG_SOURCE_ANNOTATION]: "api",
+    ...(seen && { [CONFIG_SEEN_ANNOTATION]: seen }),
+    ...pod.metadata.annotations,
+    [OWNER_ANNOTATION]: rootDir,
+  };
 }
 
 export const containerLabels = (pod: coreV1.Pod, container: coreV1.Container): Record<string, string> => ({

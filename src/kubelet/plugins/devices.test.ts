@@ -7,23 +7,18 @@ import { logger } from "../../platform/log.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { DevicePlugin, Registration } from "../../rpc/gen/kubelet/deviceplugin_pb.ts";
 import { createRpcServer, type RpcListener, service } from "../../rpc/server.ts";
-import type { DeviceIds } from "../model/labels.ts";
-import { makePod } from "../testing/pods.ts";
+import { container, makePod, runtimePod } from "../testing/pods.ts";
 import { Devices, devicesDir } from "./devices.ts";
 
 setDefaultTimeout(20_000);
 const RESOURCE = "example.com/lamp";
 const dir = mkdtempSync(join(tmpdir(), "kubun-devices-"));
 const active = new Set(["a", "b"]);
-const held: { pod: string; container: string; devices: DeviceIds }[] = [];
+let allocateCalls = 0;
 let changes = Promise.withResolvers<void>();
-const devices = new Devices({
-  rootDir: dir,
-  held: () => held,
-  isActive: (uid) => active.has(uid),
-  changed: () => changes.resolve(),
-  log: logger("devices-test"),
-});
+const newManager = (): Devices =>
+  new Devices({ rootDir: dir, isActive: (uid) => active.has(uid), changed: () => changes.resolve(), log: logger("devices-test") });
+const devices = newManager();
 /** What the plugin says of its devices, once for each time that it is told to. */
 let say: (healths: string[]) => void;
 const queue: string[][] = [["Healthy", "Healthy", "Unhealthy"]];
@@ -52,7 +47,7 @@ beforeAll(async () => {
     },
     allocate: ({ containerRequests }) => ({
       containerResponses: containerRequests.map(({ devicesIds }) => ({
-        envs: { LAMPS: devicesIds.join() },
+        envs: { LAMPS: devicesIds.join(), CALL: String(++allocateCalls) },
         devices: devicesIds.map((id) => ({ containerPath: `/dev/${id}`, hostPath: "/dev/null", permissions: "rw" })),
       })),
     }),
@@ -91,10 +86,42 @@ test("a device belongs to one container until its pod has ended, and the same is
   expect((await devices.allocate(...asks("c", 1)))?.ids).toEqual({ [RESOURCE]: ["lamp0"] });
 });
 
+test("containers reuse the devices of init containers, but not those of sidecars", async () => {
+  const [pod, main] = asks("e", 1);
+  const admit = (restartPolicy?: "Always") =>
+    devices.admit({ ...pod, spec: { ...pod.spec, initContainers: [{ ...main, name: "init", restartPolicy }] } }, () => []);
+  active.add("e");
+  await expect(admit("Always")).rejects.toThrow("Requested: 1, Available: 0");
+  await admit();
+  expect(["init", "c"].map((name) => devices.heldBy("e", name)[0]?.id)).toEqual(["lamp0", "lamp0"]);
+  active.delete("e");
+});
+
+test.each([
+  ["keeps a healthy device without another Allocate", "Healthy", "lamp1", 0],
+  ["replaces one that is gone", "Unhealthy", "lamp0", 1],
+])("after a reboot, a container waits for its plugin, and then %s", async (_, health, id, calls) => {
+  await using cleanUp = new AsyncDisposableStack();
+  const next = cleanUp.adopt(newManager(), (manager) => manager.stop());
+  cleanUp.adopt(say, (first) => {
+    say = first;
+  });
+  next.restore([]);
+  expect(next.resources().allocatable).toEqual({ [RESOURCE]: "0" });
+  for (const uid of ["b", "new"]) await expect(next.allocate(...asks(uid, 1))).rejects.toThrow("has not registered yet");
+  queue.push(["Healthy", health]);
+  await change(() => next.register({ name: RESOURCE, endpoint: join(devicesDir(dir), "lamp.sock"), versions: ["v1beta1"] }));
+  const before = allocateCalls;
+  expect((await next.allocate(...asks("b", 1)))?.given[0]?.envs?.LAMPS).toBe(id);
+  expect(allocateCalls - before).toBe(calls);
+});
+
 test("a number that somebody wrote into the node's status is no device, but one that a plugin had before waits for it", async () => {
   expect(await devices.allocate(...asks("b", 1, "example.com/number"))).toBeUndefined();
-  held.push({ pod: "b", container: "c", devices: { "example.com/old": ["x"] } });
-  await expect(devices.allocate(...asks("b", 1, "example.com/old"))).rejects.toThrow("has not registered yet");
+  const next = newManager();
+  next.restore([runtimePod([], [container("c", { devices: { "example.com/old": ["x"] } })])]);
+  await next.stop();
+  await expect(next.allocate(...asks("b", 1, "example.com/old"))).rejects.toThrow("has not registered yet");
 });
 
 test("devices that get better count again, and those of a plugin that ends go to nobody", async () => {

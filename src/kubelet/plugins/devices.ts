@@ -1,6 +1,5 @@
 // Devices that plugins give to the node, by the name of their resource
-// (upstream's pkg/kubelet/cm/devicemanager). Who has which is written on the
-// containers themselves, so that the next kubelet knows it.
+// (upstream's pkg/kubelet/cm/devicemanager).
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -10,11 +9,16 @@ import { comesFromClaim } from "../../api/rules/extended-resources.ts";
 import { isNative } from "../../api/rules/resources.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Channel } from "../../rpc/client.ts";
-import { type ContainerAllocateResponseSchema, DevicePlugin, Registration } from "../../rpc/gen/kubelet/deviceplugin_pb.ts";
+import { ContainerAllocateResponseSchema, DevicePlugin, Registration } from "../../rpc/gen/kubelet/deviceplugin_pb.ts";
+import { fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import { type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import type { RpcListener } from "../../rpc/server.ts";
 import { rpcMessage } from "../cri/client.ts";
+import { KeyedLock } from "../model/keyed-lock.ts";
 import type { DeviceIds } from "../model/labels.ts";
+import type { RuntimePod } from "../model/runtime-pod.ts";
+import { type Allocation, readCheckpoint, writeCheckpoint } from "./device-checkpoint.ts";
+import { candidates } from "./device-choice.ts";
 import type { PluginHandler, PluginInfo } from "./registry.ts";
 
 /** What a container gets with its devices. */
@@ -34,8 +38,6 @@ export interface PlacedDevice {
 
 export interface DevicesOptions {
   rootDir: string;
-  /** Of the containers of active pods, what each has. */
-  held(): Iterable<{ pod: string; container: string; devices: DeviceIds }>;
   /** Whether a pod may still use what it was given. */
   isActive(pod: string): boolean;
   /** The node has other devices than before. */
@@ -46,6 +48,8 @@ export interface DevicesOptions {
 interface Plugin {
   client: Client<typeof DevicePlugin>;
   channel: Channel;
+  /** It has listed its devices at least once. */
+  hasListed: boolean;
   /** Whether each is healthy, by its ID. */
   devices: Map<string, boolean>;
   /** The NUMA node of those that tell one, by their IDs. */
@@ -54,8 +58,17 @@ interface Plugin {
   preStarts: boolean;
 }
 
+/** What one container asks of one plugin. */
+interface Request {
+  pod: coreV1.Pod;
+  allocation: Allocation;
+  count: number;
+}
+
 const VERSION = "v1beta1";
 const TIMEOUT = 60_000;
+/** Milliseconds after which a plugin that is down counts as uninstalled (upstream's endpointStopGracePeriod). */
+const GRACE_PERIOD = 300_000;
 
 export const devicesDir = (rootDir: string) => join(rootDir, "device-plugins");
 
@@ -63,14 +76,54 @@ export class Devices implements PluginHandler {
   readonly #o: DevicesOptions;
   readonly #dir: string;
   readonly #plugins = new Map<string, Plugin>();
-  /** By "resource/id", whom it was given to; its container may not be there yet. */
-  readonly #given = new Map<string, { pod: string; container: string }>();
+  /** Resources whose plugin is down, each with the timer of its grace period. */
+  readonly #awaited = new Map<string, ReturnType<typeof setTimeout>>();
+  #allocations: Allocation[] = [];
+  /** Those whose devices this kubelet has seen healthy. After a reboot, the others may be gone. */
+  readonly #verified = new WeakSet<Allocation>();
+  /** By resource, so that no two containers choose the same device. */
+  readonly #lock = new KeyedLock();
   #listener: RpcListener | undefined;
-  #allocating: Promise<unknown> = Promise.resolve();
+  #stopped = false;
 
   constructor(options: DevicesOptions) {
     this.#o = options;
     this.#dir = devicesDir(options.rootDir);
+  }
+
+  /** Reads the checkpoint. Earlier releases wrote none, so the annotations of containers count too. */
+  restore(pods: Iterable<RuntimePod>): void {
+    const { resources, allocations } = readCheckpoint(this.#o.rootDir);
+    this.#allocations = [...allocations];
+    for (const { uid, containers } of pods)
+      for (const { name, devices = {} } of containers)
+        for (const [resource, ids] of Object.entries(devices)) this.#allocationOf(uid, name, resource, ids);
+    for (const resource of new Set([...resources, ...this.#allocations.map((a) => a.resource)])) this.#awaitPlugin(resource);
+  }
+
+  #awaitPlugin(resource: string): void {
+    const expire = (): void => {
+      this.#awaited.delete(resource);
+      this.#plugins.get(resource)?.devices.clear();
+      this.#o.changed();
+      try {
+        this.#save();
+      } catch (error) {
+        this.#o.log.warn("Failed to write the device checkpoint", { err: error });
+      }
+    };
+    clearTimeout(this.#awaited.get(resource));
+    this.#awaited.set(resource, setTimeout(expire, GRACE_PERIOD).unref());
+  }
+
+  #releaseInactive(): void {
+    this.#allocations = this.#allocations.filter(({ pod }) => this.#o.isActive(pod));
+  }
+
+  #save(): void {
+    this.#releaseInactive();
+    const installed = [...this.#plugins].filter(([, { devices }]) => devices.size > 0).map(([name]) => name);
+    writeCheckpoint(this.#o.rootDir, { resources: [...new Set([...installed, ...this.#awaited.keys()])], allocations: this.#allocations });
   }
 
   /** Where no socket can be, as on some network file systems, there are no device plugins. */
@@ -85,7 +138,8 @@ export class Devices implements PluginHandler {
   async #listen(): Promise<void> {
     await mkdir(this.#dir, { recursive: true, mode: 0o750 });
     // Plugins take a new socket of the kubelet's as a call to register again.
-    for (const name of await readdir(this.#dir)) if (name.endsWith(".sock")) await rm(join(this.#dir, name), { force: true });
+    for (const entry of await readdir(this.#dir, { withFileTypes: true }))
+      if (entry.isSocket()) await rm(join(this.#dir, entry.name), { force: true });
     const { createRpcServer, service } = await import("../../rpc/server.ts");
     const registration = service(Registration, {
       register: async ({ version, endpoint, resourceName }) => {
@@ -99,6 +153,8 @@ export class Devices implements PluginHandler {
   }
 
   async stop(): Promise<void> {
+    this.#stopped = true;
+    for (const timer of this.#awaited.values()) clearTimeout(timer);
     await this.#listener?.close();
     await Promise.all([...this.#plugins.values()].map((p) => p.channel.close()));
   }
@@ -113,7 +169,15 @@ export class Devices implements PluginHandler {
     const channel = connect({ unix: endpoint });
     const client = createClient(DevicePlugin, channel);
     const before = this.#plugins.get(name);
-    const plugin: Plugin = { client, channel, devices: before?.devices ?? new Map(), nodes: new Map(), prefers: false, preStarts: false };
+    const plugin: Plugin = {
+      client,
+      channel,
+      hasListed: false,
+      devices: before?.devices ?? new Map(),
+      nodes: new Map(),
+      prefers: false,
+      preStarts: false,
+    };
     this.#plugins.set(name, plugin);
     await before?.channel.close();
     void this.#watch(name, plugin);
@@ -129,14 +193,21 @@ export class Devices implements PluginHandler {
       plugin.prefers = options.getPreferredAllocationAvailable;
       plugin.preStarts = options.preStartRequired;
       for await (const { devices } of plugin.client.listAndWatch({})) {
+        const isNew = plugin.devices.size === 0;
         plugin.devices = new Map(devices.map((d) => [d.ID, d.health === "Healthy"]));
         plugin.nodes = new Map(devices.flatMap(({ ID, topology }) => (topology?.nodes[0] ? [[ID, Number(topology.nodes[0].ID)]] : [])));
+        plugin.hasListed = true;
+        clearTimeout(this.#awaited.get(name));
+        this.#awaited.delete(name);
+        // Before the node advertises them.
+        if (isNew) this.#save();
         this.#o.changed();
       }
     } catch (error) {
       this.#o.log.info("ListAndWatch ended unexpectedly for device plugin", { resource: name, err: rpcMessage(error) });
     }
-    if (this.#plugins.get(name) !== plugin) return;
+    if (this.#stopped || this.#plugins.get(name) !== plugin) return;
+    this.#awaitPlugin(name);
     // Its devices stay known, and go to nobody until it is back.
     for (const id of plugin.devices.keys()) plugin.devices.set(id, false);
     this.#o.changed();
@@ -146,7 +217,8 @@ export class Devices implements PluginHandler {
   resources(): { capacity: Record<string, string>; allocatable: Record<string, string> } {
     const count = (of: (healthy: boolean) => boolean) =>
       Object.fromEntries(Array.from(this.#plugins, ([name, { devices }]) => [name, String([...devices.values()].filter(of).length)]));
-    return { capacity: count(() => true), allocatable: count((healthy) => healthy) };
+    const none = Object.fromEntries(Array.from(this.#awaited.keys(), (name) => [name, "0"]));
+    return { capacity: { ...none, ...count(() => true) }, allocatable: { ...none, ...count((healthy) => healthy) } };
   }
 
   /** How many healthy devices each NUMA node has, of the resources whose devices all tell theirs. */
@@ -174,93 +246,114 @@ export class Devices implements PluginHandler {
 
   /** What a container has been given, also before it is made. */
   heldBy(pod: string, container: string): PlacedDevice[] {
-    return [...this.#given]
-      .filter(([, holder]) => holder.pod === pod && holder.container === container)
-      .map(([key]) => {
-        // The name of a resource has one slash, an ID any number.
-        const at = key.indexOf("/", key.indexOf("/") + 1);
-        return this.#placed(key.slice(0, at), key.slice(at + 1));
-      });
+    return this.#allocations
+      .filter((a) => a.pod === pod && a.container === container)
+      .flatMap(({ resource, ids }) => ids.map((id) => this.#placed(resource, id)));
   }
 
   #placed(resource: string, id: string): PlacedDevice {
     return { resource, id, node: this.#plugins.get(resource)?.nodes.get(id) };
   }
 
-  /** Takes note of what containers have that an earlier kubelet has made. */
-  recall(): void {
-    for (const { pod, container, devices } of this.#o.held())
-      for (const [resource, ids] of Object.entries(devices)) for (const id of ids) this.#given.set(`${resource}/${id}`, { pod, container });
+  /** Whether a resource is a plugin's. Any other is only a number in the node's status. */
+  manages(resource: string): boolean {
+    return this.#plugins.has(resource) || this.#awaited.has(resource) || this.#allocations.some((a) => a.resource === resource);
   }
 
-  #isTaken(resource: string, id: string, pod: string, container: string): boolean {
-    const key = `${resource}/${id}`;
-    const holder = this.#given.get(key);
-    if (holder && !this.#o.isActive(holder.pod)) this.#given.delete(key);
-    const now = this.#given.get(key);
-    return now !== undefined && !(now.pod === pod && now.container === container);
+  #allocationOf(pod: string, container: string, resource: string, ids: readonly string[] = []): Allocation {
+    const known = this.#allocations.find((a) => a.pod === pod && a.container === container && a.resource === resource);
+    if (!known) this.#allocations.push({ pod, container, resource, ids });
+    return known ?? this.#allocations.at(-1)!;
+  }
+
+  #requestsOf(pod: coreV1.Pod, { name, resources }: coreV1.Container): Request[] {
+    return Object.entries(resources?.limits ?? {})
+      .filter(([resource, quantity]) => this.manages(resource) && !comesFromClaim(pod, resource) && toValue(quantity) > 0)
+      .map(([resource, quantity]) => ({
+        pod,
+        count: toValue(quantity),
+        allocation: this.#allocationOf(pod.metadata.uid!, name, resource),
+      }));
   }
 
   /**
-   * Gives a container the devices that it asks for; the same ones where it starts again.
-   * Throws an Error where there are not as many.
+   * Allocates the devices of a new pod. Those of a plugin that has yet to register are left to `allocate`.
+   * @param nodesOf the NUMA nodes that a container prefers
+   * @returns undefined if the pod needs none; rejects if it cannot have them
+   */
+  admit(pod: coreV1.Pod, nodesOf: (container: string) => readonly number[] | undefined): Promise<void> | undefined {
+    const requests = [...(pod.spec.initContainers ?? []), ...pod.spec.containers].flatMap((c) => this.#requestsOf(pod, c));
+    if (requests.length === 0) return undefined;
+    const resources = requests.map(({ allocation }) => allocation.resource);
+    return this.#lock.run(resources, async () => {
+      try {
+        for (const request of requests) {
+          const plugin = this.#plugins.get(request.allocation.resource);
+          if (plugin?.hasListed) await this.#assign(request, plugin, nodesOf(request.allocation.container) ?? []);
+        }
+      } catch (error) {
+        this.#allocations = this.#allocations.filter((a) => a.pod !== pod.metadata.uid);
+        throw error;
+      }
+      this.#save();
+    });
+  }
+
+  /**
+   * The devices of a container that is about to be created; the same ones when it restarts. Throws while it cannot have them.
    * @param nodes the NUMA nodes whose devices it gets, where these have enough
    */
-  allocate(pod: coreV1.Pod, container: coreV1.Container, nodes: readonly number[] = []): Promise<DeviceGrant | undefined> {
-    // One after the other, so that no two choose the same.
-    const mine = this.#allocating.then(() => this.#allocate(pod, container, nodes));
-    this.#allocating = mine.catch(() => {});
-    return mine;
-  }
-
-  async #allocate(pod: coreV1.Pod, container: coreV1.Container, nodes: readonly number[]): Promise<DeviceGrant | undefined> {
-    const limits = Object.entries(container.resources?.limits ?? {}).filter(([name]) => !isNative(name) && !comesFromClaim(pod, name));
-    if (limits.length === 0) return undefined;
-    this.recall();
-    // One that no plugin has ever had is a number that somebody wrote into the node's status.
-    const missing = limits.find(([name]) => !this.#plugins.has(name) && [...this.#given.keys()].some((key) => key.startsWith(`${name}/`)));
-    if (missing) throw new Error(`the device plugin of ${missing[0]} has not registered yet`);
-    const asked = limits.filter(([name]) => this.#plugins.has(name));
-    if (asked.length === 0) return undefined;
-    const owner = { pod: pod.metadata.uid!, container: container.name };
+  async allocate(pod: coreV1.Pod, container: coreV1.Container, nodes: readonly number[] = []): Promise<DeviceGrant | undefined> {
     const ids: Record<string, string[]> = {};
     const given: Given[] = [];
-    for (const [resource, quantity] of asked) {
-      const plugin = this.#plugins.get(resource)!;
-      const chosen = await this.#choose(resource, plugin, toValue(quantity), owner, nodes);
-      ids[resource] = chosen;
-      const { containerResponses } = await plugin.client.allocate({ containerRequests: [{ devicesIds: chosen }] }, { timeout: TIMEOUT });
-      given.push(...containerResponses);
-      if (plugin.preStarts) await plugin.client.preStartContainer({ devicesIds: chosen }, { timeout: TIMEOUT });
+    for (const request of this.#requestsOf(pod, container)) {
+      const { allocation } = request;
+      const { resource } = allocation;
+      const plugin = this.#plugins.get(resource);
+      if (!plugin?.hasListed) throw new Error(`the device plugin of ${resource} has not registered yet`);
+      if (!this.#verified.has(allocation)) {
+        await this.#lock.run([resource], () => this.#assign(request, plugin, nodes));
+        this.#save();
+      }
+      ids[resource] = [...allocation.ids];
+      given.push(fromBinary(ContainerAllocateResponseSchema, Buffer.from(allocation.response!, "base64")));
+      if (plugin.preStarts) await plugin.client.preStartContainer({ devicesIds: ids[resource] }, { timeout: TIMEOUT });
     }
-    return { given, ids };
+    return given.length > 0 ? { given, ids } : undefined;
   }
 
-  async #choose(
-    resource: string,
-    plugin: Plugin,
-    count: number,
-    owner: { pod: string; container: string },
-    nodes: readonly number[],
-  ): Promise<string[]> {
-    const free = [...plugin.devices]
-      .filter(([id, healthy]) => healthy && !this.#isTaken(resource, id, owner.pod, owner.container))
-      .map(([id]) => id);
-    const own = free.filter((id) => this.#given.has(`${resource}/${id}`)).slice(0, count);
-    const near = free.filter((id) => own.includes(id) || nodes.includes(plugin.nodes.get(id) ?? -1));
-    const all = near.length >= count ? near : free;
-    if (all.length < count)
-      throw new Error(`requested number of devices unavailable for ${resource}. Requested: ${count}, Available: ${all.length}`);
-    let chosen = [...own, ...all.filter((id) => !own.includes(id))].slice(0, count);
-    if (plugin.prefers && own.length < count) {
-      const request = { availableDeviceIDs: all, mustIncludeDeviceIDs: own, allocationSize: count };
-      const { containerResponses } = await plugin.client.getPreferredAllocation({ containerRequests: [request] }, { timeout: TIMEOUT });
-      const preferred = containerResponses[0]?.deviceIDs ?? [];
-      const isPossible =
-        preferred.length === count && preferred.every((id) => all.includes(id)) && own.every((id) => preferred.includes(id));
-      if (isPossible) chosen = preferred;
+  /** Plugins count on one Allocate call for a container, so it is repeated only for other devices. */
+  async #assign(request: Request, plugin: Plugin, nodes: readonly number[]): Promise<void> {
+    const { allocation } = request;
+    const devicesIds = await this.#choose(request, plugin, nodes);
+    if (allocation.response === undefined || devicesIds.some((id) => !allocation.ids.includes(id))) {
+      const { containerResponses } = await plugin.client.allocate({ containerRequests: [{ devicesIds }] }, { timeout: TIMEOUT });
+      if (!containerResponses[0]) throw new Error(`the device plugin of ${allocation.resource} returned an empty allocation`);
+      allocation.ids = devicesIds;
+      allocation.response = Buffer.from(toBinary(ContainerAllocateResponseSchema, containerResponses[0])).toString("base64");
     }
-    for (const id of chosen) this.#given.set(`${resource}/${id}`, owner);
-    return chosen;
+    this.#verified.add(allocation);
+  }
+
+  async #choose({ pod, allocation, count }: Request, plugin: Plugin, nodes: readonly number[]): Promise<string[]> {
+    const { resource } = allocation;
+    const healthy = new Set([...plugin.devices.keys()].filter((id) => plugin.devices.get(id)));
+    if (healthy.size === 0) throw new Error(`no healthy devices present; cannot allocate unhealthy devices ${resource}`);
+    this.#releaseInactive();
+    const allocations = this.#allocations.filter((a) => a.resource === resource);
+    const { reusable, free } = candidates(pod, allocation, healthy, allocations);
+    const needed = count - reusable.length;
+    if (needed <= 0) return reusable.slice(0, count);
+    if (free.length < needed)
+      throw new Error(`requested number of devices unavailable for ${resource}. Requested: ${needed}, Available: ${free.length}`);
+    const near = free.filter((id) => nodes.includes(plugin.nodes.get(id) ?? -1));
+    const [required, available] = near.length > needed ? [reusable, near] : [[...reusable, ...near], free];
+    let preferred: string[] = [];
+    if (plugin.prefers && required.length < count) {
+      const request = { availableDeviceIDs: [...reusable, ...available], mustIncludeDeviceIDs: required, allocationSize: count };
+      const { containerResponses } = await plugin.client.getPreferredAllocation({ containerRequests: [request] }, { timeout: TIMEOUT });
+      preferred = containerResponses[0]?.deviceIDs.filter((id) => available.includes(id)) ?? [];
+    }
+    return [...new Set([...required, ...preferred, ...available])].slice(0, count);
   }
 }

@@ -45,6 +45,9 @@ function shouldStart(container: coreV1.Container, pod: coreV1.Pod, status: Runti
   return restartsAfter(container, pod.spec, status.exitCode);
 }
 
+const runsOnce = (spec: coreV1.PodSpec): boolean =>
+  spec.restartPolicy === "Never" && spec.containers.every((c) => (c.restartPolicy ?? "Never") === "Never" && !c.restartPolicyRules?.length);
+
 interface SandboxDecision {
   create: boolean;
   attempt: number;
@@ -186,7 +189,7 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Ver
   const reset = containersToRemove(pod, rt);
   if (reset.length > 0) return { ...actions, killPod: false, createSandbox: false, reset };
   if (sandbox.create) {
-    if (pod.spec.restartPolicy === "Never" && sandbox.attempt !== 0 && rt.containers.length > 0) {
+    if (runsOnce(pod.spec) && sandbox.attempt !== 0 && rt.containers.length > 0) {
       actions.createSandbox = false;
       return actions;
     }

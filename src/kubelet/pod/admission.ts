@@ -4,10 +4,11 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { featuresToRun, undeclared } from "../../api/rules/declared-features.ts";
+import { comesFromClaim } from "../../api/rules/extended-resources.ts";
 import { hostPorts, portsConflict } from "../../api/rules/host-ports.ts";
 import { matchesRequired } from "../../api/rules/node-affinity.ts";
 import { podQos } from "../../api/rules/qos.ts";
-import { amount, podRequests } from "../../api/rules/resources.ts";
+import { amount, isNative, podRequests } from "../../api/rules/resources.ts";
 import { untolerated } from "../../api/rules/taints.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
 import { hugePagesOf } from "../model/huge-pages.ts";
@@ -28,6 +29,8 @@ export interface Place {
   room: Room;
   node: coreV1.Node;
   sysctls: SysctlAllowlist;
+  /** Such a resource is counted by the device manager. */
+  hasDevicePlugin?(resource: string): boolean;
   /** Whether the kernel has AppArmor, and it is on. */
   apparmor: boolean;
   /** What the node declares; absent without the feature gate NodeDeclaredFeatures. */
@@ -89,16 +92,21 @@ function unfit({ metadata, spec }: coreV1.Pod, { node, sysctls, apparmor, declar
   return undefined;
 }
 
-function withoutRoom(pod: coreV1.Pod, others: readonly coreV1.Pod[], room: Room): Refusal | undefined {
+function withoutRoom(pod: coreV1.Pod, others: readonly coreV1.Pod[], { room, node, hasDevicePlugin }: Place): Refusal | undefined {
   if (others.length + 1 > room.pods) return outOf("pods", 1, others.length, room.pods);
   const wants = podRequests(pod.spec);
   const held = others.map((p) => podRequests(p.spec));
+  // As upstream, an extended resource that the node does not advertise is left to the scheduler.
+  const extended = Object.entries(node.status?.allocatable ?? {}).filter(
+    ([name]) => !isNative(name) && !hasDevicePlugin?.(name) && !comesFromClaim(pod, name),
+  );
+  const native = [...resources, ...(hugePagesOf(pod.spec) as `hugepages-${string}`[])].map((name) => [name, room[name] ?? 0] as const);
   // Messages give CPUs in thousandths, the rest in bytes.
-  for (const name of [...resources, ...(hugePagesOf(pod.spec) as `hugepages-${string}`[])]) {
+  for (const [name, quantity] of [...native, ...extended]) {
     const want = wants.get(name) ?? 0;
     if (want === 0) continue;
     const used = held.reduce((sum, requests) => sum + (requests.get(name) ?? 0), 0);
-    const capacity = amount(name, room[name] ?? 0);
+    const capacity = amount(name, quantity);
     if (want > capacity - used) return outOf(name, want, used, capacity);
   }
   return undefined;
@@ -113,10 +121,13 @@ function strained(pod: coreV1.Pod, conditions: readonly coreV1.NodeConditionType
   return { reason: "Evicted", message: `The node had condition: [${conditions.join(" ")}]. ` };
 }
 
+/** Whether a refusal follows from the Node's labels, taints or extended resources, which others change. */
+export const dependsOnNode = ({ reason }: Refusal): boolean => /^(NodeAffinity|TaintToleration|OutOf.*\/.*)$/.test(reason);
+
 /** Why a pod can't be on a node beside those that are; undefined when it can. */
 export function refusal(pod: coreV1.Pod, others: readonly coreV1.Pod[], place: Place): Refusal | undefined {
-  const { node, room } = place;
-  const refused = strained(pod, place.pressure()) ?? unfit(pod, place) ?? withoutRoom(pod, others, room) ?? place.closed?.();
+  const { node } = place;
+  const refused = strained(pod, place.pressure()) ?? unfit(pod, place) ?? withoutRoom(pod, others, place) ?? place.closed?.();
   if (refused) return refused;
   if (!matchesRequired(pod.spec, node)) return failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector");
   if (pod.spec.nodeName && pod.spec.nodeName !== node.metadata.name)

@@ -1,5 +1,5 @@
 import { isRpcNotFound, rpcMessage } from "../cri/client.ts";
-import type { RuntimePod } from "../model/runtime-pod.ts";
+import { isLive, type RuntimePod } from "../model/runtime-pod.ts";
 import type { PodContext } from "./context.ts";
 
 /** Of each name the newest container is kept, and the one before it for its log. */
@@ -13,7 +13,7 @@ export function superfluous(rt: RuntimePod): { containers: string[]; sandboxes: 
   for (const c of rt.containers) {
     const count = counts.get(c.name) ?? 0;
     counts.set(c.name, count + 1);
-    if (count < KEEP || c.state !== "exited") needed.add(c.sandboxId);
+    if (count < KEEP || isLive(c)) needed.add(c.sandboxId);
     else containers.push(c.id);
   }
   const sandboxes = rt.sandboxes.slice(1).filter((s) => !s.ready && !needed.has(s.id));

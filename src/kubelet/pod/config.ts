@@ -34,6 +34,8 @@ export interface NodeFacts extends NodeMemory, CgroupLayout, Enforcement {
   cpuPeriod?: number;
   gates: FeatureGates;
   users: Pick<PodUsers, "of">;
+  /** Supplemental groups that the pod's PersistentVolumes ask for. */
+  volumeGroups?(pod: coreV1.Pod): readonly number[];
 }
 
 const protocols: Record<string, Protocol> = { TCP: Protocol.TCP, UDP: Protocol.UDP, SCTP: Protocol.SCTP };
@@ -75,7 +77,7 @@ export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, 
     annotations: sandboxAnnotations(pod, node.rootDir),
     linux: {
       cgroupParent: podCgroup(node, pod),
-      securityContext: sandboxSecurity(pod.spec, node.users.of(pod)),
+      securityContext: sandboxSecurity(pod.spec, node.users.of(pod), node.volumeGroups?.(pod)),
       sysctls: podSysctls(pod.spec, node.defaultSysctls),
       resources: sandboxResources(podRequests(spec), reportedLimits(spec, node.gates), node.cpuPeriod),
       overhead: overhead ? sandboxResources(overhead, overhead, node.cpuPeriod) : {},
@@ -122,12 +124,13 @@ const seenBy = (users: UserNamespace | undefined, mounts: MountConfig[]): MountC
     : mounts;
 
 export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, parts: ContainerParts, node: NodeFacts): ContainerConfig {
-  const lookup = (name: string) => parts.env.get(name);
+  const given = parts.devices?.given ?? [];
+  const env = new Map([...given.flatMap((g) => Object.entries(g.envs ?? {})), ...parts.env]);
+  const lookup = (name: string) => env.get(name);
   const budget = new TextBudget();
   for (const [name, value] of parts.env) budget.spend(name.length + value.length);
   const asked = node.gates.enabled("ContainerStopSignals") ? container.lifecycle?.stopSignal : undefined;
   const signal = asked?.replace("+", "PLUS").replace(/MAX-/, "MAXMINUS");
-  const given = parts.devices?.given ?? [];
   const users = node.users.of(pod);
   const { targetId } = parts;
   const actual = (path: string) => node.paths?.actual(path) ?? path;
@@ -137,10 +140,7 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
     command: (container.command ?? []).map((s) => expand(s, lookup, budget)),
     args: (container.args ?? []).map((s) => expand(s, lookup, budget)),
     workingDir: container.workingDir ?? "",
-    envs: [...given.flatMap((g) => Object.entries(g.envs ?? {})), ...parts.env].map(([key, value]) => ({
-      key,
-      value: unescapedBytes(value),
-    })),
+    envs: Array.from(env, ([key, value]) => ({ key, value: unescapedBytes(value) })),
     mounts: [
       ...seenBy(users, parts.mounts),
       ...given.flatMap((g) =>
@@ -150,7 +150,11 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
     devices: [
       ...(parts.blocks ?? []),
       ...given.flatMap((g) =>
-        (g.devices ?? []).map(({ containerPath, hostPath, permissions }) => ({ containerPath, hostPath, permissions })),
+        (g.devices ?? []).map(({ containerPath, hostPath, permissions }) => ({
+          containerPath,
+          hostPath: actual(hostPath ?? ""),
+          permissions,
+        })),
       ),
     ],
     CDIDevices: [
@@ -173,6 +177,7 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
         ...(targetId ? { targetId } : {}),
         ...(users ? { users } : {}),
         seccompDefault: node.seccompDefault,
+        volumeGroups: node.volumeGroups?.(pod),
       }),
     },
   };

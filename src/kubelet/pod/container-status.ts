@@ -162,7 +162,8 @@ function one(
   if (mounts.length > 0) status.volumeMounts = mounts;
   if (current) {
     const { limits, requests } = view.resources?.(current) ?? c.resources ?? {};
-    status.resources = { ...(limits && { limits }), ...(requests && { requests }) };
+    const claims = c.resources?.claims;
+    status.resources = { ...(limits && { limits }), ...(requests && { requests }), ...(claims && { claims }) };
     if (c.resources?.requests) status.allocatedResources = c.resources.requests;
   }
   const health = kind === "regular" ? view.deviceHealth?.(c) : undefined;

@@ -34,10 +34,10 @@ export interface PodContext {
   objects: ObjectCache;
   probes: ProbeManager;
   cgroups: PodCgroups;
-  devices: Pick<Devices, "allocate">;
+  devices: Pick<Devices, "admit" | "allocate">;
   /** Only with a policy of CPUs, memory or topology. */
   topology?: TopologyManager;
-  claims: Pick<ClaimManager, "prepare" | "unprepare" | "devicesOf" | "preparedFor" | "reconcile">;
+  claims: Pick<ClaimManager, "prepare" | "isPrepared" | "unprepare" | "devicesOf" | "preparedFor" | "reconcile">;
   /** The allocatedResourcesStatus of a container. */
   deviceHealth(pod: coreV1.Pod, container: coreV1.Container): coreV1.ResourceStatus[];
   statuses: StatusManager;

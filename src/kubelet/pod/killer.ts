@@ -3,7 +3,7 @@
 // pkg/kubelet/kuberuntime).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { sidecarsOf } from "../../api/rules/pods.ts";
-import { isRpcNotFound, rpcMessage } from "../cri/client.ts";
+import { ignoreNotFound, rpcMessage } from "../cri/client.ts";
 import { isLive, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import { type PodContext, recorder } from "./context.ts";
 import type { Grace } from "./grace.ts";
@@ -39,6 +39,12 @@ export interface Kill {
   podIP?: string;
   /** Those that have to end before its stop signal is sent. */
   before?: Promise<unknown>;
+}
+
+/** Like Promise.all, but fails only when all have settled, so that a retry overlaps none of them. */
+export async function allDone(operations: readonly Promise<unknown>[]): Promise<void> {
+  await Promise.allSettled(operations);
+  await Promise.all(operations);
 }
 
 /** Stops one container and waits for its end. */
@@ -79,11 +85,7 @@ export async function killContainer(ctx: KillContext, kill: Kill): Promise<void>
 }
 
 async function stop(ctx: KillContext, containerId: string, seconds: number): Promise<void> {
-  try {
-    await ctx.cri.runtime.stopContainer({ containerId, timeout: BigInt(Math.ceil(seconds)) });
-  } catch (error) {
-    if (!isRpcNotFound(error)) throw error;
-  }
+  await ctx.cri.runtime.stopContainer({ containerId, timeout: BigInt(Math.ceil(seconds)) }).catch(ignoreNotFound);
 }
 
 /** Has the runtime stop a container within what is left, sooner when that gets shorter meanwhile. */
@@ -113,31 +115,24 @@ export async function killContainers(ctx: KillContext, pod: coreV1.Pod, rt: Runt
     const before = Promise.allSettled([...kills]);
     kills.push(...live.filter((c) => c.name === name).map((c) => kill(c, before)));
   }
-  await Promise.all(kills);
+  await allDone(kills);
 }
 
 /** Stops all of a pod's containers, then all its sandboxes: one that is not ready, as after a reboot, may still hold its IP. */
 export async function killPod(ctx: KillContext, pod: coreV1.Pod, rt: RuntimePod, grace: Grace): Promise<void> {
-  await killContainers(ctx, pod, rt, grace);
-  await Promise.all(
-    rt.sandboxes.map(async (s) => {
-      try {
-        await ctx.cri.runtime.stopPodSandbox({ podSandboxId: s.id });
-      } catch (error) {
-        if (!isRpcNotFound(error)) throw error;
-      }
-    }),
-  );
+  try {
+    await killContainers(ctx, pod, rt, grace);
+  } finally {
+    // This also kills a container that the runtime failed to stop.
+    await allDone(rt.sandboxes.map(({ id }) => ctx.cri.runtime.stopPodSandbox({ podSandboxId: id }).catch(ignoreNotFound)));
+  }
 }
 
 /** Deletes all that a runtime still holds of a pod that has ended. */
 export async function removePod(ctx: Pick<PodContext, "cri">, rt: RuntimePod): Promise<void> {
   const { runtime } = ctx.cri;
-  const ignore = (error: unknown) => {
-    if (!isRpcNotFound(error)) throw error;
-  };
-  await Promise.all(rt.containers.map((c) => runtime.removeContainer({ containerId: c.id }).then(undefined, ignore)));
-  await Promise.all(rt.sandboxes.map((s) => runtime.removePodSandbox({ podSandboxId: s.id }).then(undefined, ignore)));
+  await Promise.all(rt.containers.map((c) => runtime.removeContainer({ containerId: c.id }).catch(ignoreNotFound)));
+  await Promise.all(rt.sandboxes.map((s) => runtime.removePodSandbox({ podSandboxId: s.id }).catch(ignoreNotFound)));
 }
 
 /** Kills containers without their hooks and with the minimum grace period, and removes them, one after the other. */
@@ -147,8 +142,6 @@ export async function resetContainers(ctx: KillContext, pod: coreV1.Pod, contain
       recorder(ctx, pod, findSpec(pod, container.name))("Normal", "Killing", "killing");
       await stop(ctx, container.id, MINIMUM_GRACE);
     }
-    await ctx.cri.runtime.removeContainer({ containerId: container.id }).catch((error: unknown) => {
-      if (!isRpcNotFound(error)) throw error;
-    });
+    await ctx.cri.runtime.removeContainer({ containerId: container.id }).catch(ignoreNotFound);
   }
 }

@@ -7,7 +7,7 @@ import { isSamePath } from "../../platform/real-path.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { isStaticPod } from "../model/labels.ts";
 import { type RuntimePod, restoredPod } from "../model/runtime-pod.ts";
-import { type Place, type Refusal, refusal } from "./admission.ts";
+import { dependsOnNode, type Place, type Refusal, refusal } from "./admission.ts";
 import { Allocations, resizeMessage } from "./allocations.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { Grace } from "./grace.ts";
@@ -67,6 +67,11 @@ export class PodManager {
   /** Those that take up room on the node. */
   get active(): coreV1.Pod[] {
     return [...this.#workers.values()].filter((w) => w.active && !this.#waiting.includes(w)).map((w) => w.pod);
+  }
+
+  isActive(uid: string): boolean {
+    const worker = this.#workers.get(uid);
+    return worker?.active === true && !this.#waiting.includes(worker);
   }
 
   /** Ends a pod for a reason of the node's. */
@@ -177,8 +182,8 @@ export class PodManager {
 
   #admit(worker: PodWorker, node?: coreV1.Node): void {
     const refused = this.#refusal(worker, node ?? this.#o.node.known);
-    // Labels and taints may have changed a moment ago, and the pod have come for that.
-    if ((refused?.reason === "NodeAffinity" || refused?.reason === "TaintToleration") && !node) {
+    // The Node may have changed a moment ago, and the pod have come for that.
+    if (refused && dependsOnNode(refused) && !node) {
       this.#wait(worker);
       void this.#o.node.fresh().then((fresh) => {
         this.#waiting = this.#waiting.filter((w) => w !== worker);
@@ -186,6 +191,23 @@ export class PodManager {
       });
       return;
     }
+    const { pod } = worker;
+    const { devices, topology } = this.#o.context;
+    const isNew = !refused && worker.active && !pod.metadata.deletionTimestamp && !this.#admitted(pod);
+    const allocated = isNew ? devices.admit(pod, (container) => topology?.deviceNodes(pod, container)) : undefined;
+    if (!allocated) return this.#release(worker, refused);
+    worker.hold();
+    void allocated.then(
+      () => this.#release(worker),
+      (error: unknown) =>
+        this.#release(worker, {
+          reason: "UnexpectedAdmissionError",
+          message: `Allocate failed due to ${rpcMessage(error)}, which is unexpected`,
+        }),
+    );
+  }
+
+  #release(worker: PodWorker, refused?: Refusal): void {
     if (refused) {
       recorder(this.#o.context, worker.pod)("Warning", refused.reason, refused.message);
       worker.reject(refused.reason, `Pod was rejected: ${refused.message}`);

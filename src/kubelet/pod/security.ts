@@ -4,6 +4,7 @@ import { globSync } from "node:fs";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { allContainers } from "../../api/rules/pods.ts";
 import {
   type LinuxContainerSecurityContextSchema,
   type LinuxSandboxSecurityContextSchema,
@@ -72,25 +73,27 @@ function namespaces(spec: coreV1.PodSpec, users: UserNamespace | undefined) {
   };
 }
 
-function groups(spec: coreV1.PodSpec): bigint[] {
+function groups(spec: coreV1.PodSpec, volumeGroups: readonly number[] = []): bigint[] {
   const context = spec.securityContext;
   const list = [...(context?.fsGroup === undefined ? [] : [context.fsGroup]), ...(context?.supplementalGroups ?? [])];
-  return list.map(BigInt);
+  return [...list, ...volumeGroups].map(BigInt);
 }
 
 const groupsPolicy = (spec: coreV1.PodSpec) =>
   spec.securityContext?.supplementalGroupsPolicy === "Strict" ? SupplementalGroupsPolicy.Strict : SupplementalGroupsPolicy.Merge;
 
-const allContainers = (spec: coreV1.PodSpec) => [...(spec.initContainers ?? []), ...spec.containers, ...(spec.ephemeralContainers ?? [])];
-
-export function sandboxSecurity(spec: coreV1.PodSpec, users?: UserNamespace): MessageInitShape<typeof LinuxSandboxSecurityContextSchema> {
+export function sandboxSecurity(
+  spec: coreV1.PodSpec,
+  users?: UserNamespace,
+  volumeGroups?: readonly number[],
+): MessageInitShape<typeof LinuxSandboxSecurityContextSchema> {
   const context = spec.securityContext;
   return {
     namespaceOptions: namespaces(spec, users),
     privileged: allContainers(spec).some((c) => c.securityContext?.privileged === true),
     // Whatever the pod's profile is: one written for its containers need not allow what the pause program does.
     seccomp: { profileType: SecurityProfile_ProfileType.RuntimeDefault },
-    supplementalGroups: groups(spec),
+    supplementalGroups: groups(spec, volumeGroups),
     supplementalGroupsPolicy: groupsPolicy(spec),
     ...(context?.runAsUser === undefined ? {} : { runAsUser: int(context.runAsUser) }),
     ...(context?.runAsGroup === undefined ? {} : { runAsGroup: int(context.runAsGroup) }),
@@ -117,7 +120,12 @@ export function containerSecurity(
   container: coreV1.Container,
   image: ImageUser,
   seccompRoot: string,
-  { targetId, users, seccompDefault }: { targetId?: string; users?: UserNamespace; seccompDefault?: boolean } = {},
+  {
+    targetId,
+    users,
+    seccompDefault,
+    volumeGroups,
+  }: { targetId?: string; users?: UserNamespace; seccompDefault?: boolean; volumeGroups?: readonly number[] } = {},
 ): MessageInitShape<typeof LinuxContainerSecurityContextSchema> {
   const own = container.securityContext;
   const all = pod.spec.securityContext;
@@ -148,7 +156,7 @@ export function containerSecurity(
       // A pod whose containers share a PID namespace has no other to join.
       ...(targetId && shared.pid === NamespaceMode.CONTAINER ? { pid: NamespaceMode.TARGET, targetId } : {}),
     },
-    supplementalGroups: groups(pod.spec),
+    supplementalGroups: groups(pod.spec, volumeGroups),
     supplementalGroupsPolicy: groupsPolicy(pod.spec),
     privileged: own?.privileged ?? false,
     readonlyRootfs: own?.readOnlyRootFilesystem ?? false,

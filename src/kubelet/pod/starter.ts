@@ -69,6 +69,25 @@ async function checkUsers(ctx: PodContext, pod: coreV1.Pod, handler: string): Pr
     );
 }
 
+/** Throws, with the event written, while the runtime cannot connect a pod. */
+export async function checkNetworkReady(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
+  if (pod.spec.hostNetwork) return;
+  const { status } = await ctx.cri.runtime.status({});
+  const network = status?.conditions.find(({ type }) => type === "NetworkReady");
+  if (!network || network.status) return;
+  const message = `network is not ready: container runtime network not ready: NetworkReady=false reason:${network.reason} message:${network.message}`;
+  recorder(ctx, pod)("Warning", "NetworkNotReady", message);
+  throw new Error(message);
+}
+
+/** Throws with the event written. */
+export async function prepareClaims(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
+  await ctx.claims.prepare(pod).catch((error: unknown) => {
+    recorder(ctx, pod)("Warning", "FailedPrepareDynamicResources", `Failed to prepare dynamic resources: ${rpcMessage(error)}`);
+    throw error;
+  });
+}
+
 /** Runs a sandbox; answers with its id. Throws with the event written. */
 export async function createSandbox(ctx: PodContext, pod: coreV1.Pod, config: SandboxConfig): Promise<string> {
   const record = recorder(ctx, pod);
@@ -78,10 +97,6 @@ export async function createSandbox(ctx: PodContext, pod: coreV1.Pod, config: Sa
     await mkdir(ctx.volumes.podDir(pod.metadata.uid!), { recursive: true, mode: 0o750 });
     const [handler] = await Promise.all([runtimeHandler(ctx, pod), mkdir(config.logDirectory!, { recursive: true })]);
     await checkUsers(ctx, pod, handler);
-    await ctx.claims.prepare(pod).catch((error: unknown) => {
-      record("Warning", "FailedPrepareDynamicResources", `Failed to prepare dynamic resources: ${rpcMessage(error)}`);
-      throw error;
-    });
     await ctx.cgroups.create(pod);
     const { podSandboxId } = await ctx.cri.runtime.runPodSandbox({ config, runtimeHandler: handler });
     for (const event of unenforced(pod, ctx.node)) record(...event);
@@ -212,7 +227,7 @@ export async function startContainer(ctx: PodContext, input: StartInput): Promis
     ]);
     Object.assign(config.linux!.resources!, await ctx.topology?.resourcesOf(pod, container.name));
     id = await create(ctx, sandbox, config).catch((error: unknown) => {
-      throw new WaitError("CreateContainerError", rpcMessage(error), { cause: error });
+      throw new WaitError("CreateContainerError", (error as Error).message, { cause: error });
     });
   } catch (error) {
     const failed =
@@ -226,8 +241,8 @@ export async function startContainer(ctx: PodContext, input: StartInput): Promis
   try {
     await ctx.cri.runtime.startContainer({ containerId: id });
   } catch (error) {
-    record("Warning", "Failed", `Error: ${rpcMessage(error)}`);
-    throw new WaitError("RunContainerError", rpcMessage(error), { cause: error });
+    record("Warning", "Failed", `Error: ${(error as Error).message}`);
+    throw new WaitError("RunContainerError", (error as Error).message, { cause: error });
   }
   record("Normal", "Started", "Container started");
   if (container.lifecycle?.postStart) await postStart(ctx, input, id);

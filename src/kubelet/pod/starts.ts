@@ -6,7 +6,17 @@ import type { RuntimePod } from "../model/runtime-pod.ts";
 import type { PodActions } from "./actions.ts";
 import type { Attempts } from "./attempts.ts";
 import { type PodContext, recorder } from "./context.ts";
-import { checkCrashLoop, createSandbox, ensureImage, makeSandboxConfig, type Sandbox, startContainer, writeHosts } from "./starter.ts";
+import {
+  checkCrashLoop,
+  checkNetworkReady,
+  createSandbox,
+  ensureImage,
+  makeSandboxConfig,
+  prepareClaims,
+  type Sandbox,
+  startContainer,
+  writeHosts,
+} from "./starter.ts";
 import type { PodVolumes } from "./volumes.ts";
 
 export interface StartsOptions {
@@ -17,8 +27,8 @@ export interface StartsOptions {
   publish(): void;
   /** Has the pod looked at again after so many milliseconds. */
   wakeIn(ms: number): void;
-  /** The same for when its tokens have to be renewed. */
-  wakeForTokens(): void;
+  /** The same for when its volumes have to be refreshed. */
+  wakeForVolumes(): void;
 }
 
 export class Starts {
@@ -28,25 +38,27 @@ export class Starts {
     this.#o = options;
   }
 
-  /** Starts containers, and before them the sandbox, volumes and images side by side; true when something was done. */
+  /** In upstream's order: volumes, claimed devices, the sandbox, containers. True when something was done. */
   async start(pod: coreV1.Pod, wanted: coreV1.Container[], actions: PodActions, rt: RuntimePod, signal: AbortSignal): Promise<boolean> {
-    const { ctx, attempts } = this.#o;
-    const now = Date.now();
+    const { ctx, attempts, volumes } = this.#o;
+    await unlessAborted(volumes.setUp(pod, signal), signal);
+    this.#o.wakeForVolumes();
+    const candidates = wanted.filter((c) => !this.#held(c));
+    if (candidates.length === 0 && !actions.createSandbox) return false;
+    if (actions.createSandbox) await checkNetworkReady(ctx, pod);
+    if (actions.createSandbox || !ctx.claims.isPrepared(pod)) await prepareClaims(ctx, pod);
+    if (signal.aborted) return true;
     const config = makeSandboxConfig(ctx, pod, actions.attempt);
-    // Those in a crash loop wait; their images are not asked for.
-    const due = wanted.filter((c) => !this.#held(c) && this.#try(pod, c, () => checkCrashLoop(ctx, pod, c, rt, now)));
-    if (due.length === 0 && !actions.createSandbox) {
-      this.#o.publish();
-      return false;
-    }
-    const images = new Map(due.map((c) => [c.name, attempts.image(c, () => ensureImage(ctx, pod, c, config, signal))]));
-    const volumes = this.#o.volumes.setUp(pod, signal);
-    volumes.catch(() => {});
+    const pull = (c: coreV1.Container) => attempts.image(c, () => ensureImage(ctx, pod, c, config, signal));
+    // Unlike upstream, a new pod's images are pulled while its sandbox is created.
+    const images = new Map(rt.containers.length === 0 ? candidates.map((c) => [c.name, pull(c)]) : []);
     const sandbox = await this.#sandbox(pod, actions, config, rt);
     if (signal.aborted) return true;
     if (actions.createSandbox) this.#o.publish();
-    await unlessAborted(volumes, signal);
-    this.#o.wakeForTokens();
+    // Only now, so that a failure of the steps above does not lengthen the backoff.
+    const due = candidates.filter((c) => this.#try(pod, c, () => checkCrashLoop(ctx, pod, c, rt, Date.now())));
+    for (const c of due) if (!images.has(c.name)) images.set(c.name, pull(c));
+    if (due.length > 0) await writeHosts(ctx, pod, sandbox.ips);
     let started = actions.createSandbox;
     for (const container of due) {
       if (signal.aborted) return true;
@@ -67,7 +79,7 @@ export class Starts {
     return started;
   }
 
-  /** The pod's sandbox, made if need be, with its addresses and hosts file. */
+  /** The pod's sandbox, made if need be, with its addresses. */
   async #sandbox(pod: coreV1.Pod, actions: PodActions, config: Sandbox["config"], rt: RuntimePod): Promise<Sandbox> {
     const { ctx } = this.#o;
     const id = actions.createSandbox ? await createSandbox(ctx, pod, config) : actions.sandboxId!;
@@ -75,10 +87,7 @@ export class Starts {
     const found = rt.sandboxes.find((s) => s.id === id);
     if (!found) throw new Error(`sandbox ${id} not found after it was created`);
     if (actions.createSandbox && !pod.spec.hostNetwork && found.ips.length === 0) throw new Error(`sandbox ${id} has no IP address`);
-    await Promise.all([
-      writeHosts(ctx, pod, found.ips),
-      actions.createSandbox && !pod.spec.hostNetwork ? ctx.connected(pod, found.ips) : undefined,
-    ]);
+    if (actions.createSandbox && !pod.spec.hostNetwork) await ctx.connected(pod, found.ips);
     return { id, config, ips: found.ips };
   }
 

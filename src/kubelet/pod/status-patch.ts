@@ -60,3 +60,7 @@ const kubeletFields: ReadonlySet<string> = new Set([
   "ephemeralContainerStatuses",
   "observedGeneration",
 ]);
+
+/** The part of a status that the scheduler and the controllers write. */
+export const foreignFields = (status: coreV1.PodStatus = {}): coreV1.PodStatus =>
+  Object.fromEntries(Object.entries(status).filter(([field]) => !kubeletFields.has(field)));

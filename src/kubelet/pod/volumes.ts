@@ -1,6 +1,8 @@
-// The volumes of one pod: all set up before its first container, and those
+// The volumes of one pod: those in use are set up before its sandbox, and those
 // that show API objects brought up to date when these change.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { allContainers } from "../../api/rules/pods.ts";
 import { AttachLimitError, MissingSourceError } from "../volumes/plugin.ts";
 import { type PodContext, recorder } from "./context.ts";
 
@@ -9,9 +11,21 @@ export class VolumesNotReady extends Error {
   override name = "VolumesNotReady";
 }
 
+/** Those that a container refers to. An ephemeral container can add to them. */
+function usedVolumes({ spec }: coreV1.Pod): coreV1.Volume[] {
+  const names = new Set(
+    allContainers(spec).flatMap(({ volumeMounts = [], volumeDevices = [], env = [] }) => [
+      ...[...volumeMounts, ...volumeDevices].map(({ name }) => name),
+      ...env.map(({ valueFrom }) => valueFrom?.fileKeyRef?.volumeName),
+    ]),
+  );
+  return (spec.volumes ?? []).filter(({ name }) => names.has(name));
+}
+
 export class PodVolumes {
   readonly #ctx: PodContext;
-  #ready = false;
+  /** The names of those that this kubelet has set up. */
+  readonly #mounted = new Set<string>();
   /** A pod found running at start has volumes that may be out of date. */
   #stale = true;
 
@@ -24,39 +38,56 @@ export class PodVolumes {
     this.#stale = true;
   }
 
-  /** Sets all up, once. Throws VolumesNotReady, or an AttachLimitError. */
+  /** Whether a refresh is due, as after one that failed. */
+  get isStale(): boolean {
+    return this.#stale;
+  }
+
+  /** Sets up those that are missing, and refreshes the others. Throws VolumesNotReady, or an AttachLimitError. */
   async setUp(pod: coreV1.Pod, signal: AbortSignal): Promise<void> {
-    if (this.#ready) return this.refresh(pod);
-    this.#stale = false;
-    const failed = await this.#each(pod, (volume) => this.#ctx.volumes.setUp(pod, volume));
+    const { mounted = [], missing = [] } = Object.groupBy(usedVolumes(pod), ({ name }) =>
+      this.#mounted.has(name) ? "mounted" : "missing",
+    );
+    await this.refresh(pod, mounted);
+    if (signal.aborted) return;
+    const failed = await this.#each(pod, missing, async (volume) => {
+      await this.#ctx.volumes.setUp(pod, volume);
+      this.#mounted.add(volume.name);
+    });
     if (signal.aborted) return;
     const unmounted = `unmounted volumes=[${[...failed.keys()].join(" ")}]`;
     if ([...failed.values()].some((error) => error instanceof AttachLimitError))
       throw new AttachLimitError(`Node has reached its volume attachment limit, rejecting pod. ${unmounted}`);
     if (failed.size > 0) throw new VolumesNotReady(unmounted);
-    this.#ready = true;
   }
 
   /** Brings live volumes up to date if something they show may have changed. */
-  async refresh(pod: coreV1.Pod): Promise<void> {
+  async refresh(pod: coreV1.Pod, volumes: readonly coreV1.Volume[] = usedVolumes(pod)): Promise<void> {
     if (!this.#stale) return;
     this.#stale = false;
-    const failed = await this.#each(pod, (volume) => this.#ctx.volumes.refresh(pod, volume));
+    const failed = await this.#each(pod, volumes, (volume) => this.#ctx.volumes.refresh(pod, volume));
     // Running containers go on with what they have.
     for (const [volume, error] of failed) {
       const fields = { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, volume, err: (error as Error).message };
       const message = "Failed to refresh pod volume; containers keep the current contents";
       // A deleted Secret or ConfigMap concerns the pod's owner, who has the event, not the node's.
       if (error instanceof MissingSourceError) this.#ctx.log.info(message, fields, 2);
-      else this.#ctx.log.warn(message, fields);
+      else {
+        this.#ctx.log.warn(message, fields);
+        this.#stale = true;
+      }
     }
   }
 
   /** Returns the errors, by the names of their volumes. */
-  async #each(pod: coreV1.Pod, work: (volume: coreV1.Volume) => Promise<void>): Promise<Map<string, unknown>> {
+  async #each(
+    pod: coreV1.Pod,
+    volumes: readonly coreV1.Volume[],
+    work: (volume: coreV1.Volume) => Promise<void>,
+  ): Promise<Map<string, unknown>> {
     const failed = new Map<string, unknown>();
     await Promise.all(
-      (pod.spec.volumes ?? []).map(async (volume) => {
+      volumes.map(async (volume) => {
         try {
           await work(volume);
         } catch (error) {

@@ -79,7 +79,10 @@ test("tokens that ended while the machine slept are renewed within a minute afte
   Object.assign(context, { pleg: { get: () => rt, refresh: async () => rt }, volumes: { renewal: () => until, refresh } });
   Object.assign(context.statuses, { set() {} });
   Object.assign(context.probes, verdicts());
-  const pod = makePod({ volumes: [{ name: "token", projected: { sources: [] } }] });
+  const pod = makePod({
+    containers: [{ ...makePod().spec.containers[0]!, volumeMounts: [{ name: "token", mountPath: "/token" }] }],
+    volumes: [{ name: "token", projected: { sources: [] } }],
+  });
   /** What waits for no timer goes on. */
   const settled = async () => {
     for (let turn = 0; turn < 200; turn++) await Promise.resolve();
@@ -154,6 +157,7 @@ test("after a reboot, every old sandbox is stopped before a new one is created",
   });
   Object.assign(context.cri.runtime, {
     stopPodSandbox: async ({ podSandboxId }: { podSandboxId: string }) => stopped.push(podSandboxId),
+    status: async () => ({}),
     runPodSandbox: () => new Promise(() => stoppedAtCreation.resolve([...stopped])),
   });
   const worker = new PodWorker(context, makePod(), () => {});

@@ -19,14 +19,15 @@ import { collect } from "./collect.ts";
 import { asksRecursiveReadOnly } from "./container-status.ts";
 import { type PodContext, podTitle, recorder } from "./context.ts";
 import { Grace } from "./grace.ts";
-import { gracePeriod, killContainer, killPod, resetContainers } from "./killer.ts";
+import { allDone, gracePeriod, killContainer, killPod, resetContainers } from "./killer.ts";
 import { type Effect, type Ended, type Stage, type Step, step, timeLeft } from "./lifecycle.ts";
 import { cleanUp, deleteObject, removeRemains } from "./removal.ts";
 import { Resizes } from "./resizes.ts";
 import { supportsRecursiveReadOnly } from "./starter.ts";
 import { Starts } from "./starts.ts";
 import { isOwn, podStatus } from "./status.ts";
-import { PodVolumes } from "./volumes.ts";
+import { foreignFields } from "./status-patch.ts";
+import { PodVolumes, VolumesNotReady } from "./volumes.ts";
 
 /** After a failure that nothing else would wake the worker from, in milliseconds. */
 const retryBackoff = { initial: 500, max: 10_000 };
@@ -103,7 +104,7 @@ export class PodWorker {
       volumes: this.#volumes,
       publish: () => this.publish(),
       wakeIn: (ms) => this.#wakeIn(ms),
-      wakeForTokens: () => this.#wakeForTokens(),
+      wakeForVolumes: () => this.#wakeForVolumes(),
     });
   }
 
@@ -206,6 +207,8 @@ export class PodWorker {
 
   /** What the runtime holds of the pod changed: told at once, even while the worker is busy with something long. */
   runtimeChanged(): void {
+    // A status would make the pod look admitted.
+    if (this.#onHold) return;
     if (this.#isReplacing) this.#replacingTimer ??= setTimeout(() => this.#replaced(), REPLACED_WITHIN);
     else this.publish();
     this.wake();
@@ -266,13 +269,12 @@ export class PodWorker {
     return this.disputesEvaluation || !isActive || this.pendingResize?.reason !== "Deferred";
   }
 
-  /** The pod with the status last made here, and others' conditions as the apiserver has them. */
+  /** The pod with the status last made here, and others' fields and conditions as the apiserver has them. */
   #withStatus(): coreV1.Pod {
     if (!this.#status) return this.#pod;
     const own = (this.#status.conditions ?? []).filter(isOwn);
     const foreign = (this.#pod.status?.conditions ?? []).filter((c) => !isOwn(c) && !own.some((o) => o.type === c.type));
-    const { resourceClaimStatuses } = this.#pod.status ?? {};
-    const status = { ...this.#status, conditions: [...own, ...foreign], ...(resourceClaimStatuses ? { resourceClaimStatuses } : {}) };
+    const status = { ...foreignFields(this.#pod.status), ...this.#status, conditions: [...own, ...foreign] };
     return { ...this.#pod, status };
   }
 
@@ -289,7 +291,10 @@ export class PodWorker {
         } catch (error) {
           if (this.#stopped) return;
           if (error instanceof AttachLimitError) this.end({ reason: "VolumeAttachmentLimitExceeded", message: error.message });
-          if (!this.#abort.signal.aborted || this.#stage !== "running")
+          // Routine while a pod's objects are still being created. Its events have the cause.
+          if (error instanceof VolumesNotReady)
+            this.#ctx.log.info("Waiting for the volumes of a pod", { pod: podTitle(this.#pod), err: error.message });
+          else if (!this.#abort.signal.aborted || this.#stage !== "running")
             this.#ctx.log.error("Error syncing pod, skipping", rpcMessage(error), { pod: podTitle(this.#pod) });
           this.#wakeIn(this.#retry.next());
         }
@@ -412,7 +417,7 @@ export class PodWorker {
       this.#awaitsSuccessors = actions.containers
         .map(({ name }) => name)
         .filter((name) => actions.kill.some((k) => k.container.name === name));
-      await Promise.all(actions.kill.map((k) => this.#killOne(pod, k)));
+      await allDone(actions.kill.map((k) => this.#killOne(pod, k)));
       rt = await ctx.pleg.refresh(this.uid);
       acted = true;
     }
@@ -426,7 +431,7 @@ export class PodWorker {
     ];
     if (wanted.length === 0 && !actions.createSandbox) {
       await this.#volumes.refresh(pod);
-      this.#wakeForTokens();
+      this.#wakeForVolumes();
       collect(ctx, rt);
       if (acted) this.#dirty = true;
       return;
@@ -468,7 +473,8 @@ export class PodWorker {
     return this.#kill(seconds, (grace) => killContainer(this.#ctx, { pod, container: k.container, grace, message: k.message, podIP }));
   }
 
-  #wakeForTokens(): void {
+  #wakeForVolumes(): void {
+    if (this.#volumes.isStale) this.#wakeIn(retryBackoff.max);
     const at = this.#ctx.volumes.renewal(this.uid);
     if (at === undefined) return;
     const left = at - Date.now();
@@ -480,7 +486,10 @@ export class PodWorker {
     const ctx = this.#ctx;
     const before = await ctx.pleg.refresh(this.uid);
     const seconds = Math.min(gracePeriod(this.#pod), this.#ended?.grace ?? Number.POSITIVE_INFINITY);
-    await this.#kill(seconds, (grace) => killPod(ctx, this.#pod, before, grace));
+    await this.#kill(seconds, (grace) => killPod(ctx, this.#pod, before, grace)).catch((error: unknown) => {
+      recorder(ctx, this.#pod)("Warning", "FailedKillPod", `error killing pod: ${rpcMessage(error)}`);
+      throw error;
+    });
     const after = await ctx.pleg.refresh(this.uid);
     if (after.containers.some(isLive)) throw new Error("containers are still running after they were stopped");
     // Before the pod is told to have ended: its devices are free for others then.

@@ -5,6 +5,7 @@ import { stat } from "node:fs/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { localPathOf } from "../../api/rules/local-volumes.ts";
 import { claimOf } from "../../api/rules/pod-references.ts";
+import { storageFinalizers } from "../../api/rules/well-known.ts";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { type Claimed, type ClaimPlugin, VolumeError, type VolumeHost, type VolumeSources } from "./plugin.ts";
 
@@ -45,7 +46,9 @@ async function resolve(pod: coreV1.Pod, name: string, readOnly: boolean, host: V
   const namespace = pod.metadata.namespace!;
   const called = `PVC ${namespace}/${name}`;
   const claim = await host.claim(namespace, name);
-  if (claim.metadata.deletionTimestamp) throw new VolumeError(`${called} is being deleted`);
+  // A protected PVC outlives its pods, which must be able to start again after a reboot.
+  if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes(storageFinalizers.persistentvolumeclaims))
+    throw new VolumeError(`${called} is being deleted`);
   const { volumeName = "" } = claim.spec;
   const phase = claim.status?.phase ?? "";
   if (phase !== "Bound" || !volumeName)
@@ -60,7 +63,7 @@ async function resolve(pod: coreV1.Pod, name: string, readOnly: boolean, host: V
   const source = await sourceOf(volume, host);
   if (volume.spec.mountOptions?.length && source.hostPath)
     throw new VolumeError(`${called}: mount options are not supported for a bind-mounted directory of the node`);
-  return { source, claim: name, volume, readOnly, fsGroup: volume.spec.local !== undefined && !isBlock };
+  return { source, claim: name, volume, readOnly, fsGroup: volume.spec.local !== undefined && !isBlock && !readOnly };
 }
 
 export const persistentVolumeClaim: ClaimPlugin<"persistentVolumeClaim"> = {

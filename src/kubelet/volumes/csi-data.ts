@@ -2,7 +2,7 @@
 // taken down by whoever comes after: upstream's vol_data.json, with its keys.
 import { readdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { writeAtomic } from "../../platform/files.ts";
+import { writeDurable } from "../../platform/files.ts";
 
 export interface VolumeData {
   volumeHandle: string;
@@ -28,7 +28,7 @@ const none = (error: NodeJS.ErrnoException) => {
 };
 
 /** `mount` is the folder that the driver mounts; the file stands beside it. */
-export const writeData = (mount: string, data: VolumeData): void => writeAtomic(join(dirname(mount), FILE), JSON.stringify(data));
+export const writeData = (mount: string, data: VolumeData): void => writeDurable(join(dirname(mount), FILE), JSON.stringify(data));
 
 export async function readData(mount: string): Promise<VolumeData | undefined> {
   const text = await readFile(join(dirname(mount), FILE), "utf8").catch(none);

@@ -1,6 +1,7 @@
 // Volumes of storage drivers: staged once for the node, then published to each
 // pod, by the driver's own socket (the Container Storage Interface; upstream's
 // pkg/volume/csi).
+
 import { lstat, mkdir, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -10,11 +11,12 @@ import { pollUntil } from "../../platform/wait.ts";
 import { VolumeUsage_Unit as Unit } from "../../rpc/gen/csi/v1_pb.ts";
 import { Code } from "../../rpc/model/types.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";
+import { KeyedLock } from "../model/keyed-lock.ts";
 import { utf8 } from "../model/utf8.ts";
 import { isUsed, readData, type VolumeData, writeData } from "./csi-data.ts";
 import { isFinal } from "./csi-errors.ts";
 import { expandIfDue } from "./csi-expansion.ts";
-import { attachmentName, inlineHandle, stagingFolder } from "./csi-names.ts";
+import { attachmentName, inlineHandle, stagingFolder, uniqueName } from "./csi-names.ts";
 import { capability, podInfo, takesGroup } from "./csi-requests.ts";
 import { giveToGroup } from "./ownership.ts";
 import { AttachLimitError, VolumeError, type VolumeHost, type VolumePlace, type VolumeSource } from "./plugin.ts";
@@ -39,19 +41,9 @@ interface Found {
 }
 
 /** Calls about one volume come one after the other. */
-const busy = new Map<string, Promise<unknown>>();
+const lock = new KeyedLock();
 
-async function inTurn<T>(key: string, work: () => Promise<T>): Promise<T> {
-  const mine = (busy.get(key) ?? Promise.resolve()).then(work, work);
-  busy.set(key, mine);
-  try {
-    return await mine;
-  } finally {
-    if (busy.get(key) === mine) busy.delete(key);
-  }
-}
-
-async function find(source: VolumeSource<"csi">, { pod, host, name, volume }: VolumePlace): Promise<Found> {
+async function find(source: VolumeSource<"csi">, { pod, host, name, volume, readOnly }: VolumePlace): Promise<Found> {
   const persistent = volume?.spec.csi;
   const driver = host.csi.driver(source.driver);
   const object = await host.csi.object(source.driver);
@@ -67,7 +59,7 @@ async function find(source: VolumeSource<"csi">, { pod, host, name, volume }: Vo
     driver,
     object,
     handle: persistent?.volumeHandle ?? inlineHandle(pod.metadata.uid!, name),
-    readOnly: source.readOnly ?? false,
+    readOnly: Boolean(readOnly || source.readOnly),
     fsType: source.fsType,
     attributes: source.volumeAttributes ?? {},
     ...(volume ? { volume } : {}),
@@ -217,7 +209,7 @@ function inlineSecret({ pod, name }: VolumePlace): coreV1.SecretReference | unde
 async function mount(source: VolumeSource<"csi">, place: VolumePlace): Promise<Found> {
   const found = await find(source, place);
   const context = found.volume ? await attached(found, place) : {};
-  await inTurn(`${found.driver.name}^${found.handle}`, async () => {
+  await lock.run([uniqueName(found.driver.name, found.handle)], async () => {
     const { vacant, ...data } = await note(found, place);
     found.label = data.seLinuxMountContext;
     const staging = found.volume ? await stage(found, place, context) : "";
@@ -253,7 +245,7 @@ async function unstage(host: VolumeHost, data: VolumeData): Promise<void> {
 export async function tearDown(path: string, host: VolumeHost): Promise<void> {
   const data = await readData(path);
   if (!data) return;
-  await inTurn(`${data.driverName}^${data.volumeHandle}`, async () => {
+  await lock.run([uniqueName(data.driverName, data.volumeHandle)], async () => {
     if (!data.vacant) {
       const driver = host.csi.driver(data.driverName);
       await driver.node.nodeUnpublishVolume({ volumeId: data.volumeHandle, targetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
@@ -267,7 +259,7 @@ export async function tearDown(path: string, host: VolumeHost): Promise<void> {
 /** Makes the file system as large as its volume has become. */
 async function expand(found: Found, { path, host }: VolumePlace): Promise<void> {
   const { driver, handle, volume } = found;
-  if (!volume || !driver.can("EXPAND_VOLUME")) return;
+  if (!volume || found.readOnly || !driver.can("EXPAND_VOLUME")) return;
   await expandIfDue(volume, host, async ({ spec }, size) => {
     const request = {
       volumeId: handle,
@@ -277,7 +269,7 @@ async function expand(found: Found, { path, host }: VolumePlace): Promise<void> 
       volumeCapability: capabilityOf(found, undefined),
       secrets: await secretOf(host, spec.csi?.nodeExpandSecretRef),
     };
-    await inTurn(`${driver.name}^${handle}`, () => driver.node.nodeExpandVolume(request, { timeout: TIMEOUT }));
+    await lock.run([uniqueName(driver.name, handle)], () => driver.node.nodeExpandVolume(request, { timeout: TIMEOUT }));
   });
 }
 

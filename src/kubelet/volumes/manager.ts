@@ -5,12 +5,15 @@
 import { lstat, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { claimOf } from "../../api/rules/pod-references.ts";
+import { allContainers } from "../../api/rules/pods.ts";
 import { namesIn } from "../../platform/files.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import type { TokenManager } from "../config/tokens.ts";
+import { KeyedLock } from "../model/keyed-lock.ts";
 import { measure, pluginName } from "./metrics.ts";
 import { giveToGroup } from "./ownership.ts";
 import {
@@ -41,6 +44,8 @@ export interface Volume {
   readonly path: string;
   /** Of a directory of the node: the path as the pod names it. */
   readonly named?: string | undefined;
+  /** The name of the PersistentVolume behind it. */
+  readonly persistentVolume?: string | undefined;
   /** Shows API objects: it can change, but not by containers. */
   readonly live: boolean;
   /** No container may write to it. */
@@ -68,11 +73,17 @@ export function podDir(rootDir: string, uid: string): string {
 /** Throws where a container uses a device as a folder, or the other way round. */
 function checkMode({ spec }: coreV1.Pod, name: string, mode: string): void {
   const [asFolder, asDevice] = (["volumeMounts", "volumeDevices"] as const).map((field) =>
-    [...spec.containers, ...(spec.initContainers ?? [])].some((c) => c[field]?.some((use) => use.name === name)),
+    allContainers(spec).some((c) => c[field]?.some((use) => use.name === name)),
   );
   const wrong = mode === "Block" ? asFolder && "volumeMounts" : asDevice && "volumeDevices";
   if (wrong) throw new VolumeError(`volume ${name} has volumeMode ${mode}, but is specified in ${wrong}`);
 }
+
+/** Volumes of a pod that name the same claim share one mount. */
+const onlyReads = (pod: coreV1.Pod, claim: string | undefined): boolean =>
+  (pod.spec.volumes ?? []).every((volume) => claimOf(pod, volume) !== claim || volume.persistentVolumeClaim?.readOnly);
+
+const GID_ANNOTATION = "pv.beta.kubernetes.io/gid";
 
 /** What is being done for a pod's volumes. */
 interface Work {
@@ -91,6 +102,8 @@ export class VolumeManager {
   readonly #work = new Map<string, Work>();
   /** The UID of the pod that has a volume of ReadWriteOncePod, by that one's name. */
   readonly #holders = new Map<string, string>();
+  /** By path. */
+  readonly #lock = new KeyedLock();
 
   constructor(options: VolumeOptions) {
     this.#options = options;
@@ -106,6 +119,15 @@ export class VolumeManager {
     const found = this.#found.get(pod.metadata.uid!)?.get(name);
     if (!found) throw new VolumeError(`volume ${JSON.stringify(name)} is not set up`);
     return found;
+  }
+
+  /** The supplemental groups that a pod's PersistentVolumes add to its own, once they are set up. */
+  groupsOf({ metadata, spec }: coreV1.Pod): number[] {
+    const found = [...(this.#found.get(metadata.uid!)?.values() ?? [])];
+    const gids = found
+      .map(({ place }) => place.volume?.metadata.annotations?.[GID_ANNOTATION] ?? "")
+      .filter((gid) => /^\d{1,10}$/.test(gid));
+    return [...new Set(gids.sort().map(Number)).difference(new Set(spec.securityContext?.supplementalGroups))];
   }
 
   /** Sets one volume up. Throws what keeps it from that. */
@@ -174,7 +196,7 @@ export class VolumeManager {
   async #call({ plugin, place }: Resolved, work: () => Promise<void>): Promise<void> {
     if (place.signal?.aborted) return;
     const { calls } = this.#workOf(place.pod.metadata.uid!);
-    const call = work();
+    const call = this.#lock.run([place.path], work);
     if (plugin.tearDown) calls.add(call);
     await call.finally(() => calls.delete(call));
   }
@@ -226,9 +248,29 @@ export class VolumeManager {
     const path = named === undefined ? join(folder(), plugin.inner ?? "") : (this.#options.paths?.actual(named) ?? named);
     const live = plugin.live ?? false;
     this.#work.get(pod.metadata.uid!)?.desired.set(name, plugin);
-    const place = { pod, name, path, host: this.#options, signal, ...(behind ? { volume: behind } : {}) };
+    const place = {
+      pod,
+      name,
+      path,
+      host: this.#options,
+      signal,
+      ...(behind ? { volume: behind, readOnly: readOnly && onlyReads(pod, claim) } : {}),
+    };
     const block = behind?.spec.volumeMode === "Block";
-    return { plugin, source, place, path, named, live, readOnly: live || readOnly, block, claim, fsGroup };
+    const isSourceReadOnly = (volume.csi ?? volume.nfs)?.readOnly ?? false;
+    return {
+      plugin,
+      source,
+      place,
+      path,
+      named,
+      persistentVolume: behind?.metadata.name,
+      live,
+      readOnly: live || readOnly || isSourceReadOnly,
+      block,
+      claim,
+      fsGroup,
+    };
   }
 
   /** Where a kind of volume has those of a pod. */

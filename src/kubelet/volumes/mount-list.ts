@@ -86,7 +86,13 @@ async function subPathMount(input: MountInput, volume: string, asked: string, in
   await orRefuse(input, volume, "reach subPath", () => checkResponsive(join(root, subPath)));
   if (!(await exists(join(root, subPath))))
     await orRefuse(input, volume, "create subPath directory", async () => mkdirInside(root, subPath));
-  const target = join(input.podDir, "volume-subpaths", volume, input.container.name, String(index));
+  const target = join(
+    input.podDir,
+    "volume-subpaths",
+    input.volume(volume).persistentVolume ?? volume,
+    input.container.name,
+    String(index),
+  );
   await orRefuse(input, volume, "prepare subPath", async () => {
     // The container that is started again may have had a file where now a folder is.
     detachAllUnder(target);

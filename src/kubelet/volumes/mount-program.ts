@@ -1,6 +1,8 @@
 // Mounts by mount(8), which knows the options that people write, and each file system's helper.
+
 import { mkdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { mountTable } from "../../platform/linux/mount-table.ts";
 import { run } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
@@ -14,6 +16,10 @@ interface Wanted {
   source: string;
   options: readonly string[];
 }
+
+/** As upstream, the deprecated annotation overrides the field. */
+export const mountOptionsOf = (volume: coreV1.PersistentVolume | undefined): readonly string[] =>
+  volume?.metadata.annotations?.["volume.beta.kubernetes.io/mount-options"]?.split(",") ?? volume?.spec.mountOptions ?? [];
 
 /** Throws a VolumeError with what a program said that fails. */
 export async function must(argv: readonly string[], timeout?: number): Promise<void> {

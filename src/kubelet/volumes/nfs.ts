@@ -1,7 +1,7 @@
 // Upstream's pkg/volume/nfs.
 import { isIPv6 } from "node:net";
 import { which } from "../../platform/runtime/which.ts";
-import { mountAt } from "./mount-program.ts";
+import { mountAt, mountOptionsOf } from "./mount-program.ts";
 import { type MountPlugin, VolumeError } from "./plugin.ts";
 import { fileSystemUsage } from "./usage.ts";
 
@@ -11,12 +11,12 @@ const HOST = /^(\w[\w.-]*|\[[\da-fA-F:.]+\])$/;
 export const nfs: MountPlugin<"nfs"> = {
   type: "nfs",
   folder: "nfs",
-  async setUp({ server, path: exported, readOnly }, { path, volume }) {
+  async setUp({ server, path: exported, readOnly }, { path, volume, readOnly: isClaimReadOnly }) {
     if (!isIPv6(server) && !HOST.test(server))
       throw new VolumeError(`invalid NFS server ${JSON.stringify(server)}: must be a host name or an IP address`);
     if (!which("mount.nfs", "/sbin", "/usr/sbin"))
       throw new VolumeError("mount.nfs not found on this node: install nfs-common or nfs-utils");
-    const options = [...(volume?.spec.mountOptions ?? []), ...(readOnly ? ["ro"] : [])];
+    const options = [...mountOptionsOf(volume), ...(readOnly || isClaimReadOnly ? ["ro"] : [])];
     await mountAt(path, () => ({ type: "nfs", source: `${isIPv6(server) ? `[${server}]` : server}:${exported}`, options }));
   },
   usage: fileSystemUsage,

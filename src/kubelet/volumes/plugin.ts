@@ -82,6 +82,8 @@ export interface VolumePlace {
   readonly name: string;
   /** Behind the pod's claim. */
   readonly volume?: coreV1.PersistentVolume;
+  /** The pod uses that claim only for reading. */
+  readonly readOnly?: boolean;
   readonly path: string;
   readonly host: VolumeHost;
   /** Aborted when the pod's volumes are taken down. */

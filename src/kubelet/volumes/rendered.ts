@@ -35,8 +35,9 @@ export function rendered<T extends "configMap" | "secret" | "downwardAPI" | "pro
     type: kind.type,
     folder: kind.folder,
     live: true,
-    async setUp(source, { pod, name, path, host }) {
+    async setUp(source, { pod, name, path, host, signal }) {
       const payload = await kind.files(source, { pod, name, host, mode: source.defaultMode ?? DEFAULT_MODE, user: source.defaultUser });
+      signal?.throwIfAborted();
       if (kind.inMemory) await ensureTmpfs(path, { mode: 0o755, size: memorySize(pod, {}, host.allocatable().memory) });
       else {
         await mkdir(path, { recursive: true });

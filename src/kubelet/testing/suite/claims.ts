@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
-import { resource, resourceClaims } from "../../../client/resources.ts";
+import { pods, resource, resourceClaims } from "../../../client/resources.ts";
 import { DRIVER, testDriver } from "../device-driver.ts";
 import { container, eventually } from "../node.ts";
 import type { Subject } from "./subject.ts";
@@ -39,5 +39,30 @@ export function claimTests(subject: () => Subject): void {
       await driver.stop();
       rmSync(CDI_FILE, { force: true });
     }
+  });
+
+  test("the claim that the scheduler made for an extended resource is prepared", async () => {
+    const { node } = subject();
+    await using cleanUp = new AsyncDisposableStack();
+    const driver = cleanUp.adopt(await testDriver(node.rootDir), (started) => started.stop());
+    const [name, resourceName] = ["extended", "example.com/gpu"];
+    const { metadata } = await node.run(name, "true", { resources: { limits: { [resourceName]: "1" } } }, { nodeName: "" });
+    const claims = resource(node.api, resourceClaims, "default");
+    const ownerReferences = [{ apiVersion: "v1", kind: "Pod", name, uid: metadata.uid!, controller: true }];
+    const claim = await claims.create({ metadata: { name, ownerReferences }, spec: { devices: {} } });
+    const allocation = { devices: { results: [{ request: "r", driver: DRIVER, pool: "n1", device: "card" }] } };
+    await claims.updateStatus({ ...claim, status: { allocation, reservedFor: [{ resource: "pods", name, uid: metadata.uid! }] } });
+    const extendedResourceClaimStatus = {
+      resourceClaimName: name,
+      requestMappings: [{ containerName: "c", resourceName, requestName: "r" }],
+    };
+    const target = { ...pods, namespace: "default", name };
+    await node.api.patch({ ...target, subresource: "status" }, "merge", { status: { extendedResourceClaimStatus } });
+    await node.api.patch(target, "merge", { spec: { nodeName: "n1" } });
+    // No CDI spec describes the device, so the container must not start.
+    await node.until(name, "asks for its device", (p) => container(p)?.state?.waiting?.message?.includes("CDI"));
+    await node.delete(name);
+    await node.gone(name);
+    expect(driver.calls).toEqual([`prepare ${name}`, `unprepare ${name}`]);
   });
 }

@@ -35,7 +35,12 @@ export function volumeTests(subject: () => Subject): void {
       "waits",
       FOREVER,
       { volumeMounts: [{ name: "v", mountPath: "/v" }] },
-      { volumes: [{ name: "v", configMap: { name: "later" } }] },
+      {
+        volumes: [
+          { name: "v", configMap: { name: "later" } },
+          { name: "unused", secret: { secretName: "absent" } },
+        ],
+      },
     );
     await eventually(
       "an event",
@@ -44,6 +49,8 @@ export function volumeTests(subject: () => Subject): void {
         undefined,
     );
     expect(container(await node.pod("waits")).state?.waiting?.reason).toBe("ContainerCreating");
+    const { conditions, podIP } = (await node.pod("waits")).status!;
+    expect([conditions?.find(({ type }) => type === "PodReadyToStartContainers")?.status, podIP]).toEqual(["False", undefined]);
     await node.configMap("later", { a: "1" });
     await node.ready("waits");
     await node.delete("waits");

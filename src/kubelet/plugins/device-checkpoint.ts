@@ -1,0 +1,36 @@
+// What the device manager keeps over a restart or a reboot. Without it, the resource of a plugin that has not
+// registered yet would look like one without devices, and containers would start without them.
+import { join } from "node:path";
+import { readJson, writeDurable } from "../../platform/files.ts";
+
+export interface Allocation {
+  /** Its UID. */
+  readonly pod: string;
+  readonly container: string;
+  readonly resource: string;
+  /** Empty while the container waits for the plugin. */
+  ids: readonly string[];
+  /** The plugin's ContainerAllocateResponse for them, as base64 of the protobuf. */
+  response?: string;
+}
+
+export interface DeviceCheckpoint {
+  /** Those that plugins have registered. */
+  resources: readonly string[];
+  allocations: readonly Allocation[];
+}
+
+export const DEVICES_FILE = "device_manager_state";
+const VERSION = 1;
+
+/** Throws an Error that names the file if it cannot be read. */
+export function readCheckpoint(rootDir: string): DeviceCheckpoint {
+  const path = join(rootDir, DEVICES_FILE);
+  const found = readJson<DeviceCheckpoint & { version: number }>(path);
+  if (found && found.version !== VERSION) throw new Error(`${path} has version ${found.version}; this kubelet reads version ${VERSION}`);
+  return found ?? { resources: [], allocations: [] };
+}
+
+export function writeCheckpoint(rootDir: string, checkpoint: DeviceCheckpoint): void {
+  writeDurable(join(rootDir, DEVICES_FILE), JSON.stringify({ version: VERSION, ...checkpoint }), 0o600);
+}

@@ -1,0 +1,27 @@
+// Which devices a container can get (upstream's devicesToAllocate). Pure.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { isSidecar } from "../../api/rules/pods.ts";
+import type { Allocation } from "./device-checkpoint.ts";
+
+/** Whether two containers of a pod never run together: the earlier one is an init container that ends. */
+function takeTurns({ initContainers = [] }: coreV1.PodSpec, a: string, b: string): boolean {
+  const earlier = initContainers.find(({ name }) => name === a || name === b);
+  return earlier !== undefined && !isSidecar(earlier);
+}
+
+export interface Candidates {
+  /** Devices that the pod has already, the container's own first. The scheduler counts on their reuse. */
+  reusable: string[];
+  free: string[];
+}
+
+/** @param allocations all of one resource */
+export function candidates(pod: coreV1.Pod, own: Allocation, healthy: ReadonlySet<string>, allocations: readonly Allocation[]): Candidates {
+  const { shared = [], others = [] } = Object.groupBy(allocations, (other) =>
+    other === own || (other.pod === own.pod && takeTurns(pod.spec, other.container, own.container)) ? "shared" : "others",
+  );
+  const idsOf = (list: readonly Allocation[]): Set<string> => new Set(list.flatMap(({ ids }) => ids));
+  const usable = healthy.difference(idsOf(others));
+  const ofPod = idsOf([own, ...shared]);
+  return { reusable: [...ofPod].filter((id) => usable.has(id)), free: [...usable.difference(ofPod)] };
+}
