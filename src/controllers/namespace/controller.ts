@@ -119,7 +119,8 @@ async function deleteAllContent(ctx: ControllerContext, namespace: string, delet
       try {
         recordRemaining(r, await deleteCollection(ctx, r, namespace));
       } catch (error) {
-        fail(r, error);
+        // A CRD that was deleted since the discovery has no objects left.
+        if (!isNotFound(error)) fail(r, error);
       }
     }
   };
