@@ -169,3 +169,9 @@ describe("computePodActions", () => {
     expect([restartsAfter(rules, spec, 42), restartsAfter(rules, spec, 1), restartsAfter(rules, spec, 0)]).toEqual([true, false, false]);
   });
 });
+
+test("after a reboot, a container with a restart policy of its own gets a new sandbox in a pod that never restarts", () => {
+  const pod = makePod({ restartPolicy: "Never", containers: [{ name: "a", restartPolicy: "Always" }] });
+  const actions = computePodActions(pod, runtimePod([sandbox({ ready: false })], [exited("a", 255)]), verdicts());
+  expect(actions).toMatchObject({ createSandbox: true, containers: [{ name: "a" }] });
+});

@@ -264,7 +264,9 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   ];
 
   const hostIP = input.hostIPs[0];
-  const ips = pod.spec.hostNetwork ? input.hostIPs : sandboxUp ? sandbox.ips : (old.podIPs ?? []).map((p) => p.ip);
+  // A pod that waits for a new sandbox must not claim an IP that another pod may have by now.
+  const lastIPs = over || isTerminalPhase(phase) ? (old.podIPs ?? []).map((p) => p.ip) : [];
+  const ips = pod.spec.hostNetwork ? input.hostIPs : sandboxUp ? sandbox.ips : lastIPs;
   const { init, regular, ephemeral } = input.terminal
     ? finalStatuses(pod, statuses, wasInitialized || lastSidecarRan(pod, input.statusAtDeletion))
     : statuses;

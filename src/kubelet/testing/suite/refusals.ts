@@ -1,4 +1,5 @@
 // Pods that can't be started, and what they are told.
+
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import { nodes, pods } from "../../../client/resources.ts";
@@ -6,6 +7,17 @@ import { container, eventually } from "../node.ts";
 import { FOREVER, type Subject } from "./subject.ts";
 
 export function refusalTests(subject: () => Subject): void {
+  test("offers an extended resource that a user has added to the capacity, and rejects a pod that wants more", async () => {
+    const { node } = subject();
+    const dongle = "example.com/dongle";
+    await node.api.patch({ ...nodes, name: "n1", subresource: "status" }, "merge", { status: { capacity: { [dongle]: "1" } } });
+    await node.restart();
+    await eventually("the resource is allocatable", async () => (await node.node()).status?.allocatable?.[dongle] === "1");
+    await node.run("dongles", "true", { resources: { requests: { [dongle]: "2" }, limits: { [dongle]: "2" } } });
+    expect((await node.ended("dongles")).status?.reason).toBe(`OutOf${dongle}`);
+    await node.delete("dongles");
+  });
+
   test("says why an image can't be had", async () => {
     const { node } = subject();
     await node.run("noimage", FOREVER, { image: "127.0.0.1:1/none:1" });

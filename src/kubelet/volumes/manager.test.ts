@@ -1,0 +1,43 @@
+import { expect, test } from "bun:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { makePod } from "../testing/pods.ts";
+import { persistentVolumeClaim } from "./claim.ts";
+import { VolumeManager, type VolumeOptions } from "./manager.ts";
+import type { MountPlugin } from "./plugin.ts";
+
+/** Sets up a pod with a volume for each of `readOnly`, all of one PVC. Returns what the plugin did. */
+async function setUp(readOnly: readonly boolean[], claimMetadata: object = {}): Promise<string[]> {
+  const calls: string[] = [];
+  const plugin: MountPlugin = {
+    type: "nfs",
+    folder: "nfs",
+    async setUp(_, place) {
+      calls.push(place.readOnly ? "mount ro" : "mount rw");
+      await turn();
+      calls.push("done");
+    },
+  };
+  const manager = new VolumeManager({
+    rootDir: "/nonexistent",
+    plugins: [persistentVolumeClaim, plugin],
+    claim: async () => ({ metadata: { uid: "c", ...claimMetadata }, spec: { volumeName: "pv" }, status: { phase: "Bound" } }),
+    persistentVolume: async () => ({ metadata: { name: "pv" }, spec: { claimRef: { uid: "c" }, nfs: {} } }),
+  } as unknown as VolumeOptions);
+  const volumes = readOnly.map((flag, i) => ({ name: `v${i}`, persistentVolumeClaim: { claimName: "data", readOnly: flag } }));
+  await Promise.all(volumes.map((volume) => manager.setUp(makePod({ volumes }), volume)));
+  return calls;
+}
+
+test("a plugin learns that the pod's claim is read-only", async () => {
+  expect(await setUp([true])).toEqual(["mount ro", "done"]);
+});
+
+test("volumes that share a claim are set up one at a time, and writable if one of them is", async () => {
+  expect(await setUp([true, false])).toEqual(["mount rw", "done", "mount rw", "done"]);
+});
+
+test("a deleted PVC is mounted only while it is protected", async () => {
+  const deleted = { deletionTimestamp: "2026-01-01T00:00:00Z" };
+  expect(await setUp([false], { ...deleted, finalizers: ["kubernetes.io/pvc-protection"] })).toContain("done");
+  await expect(setUp([false], deleted)).rejects.toThrow("is being deleted");
+});
