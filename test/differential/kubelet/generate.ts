@@ -1,16 +1,28 @@
-// Generates valid pods that use what a kubelet translates, and a change for each while it runs.
+// Generates valid pods that use what a kubelet translates, and what happens to each.
 import type * as core from "../../../src/api/gen/core/v1.ts";
 import { minorOf } from "../../../src/api/version.ts";
 import { seeded } from "../../../src/testing/seed.ts";
+import type { Fault } from "./calls.ts";
+import { DRIVER, resourceOf } from "./recording-drivers.ts";
 import { EXIT_CODES, FAILING_COMMAND, MISSING_IMAGE, RUNTIME_HANDLER } from "./recording-runtime.ts";
 
 export type Change =
   | { readonly type: "patch"; readonly subresource?: "resize" | "ephemeralcontainers"; readonly patch: object }
-  | { readonly type: "exit"; readonly container: string; readonly code: number };
+  | { readonly type: "exit"; readonly container: string; readonly code: number }
+  | { readonly type: "power cut" | "deletion" | "nothing" };
 
 export interface Case {
   readonly pod: core.Pod;
   readonly change: Change | undefined;
+  /** What happens to it while its kubelet is down. */
+  readonly outage: Change;
+  readonly fault: Fault | undefined;
+  /** It mounts a ConfigMap of its own name, which is created only after the first comparison. */
+  readonly lacksConfigMap: boolean;
+  /** Behind the PVC of its name. */
+  readonly volume: core.PersistentVolume | undefined;
+  /** How many its device plugin has. */
+  readonly devices: number | undefined;
 }
 
 /** The name of a ConfigMap, a Secret and a Service in each side's namespace. Both objects have these keys, and the Secret also BINARY. */
@@ -298,12 +310,12 @@ class Generator {
 
   /** No container exits twice where it is restarted: the second restart would wait for a backoff. */
   #script({ initContainers = [], containers }: core.PodSpec): void {
-    for (const { name, restartPolicy } of initContainers) if (restartPolicy !== "Always") this.#exitCodes[name] = [0, 0];
+    for (const { name, restartPolicy } of initContainers) if (restartPolicy !== "Always") this.#exitCodes[name] = [0, 0, 0];
     const all = [...initContainers, ...containers];
     if (!this.#chance(0.35)) return;
     const { name } = this.#pick(...all);
     const isInit = name in this.#exitCodes;
-    this.#exitCodes[name] = isInit ? this.#pick([], [1, 0], [42, 0]) : [this.#pick(0, 0, 1)];
+    this.#exitCodes[name] = isInit ? this.#pick([], [1, 0, 0], [42, 0, 0]) : [this.#pick(0, 0, 1)];
   }
 
   #change({ containers, initContainers = [], resources, restartPolicy }: core.PodSpec): Change | undefined {
@@ -332,6 +344,64 @@ class Generator {
     return this.#maybe(0.8, ...changes, ...changes.filter((c) => c.type === "patch" && c.subresource === "resize"));
   }
 
+  /** Adds at most one volume of the CSI driver: the calls for several would have no order. */
+  #storage(name: string, spec: core.PodSpec): Pick<Case, "volume" | "lacksConfigMap"> {
+    const readOnly = this.#chance(0.3);
+    const csi = { driver: DRIVER, fsType: this.#maybe(0.5, "ext4"), volumeAttributes: { tier: "fast" } };
+    const claim = { persistentVolumeClaim: { claimName: name, readOnly } };
+    const source = this.#maybe<Omit<core.Volume, "name">>(0.5, claim, claim, { csi: { ...csi, readOnly } }, { configMap: { name } });
+    if (!source) return { volume: undefined, lacksConfigMap: false };
+    const added = { name: "data", ...source };
+    spec.volumes!.push(added);
+    const isUsed = this.#chance(0.8);
+    if (isUsed) this.#pick(...spec.initContainers!, ...spec.containers).volumeMounts!.push(this.#mount(added));
+    const volume: core.PersistentVolume = {
+      metadata: { annotations: this.#maybe(0.3, { "pv.beta.kubernetes.io/gid": this.#pick("4000", "5000") }) },
+      spec: {
+        capacity: { storage: "1Gi" },
+        accessModes: [this.#pick("ReadWriteOnce", "ReadWriteMany", "ReadOnlyMany", "ReadWriteOncePod")],
+        mountOptions: this.#maybe(0.3, ["noatime"]),
+        csi: { ...csi, volumeHandle: name },
+      },
+    };
+    return { volume: source === claim ? volume : undefined, lacksConfigMap: isUsed && "configMap" in source };
+  }
+
+  /** Returns how many devices the pod's plugin has, which may be too few. */
+  #devices(name: string, spec: core.PodSpec): number | undefined {
+    const all = [...spec.initContainers!, ...spec.containers];
+    if (this.#chance(0.25)) {
+      spec.resourceClaims = [{ name: "gpu", resourceClaimName: name }];
+      for (const { resources } of this.#some(0.7, ...all)) resources!.claims = [{ name: "gpu", request: this.#maybe(0.5, "a", "b") }];
+    }
+    if (!this.#chance(0.25)) return undefined;
+    // Of several devices of an init container, upstream would reuse any.
+    for (const c of this.#some(0.8, ...all))
+      c.resources!.limits = {
+        ...c.resources!.limits,
+        [resourceOf(name)]: spec.containers.includes(c) ? this.#pick("0", "1", "1", "2") : "1",
+      };
+    return this.#pick(1, 2, 4, 8);
+  }
+
+  #fault(spec: core.PodSpec, hasVolume: boolean, hasDevices: boolean): Fault | undefined {
+    const lasting = ["RunPodSandbox", "CreateContainer"];
+    const once = ["StopPodSandbox"];
+    // Several containers are stopped at once, and a second restart would wait for a backoff.
+    if (spec.containers.length + spec.initContainers!.length === 1 && !this.#exitCodes.app0) once.push("StartContainer", "StopContainer");
+    if (hasVolume) {
+      lasting.push("NodeStageVolume", "NodePublishVolume");
+      once.push("NodeUnpublishVolume", "NodeUnstageVolume");
+    }
+    if (spec.resourceClaims) {
+      lasting.push("NodePrepareResources");
+      once.push("NodeUnprepareResources");
+    }
+    if (hasDevices) once.push("Allocate");
+    const method = this.#maybe(0.4, ...lasting, ...once);
+    return method === undefined ? undefined : { method, once: once.includes(method) };
+  }
+
   case(): Case {
     const spec = this.#spec();
     this.#script(spec);
@@ -341,7 +411,17 @@ class Generator {
       annotations: { [EXIT_CODES]: JSON.stringify(this.#exitCodes) },
       finalizers: [FINALIZER],
     };
-    return { pod: { apiVersion: "v1", kind: "Pod", metadata, spec }, change: this.#change(spec) };
+    const change = this.#change(spec);
+    const storage = this.#storage(metadata.name, spec);
+    const devices = this.#devices(metadata.name, spec);
+    const fault = this.#fault(spec, storage.volume !== undefined, devices !== undefined);
+    const exit: Change = { type: "exit", container: "app0", code: this.#pick(0, 1) };
+    const outage = this.#pick<Change>(exit, { type: "power cut" }, { type: "power cut" }, { type: "deletion" }, { type: "nothing" });
+    // Before 1.37, the API server rejects the resize of a pod with claims.
+    const skipsChange =
+      fault?.method === "StartContainer" || (spec.resourceClaims && change?.type === "patch" && change.subresource === "resize");
+    const pod: core.Pod = { apiVersion: "v1", kind: "Pod", metadata, spec };
+    return { pod, ...storage, devices, fault, outage, change: skipsChange ? undefined : change };
   }
 }
 

@@ -1,5 +1,5 @@
 // Gives generated pods to our kubelet and to upstream's, and compares what each asks of its
-// runtime and reports in the status: after the start, after a change, and after the deletion.
+// runtime and its drivers, in which order, and what it reports in the status.
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,16 @@ import type * as core from "../../../src/api/gen/core/v1.ts";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { HttpTransport } from "../../../src/client/http.ts";
 import { loadKubeconfig } from "../../../src/client/kubeconfig.ts";
-import { configMaps, namespaces, nodes, runtimeClasses, secrets, serviceAccounts, services } from "../../../src/client/resources.ts";
+import {
+  configMaps,
+  csiDrivers,
+  namespaces,
+  nodes,
+  runtimeClasses,
+  secrets,
+  serviceAccounts,
+  services,
+} from "../../../src/client/resources.ts";
 import type { ApiTransport } from "../../../src/client/transport.ts";
 import { startApiServer } from "../../../src/testing/api-server.ts";
 import { lacks } from "../../../src/testing/needs.ts";
@@ -19,6 +28,7 @@ import { cases, OLDER_UPSTREAM, upstreamProgram, versionsOf } from "../setup.ts"
 import { Comparison } from "./comparison.ts";
 import { generateCase, OBJECT, objectData } from "./generate.ts";
 import { type Side, startOurs, startUpstream } from "./kubelets.ts";
+import { DRIVER } from "./recording-drivers.ts";
 import { RUNTIME_HANDLER } from "./recording-runtime.ts";
 
 /** Pods that run at once. Their requests fit a node with two CPUs. */
@@ -39,7 +49,7 @@ async function prepareNamespace(api: ApiTransport, { name: namespace }: Side, cl
 }
 
 test.skipIf(lacks("root", upstreamProgram("kubelet")))(
-  "generated pods get the same sandboxes, containers and statuses from both kubelets",
+  "generated pods get the same calls and statuses from both kubelets",
   async () => {
     const versions = versionsOf("kubelet");
     const kubernetesVersion = parseKubernetesVersion(versions.kubun);
@@ -58,14 +68,20 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
       (error: unknown) => Promise.reject(new Error(theirs.log().slice(-4000), { cause: error })),
     );
 
+    const spec = { attachRequired: false, podInfoOnMount: true, volumeLifecycleModes: ["Persistent", "Ephemeral"] };
+    await api.create(csiDrivers, { metadata: { name: DRIVER }, spec });
+    for (const { drivers } of [ours, theirs]) {
+      cleanUp.use(await drivers.serveCsi());
+      cleanUp.use(await drivers.serveDra());
+    }
+
     const comparison = cleanUp.use(new Comparison(api, [ours, theirs], versions.upstream));
     const findings = new Findings();
-    const queue = Array.from({ length: count }, (_, i) => generateCase(seed, i, versions.upstream)).values();
-    const work = async (): Promise<void> => {
-      for (const next of queue) findings.add(`${next.pod.metadata.name} of seed ${seed}`, next, await comparison.run(next));
-    };
-    await Promise.all(Array.from({ length: PODS_AT_ONCE }, work));
+    const all = Array.from({ length: count }, (_, i) => generateCase(seed, i, versions.upstream));
+    while (all.length > 0)
+      for (const [next, found] of await comparison.run(all.splice(0, PODS_AT_ONCE)))
+        findings.add(`${next.pod.metadata.name} of seed ${seed}`, next, found);
     expect(findings.summary()).toEqual([]);
   },
-  600_000 + 3000 * count,
+  600_000 + 6000 * count,
 );

@@ -7,14 +7,16 @@ import { Kubelet } from "../../../src/kubelet/kubelet.ts";
 import { createCgroup } from "../../../src/platform/linux/cgroup.ts";
 import { detachAllUnder } from "../../../src/platform/linux/mount.ts";
 import { upstream } from "../setup.ts";
+import { RecordingDrivers } from "./recording-drivers.ts";
 import { RecordingRuntime } from "./recording-runtime.ts";
 
 export interface Side extends AsyncDisposable {
   /** Of its node, its pods' namespace, its directory and its cgroup. Both have the same length. */
   readonly name: string;
   readonly runtime: RecordingRuntime;
-  /** Turns a text into what the kubelet would have written with its default settings. */
-  asByDefault?(text: string): string;
+  readonly drivers: RecordingDrivers;
+  /** Kills the kubelet, and starts another after `meanwhile`. */
+  restart(meanwhile: () => Promise<unknown>): Promise<void>;
 }
 
 const NODE_IP = "192.0.2.10";
@@ -40,19 +42,27 @@ async function prepare(parent: string, name: string, cleanUp: AsyncDisposableSta
     imageGCHighThresholdPercent: 100,
     failSwapOn: false,
   };
-  return { dir, runtime, settings, rootDir: join(dir, "root") };
+  const rootDir = join(dir, "root");
+  return { dir, runtime, drivers: new RecordingDrivers(rootDir, runtime.calls), settings, rootDir };
 }
 
 export async function startOurs(parent: string, transport: ApiTransport, kubernetesVersion: KubernetesVersion): Promise<Side> {
   const name = "side-one";
   await using cleanUp = new AsyncDisposableStack();
-  const { runtime, settings, rootDir } = await prepare(parent, name, cleanUp);
-  const kubelet = new Kubelet({ ...settings, transport, kubernetesVersion, rootDir, nodeName: name, nodeIP: NODE_IP });
+  const { runtime, drivers, settings, rootDir } = await prepare(parent, name, cleanUp);
+  const create = (): Kubelet => new Kubelet({ ...settings, transport, kubernetesVersion, rootDir, nodeName: name, nodeIP: NODE_IP });
+  let kubelet = create();
   cleanUp.defer(() => void detachAllUnder(rootDir));
   cleanUp.defer(() => kubelet.stop());
   await kubelet.start();
   const kept = cleanUp.move();
-  return { name, runtime, [Symbol.asyncDispose]: () => kept.disposeAsync() };
+  const restart: Side["restart"] = async (meanwhile) => {
+    await kubelet.stop();
+    await meanwhile();
+    kubelet = create();
+    await kubelet.start();
+  };
+  return { name, runtime, drivers, restart, [Symbol.asyncDispose]: () => kept.disposeAsync() };
 }
 
 /** Upstream's kubelet sets these for the whole machine, so it gets plain files in their place. */
@@ -68,7 +78,7 @@ const kernelParameters = [
 export async function startUpstream(parent: string, kubeconfig: string): Promise<Side & { log(): string }> {
   const name = "side-two";
   await using cleanUp = new AsyncDisposableStack();
-  const { dir, runtime, settings, rootDir } = await prepare(parent, name, cleanUp);
+  const { dir, runtime, drivers, settings, rootDir } = await prepare(parent, name, cleanUp);
   // It removes what is left of a pod while it writes the last status, which would depend on what goes first.
   runtime.keepsSandboxes = true;
   const configuration = {
@@ -89,6 +99,8 @@ export async function startUpstream(parent: string, kubeconfig: string): Promise
     configMapAndSecretChangeDetectionStrategy: "Cache",
     // Some changes show in the status only with the next periodic sync.
     syncFrequency: "5s",
+    nodeStatusUpdateFrequency: "2s",
+    nodeStatusReportFrequency: "5m",
   };
   writeFileSync(join(dir, "config.json"), JSON.stringify(configuration));
   const mounts = [
@@ -110,7 +122,9 @@ export async function startUpstream(parent: string, kubeconfig: string): Promise
     "minimum-container-ttl-duration": "1h",
   };
   const log = join(dir, "kubelet.log");
-  const script = `ip address add ${NODE_IP}/32 dev lo && ${mounts.join(" && ")} && exec "$@"`;
+  // The shell keeps the mount namespace. Lines of its input kill and start the kubelet in turn.
+  const supervise = 'while :; do "$@" >&2 & read _; kill -9 $!; wait; echo; read _ || exit; done';
+  const script = `ip address add ${NODE_IP}/32 dev lo && ${mounts.join(" && ")} && ${supervise}`;
   const child = Bun.spawn(
     [
       "unshare",
@@ -122,14 +136,23 @@ export async function startUpstream(parent: string, kubeconfig: string): Promise
       upstream("kubelet"),
       ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`),
     ],
-    { cwd: dir, stdout: "ignore", stderr: Bun.file(log) },
+    { cwd: dir, stdin: "pipe", stdout: "pipe", stderr: Bun.file(log) },
   );
   cleanUp.defer(async () => {
-    child.kill("SIGKILL");
+    await child.stdin.end();
     await child.exited;
   });
   const kept = cleanUp.move();
-  // With the strategy Cache, a missing object's error has the plural.
-  const asByDefault = (text: string) => text.replace(/^"(secret|configmap)s (?=\S+ not found"$)/, '"$1 ');
-  return { name, runtime, asByDefault, log: () => readFileSync(log, "utf8"), [Symbol.asyncDispose]: () => kept.disposeAsync() };
+  const killed = child.stdout.getReader();
+  const toggle = async (): Promise<void> => {
+    child.stdin.write("\n");
+    await child.stdin.flush();
+  };
+  const restart: Side["restart"] = async (meanwhile) => {
+    await toggle();
+    await killed.read();
+    await meanwhile();
+    await toggle();
+  };
+  return { name, runtime, drivers, restart, log: () => readFileSync(log, "utf8"), [Symbol.asyncDispose]: () => kept.disposeAsync() };
 }

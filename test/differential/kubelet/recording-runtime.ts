@@ -5,6 +5,7 @@ import { create } from "@bufbuild/protobuf";
 import * as pb from "../../../src/rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../../src/rpc/model/types.ts";
 import { createRpcServer, service } from "../../../src/rpc/server.ts";
+import { Calls } from "./calls.ts";
 
 /** JSON: by container name, the exit codes of its first runs. Later runs last until they are stopped. */
 export const EXIT_CODES = "example.com/exit-codes";
@@ -20,6 +21,8 @@ export interface Sandbox {
   readonly runtimeHandler: string;
   readonly createdAt: bigint;
   state: pb.PodSandboxState;
+  /** By the kubelet, which releases its IP. */
+  isStopped?: boolean;
   isRemoved: boolean;
 }
 
@@ -47,6 +50,7 @@ function imageOf(reference: string) {
 }
 
 export class RecordingRuntime {
+  readonly calls = new Calls();
   readonly #sandboxes = new Map<string, Sandbox>();
   readonly #containers = new Map<string, Container>();
   #count = 0;
@@ -83,6 +87,18 @@ export class RecordingRuntime {
   /** Lets the running container of that name exit. */
   exit(podUid: string, name: string, code: number): void {
     for (const container of this.containersOf(podUid)) if (container.config.metadata?.name === name) this.#exit(container, code);
+  }
+
+  /** Leaves a pod as a reboot does. */
+  cutPower(podUid: string): void {
+    for (const sandbox of this.sandboxesOf(podUid)) {
+      this.#stopSandbox(sandbox);
+      if (!sandbox.isStopped) this.calls.owed.set(sandbox.id, { pod: sandbox.config.metadata!.name, method: "StopPodSandbox" });
+    }
+  }
+
+  #record(method: string, { sandbox, config }: Pick<Container, "sandbox" | "config">): void {
+    this.calls.record(sandbox.config.metadata!.name, { method, container: config.metadata!.name });
   }
 
   /** Drops the records of a pod that is gone, which would make every list longer. */
@@ -123,6 +139,13 @@ export class RecordingRuntime {
     const { name } = config.metadata!;
     Object.assign(status, { state: CONTAINER_RUNNING, startedAt: now() });
     this.#changed(sandbox);
+    try {
+      this.#record("StartContainer", container);
+    } catch (error) {
+      // As containerd leaves it.
+      this.#exit(container, 128);
+      throw error;
+    }
     const run = this.containersOf(sandbox.config.metadata!.uid).filter((c) => c.config.metadata?.name === name).length - 1;
     const code = (JSON.parse(sandbox.config.annotations[EXIT_CODES] ?? "{}") as Record<string, number[]>)[name]?.[run];
     if (code !== undefined) this.#exit(container, code);
@@ -143,6 +166,8 @@ export class RecordingRuntime {
       runtimeConfig: () => ({ linux: { cgroupDriver: pb.CgroupDriver.CGROUPFS } }),
       updateRuntimeConfig: () => ({}),
       runPodSandbox: ({ config, runtimeHandler }) => {
+        const { name } = config!.metadata!;
+        this.calls.record(name, { method: "RunPodSandbox", request: { omittedCalls: this.calls.owedFor(name) } });
         const id = this.#newId();
         const state = pb.PodSandboxState.SANDBOX_READY;
         this.#sandboxes.set(id, { id, config: config!, runtimeHandler, createdAt: now(), state, isRemoved: false });
@@ -151,7 +176,10 @@ export class RecordingRuntime {
       },
       stopPodSandbox: ({ podSandboxId }) => {
         const sandbox = this.#sandboxes.get(podSandboxId);
-        if (sandbox) this.#stopSandbox(sandbox);
+        if (!sandbox || sandbox.isStopped) return {};
+        if (!this.calls.owed.delete(podSandboxId)) this.calls.record(sandbox.config.metadata!.name, { method: "StopPodSandbox" });
+        sandbox.isStopped = true;
+        this.#stopSandbox(sandbox);
         return {};
       },
       removePodSandbox: ({ podSandboxId }) => {
@@ -175,6 +203,7 @@ export class RecordingRuntime {
       createContainer: ({ podSandboxId, config }) => {
         const id = this.#newId();
         const sandbox = this.#find(this.#sandboxes, podSandboxId);
+        this.#record("CreateContainer", { sandbox, config: config! });
         const { metadata, labels, annotations, mounts, image, linux } = config!;
         const { id: imageId, repoTags } = imageOf(image!.image);
         const status = create(pb.ContainerStatusSchema, {
@@ -197,7 +226,9 @@ export class RecordingRuntime {
       },
       stopContainer: ({ containerId, timeout }) => {
         const container = this.#find(this.#containers, containerId);
-        if (container.status.state === CONTAINER_RUNNING) container.stopTimeout = Number(timeout);
+        if (container.status.state !== CONTAINER_RUNNING) return {};
+        this.#record("StopContainer", container);
+        container.stopTimeout = Number(timeout);
         this.#exit(container, 143);
         return {};
       },
