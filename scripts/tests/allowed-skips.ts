@@ -46,6 +46,8 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/backup.test.ts", name: "three control planes", reason: SLOW },
   { file: "test/e2e/example-suites.test.ts", reason: "needs Go modules and Python packages; test:all downloads them" },
   { file: "test/e2e/go-clients.test.ts", reason: "needs client-go and kubectl of each version; test:all builds them" },
+  { file: "test/e2e/full-node.test.ts", reason: SLOW },
+  { file: "test/e2e/long-requests.test.ts", reason: SLOW },
   { file: "test/e2e/version-upgrade.test.ts", reason: SLOW },
   { file: "test/e2e/backup-s3.test.ts", reason: "needs MinIO; test:all downloads it" },
   { file: "test/e2e/control-plane-machines.test.ts", name: "in every way", reason: SLOW },

@@ -69,6 +69,7 @@ const runtimeIndependent: readonly string[] = [
   "grpc-clients",
   "health",
   "install",
+  "long-requests",
   "machines",
   "networks",
   "outside-store",
