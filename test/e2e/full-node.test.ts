@@ -16,10 +16,9 @@ import { BOX, buildBox } from "./support/images.ts";
 const PODS = 110;
 const OBJECTS_PER_POD = 10;
 const TIMEOUT = 600_000;
-const namespace = "default";
 
 const objectsOf = (pod: string) =>
-  Array.from({ length: OBJECTS_PER_POD }, (_, i) => ({ ...(i % 2 ? secrets : configMaps), namespace, name: `${pod}-${i}` }));
+  Array.from({ length: OBJECTS_PER_POD }, (_, i) => ({ ...(i % 2 ? secrets : configMaps), namespace: "default", name: `${pod}-${i}` }));
 const dataOf = (resource: string, value: string) => ({ data: { key: resource === "secrets" ? btoa(value) : value } });
 const isReady = (object: core.Pod | core.Node): boolean => condition(object as core.Pod, "Ready")?.status === "True";
 
@@ -31,7 +30,7 @@ async function createPod(api: HttpTransport, name: string): Promise<void> {
   );
   const volumeMounts = objects.map(({ name }) => ({ name, mountPath: `/${name}` }));
   await api.create(
-    { ...pods, namespace },
+    { ...pods, namespace: "default" },
     { metadata: { name }, spec: { volumes, containers: [{ name: "c", image: BOX, command: ["sleep", "1d"], volumeMounts }] } },
   );
 }

@@ -10,7 +10,7 @@ import { SimulatedClock } from "../clock.ts";
 import { directFetch } from "./direct-fetch.ts";
 
 /** More than Bun's fetch runs at a time. */
-const COUNT = isExhaustive ? 2000 : 270;
+const count = isExhaustive ? 2000 : 270;
 
 const kinds: Record<string, (server: string, api: HttpTransport) => Promise<unknown>> = {
   "API requests": (_, api) => api.raw("/hang"),
@@ -29,7 +29,7 @@ const kinds: Record<string, (server: string, api: HttpTransport) => Promise<unkn
 };
 
 test.each(Object.entries(kinds))(
-  `${COUNT} %s that hang delay no other request, and all complete`,
+  `${count} %s that hang delay no other request, and all complete`,
   async (_, send) => {
     const hanging: (() => void)[] = [];
     await using server = createServer(({ url }, response) => {
@@ -41,8 +41,8 @@ test.each(Object.entries(kinds))(
     using _connections = { [Symbol.dispose]: () => server.closeAllConnections() };
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const api = new HttpTransport({ server: url });
-    const all = Promise.all(Array.from({ length: COUNT }, () => send(url, api)));
-    await until("all requests to arrive", () => hanging.length === COUNT);
+    const all = Promise.all(Array.from({ length: count }, () => send(url, api)));
+    await until("all requests to arrive", () => hanging.length === count);
     expect(await api.raw("/")).toBe("ok");
     expect(await (await fetch(url)).text()).toBe("ok");
     for (const respond of hanging) respond();

@@ -13,10 +13,10 @@ export interface Circumstances {
   resizedWhileInitializing: boolean;
 }
 
-const ABSENT = Symbol("absent");
-const PRESENT = Symbol("present");
-/** A string is the value as `observe` writes it. */
-type Outcome = typeof ABSENT | typeof PRESENT | string;
+const ABSENT = "<absent>";
+const PRESENT = "<present>";
+/** One of these two, or the value as `observe` writes it. */
+type Outcome = string;
 
 interface Pattern {
   /** A path of `observe`, in which `*` stands for one name. */
