@@ -22,15 +22,15 @@ const lastCpu = availableParallelism() - 1;
 const allCpus: Cpus = { server: `0-${lastCpu}`, client: `0-${lastCpu}` };
 const oneCpu: Cpus = { server: "0", client: String(lastCpu) };
 
-/** New servers on all CPUs, of which the median counts. */
+/** Each round starts a new server. The median is reported. */
 const ROUNDS = 3;
 /** Upstream delays each create by two seconds while its CRD is younger than five, counted in whole seconds. */
-const NEW_DEFINITION = 6000;
+const NEW_CRD_DELAY = 6000;
 const MANY_PODS = 20_000;
 
-const say = (text: string) => console.error(`  ${text}`);
+const log = (text: string) => console.error(`  ${text}`);
 
-/** Upstream's kube-apiserver with an etcd, where both are there. */
+/** Upstream's kube-apiserver and etcd, if both are installed. */
 function upstream(): Programs | undefined {
   const [apiserver, etcd] = [findPeer("kube-apiserver"), findPeer("etcd")];
   if (!apiserver || !etcd) return undefined;
@@ -45,8 +45,8 @@ async function measure(client: Client, { what, beside, aim = "", ...load }: Work
   const before = cpuSecondsOf(pids);
   const { requests, perSecond, p99, busy } = await running.result;
   const cpu = cpuSecondsOf(pids) - before;
-  say(`  ${what}: ${perSecond.toFixed(1)}/s, p99 ${p99.toFixed(1)} ms`);
-  if (busy > 0.9) say(`the client is what is measured: ${name}, ${what}`);
+  log(`  ${what}: ${perSecond.toFixed(1)}/s, p99 ${p99.toFixed(1)} ms`);
+  if (busy > 0.9) log(`the client is what is measured: ${name}, ${what}`);
   lines.add(isOurs, perSecond, what, "1/s", hasAims ? aim : "");
   lines.add(isOurs, p99, `${what}: p99`, "ms", "", false);
   if (!other) return lines.add(isOurs, (cpu / requests) * 1000, `${what}: CPU time`, "ms", "", false);
@@ -54,15 +54,15 @@ async function measure(client: Client, { what, beside, aim = "", ...load }: Work
   lines.add(isOurs, (await other.result).perSecond, `${what}: ${beside!.what} meanwhile`, "1/s", "");
 }
 
-/** Runs all workloads on a server that has just started, and with `warm` again once it has compiled what they run through. */
+/** Runs all workloads on a newly started server. With `warm`, it runs them again after the JIT has warmed up. */
 async function session(programs: Programs, cpus: Cpus, sizes: Sizes, cold: Lines, warm?: Lines): Promise<void> {
   const isOurs = programs.name === OURS;
   const hasAims = cpus === allCpus;
-  say(`${programs.name} on CPUs ${cpus.server}`);
+  log(`${programs.name} on CPUs ${cpus.server}`);
   await using server = await Server.make(programs, cpus.server);
   cold.add(isOurs, await server.up(), "start until ready", "ms", "", false);
-  await server.ask("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", databaseDefinition);
-  const settled = Bun.sleep(isOurs ? 0 : NEW_DEFINITION);
+  await server.request("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", databaseDefinition);
+  const settled = Bun.sleep(isOurs ? 0 : NEW_CRD_DELAY);
   const pass = async (namespace: string, lines: Lines) => {
     const client = await Client.make(server, namespace, cpus.client);
     for (const workload of workloads(namespace, sizes)) {
@@ -73,28 +73,28 @@ async function session(programs: Programs, cpus: Cpus, sizes: Sizes, cold: Lines
   await pass("cold", cold);
   cold.add(isOurs, peakMemoryOf(server.pids), "peak memory", "MiB", hasAims ? "≥ 5×" : "", false);
   if (!warm) return;
-  // Upstream's was compiled before it started.
+  // Upstream's server has no JIT to warm up.
   if (isOurs) await pass("warming", new Lines("unused"));
   await pass("warm", warm);
 }
 
-/** Changes of one object to many watchers. */
+/** Measures the fan-out of one object's changes to many watchers. */
 async function fanOut(client: Client, watchers: number, events: number, lines: Lines): Promise<void> {
   const { server, namespace } = client;
   const name = `watched-by-${watchers}`;
   const path = `/api/v1/namespaces/${namespace}/configmaps`;
-  const { metadata } = (await (await server.ask(path, configMap(name, ""))).json()) as { metadata: { resourceVersion: string } };
+  const { metadata } = (await (await server.request(path, configMap(name, ""))).json()) as { metadata: { resourceVersion: string } };
   const change = updateConfigMap(namespace, name);
   using watching = await client.watch({ path: `${path}?watch=1&resourceVersion=${metadata.resourceVersion}`, watchers, change, events });
   const { seconds, busy } = await watching.result;
-  if (busy > 0.9) say(`the client is what is measured: ${server.name}, ${watchers} watchers`);
+  if (busy > 0.9) log(`the client is what is measured: ${server.name}, ${watchers} watchers`);
   lines.add(server.name === OURS, (watchers * events) / seconds, `events to ${watchers} watchers`, "1/s", "");
 }
 
 /** Many watchers, and then many pods. */
 async function large(programs: Programs, lines: Lines): Promise<void> {
   const isOurs = programs.name === OURS;
-  say(`${programs.name} with many watchers and pods`);
+  log(`${programs.name} with many watchers and pods`);
   await using server = await Server.make(programs, allCpus.server);
   await server.up();
   const client = await Client.make(server, "large", allCpus.client);
@@ -114,7 +114,7 @@ export default async function api({ quick, only }: BenchOptions): Promise<Row[]>
   if (quick) for (const side of sides) await session(side, allCpus, { changes: 200, seconds: 0.7 }, cold);
   else {
     const sizes: Sizes = { changes: 300, seconds: 1.5 };
-    // The servers take turns, since a shared machine is a third faster at one moment than at another.
+    // Alternate between the servers, because a shared machine's speed varies by a third.
     if (only.test("cold") || only.test("warm"))
       for (let round = 1; round <= ROUNDS; round++)
         for (const side of sides) await session(side, allCpus, sizes, cold, round === ROUNDS && only.test("warm") ? warm : undefined);

@@ -1,6 +1,4 @@
-// How long a user waits: from nothing to a Ready cluster, from apply to the
-// first answer, and what the idle cluster costs in memory. There is no peer to
-// run beside it on such a machine; the aims stand in the last column.
+// Measures the time to a Ready cluster, the time from apply to the first response, and idle memory. It has no peer to compare with.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,17 +7,17 @@ import { type BenchOptions, type Row, spread } from "./report.ts";
 
 interface Figures {
   ready: number;
-  again: number;
+  restart: number;
   served: number;
   memory: number;
-  /** Only of runs that wait for it. */
-  rested: number | undefined;
+  /** Memory after IDLE_TIME, in runs that wait for it. */
+  idleMemory: number | undefined;
 }
 
-/** Milliseconds by which an idle cluster has let go of the code that it compiled for its work. */
-const REST = 20_000;
+/** Milliseconds after which an idle cluster has released its JIT code. */
+const IDLE_TIME = 20_000;
 
-async function once(rests: boolean): Promise<Figures> {
+async function once(waitsForIdle: boolean): Promise<Figures> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-"));
   const data = join(dir, "data");
   const flags = [`--data-dir=${data}`, "--port=0", "--pod-cidr=10.245.0.0/16", "--service-cidr=10.97.0.0/16", "--runtime=embedded"];
@@ -46,7 +44,7 @@ async function once(rests: boolean): Promise<Figures> {
     }
     const served = (performance.now() - applied) / 1000;
     await ok(["kubectl", "delete", "-f", join(root, "examples/hello"), "--wait"], env);
-    // Idle means that its caches have settled: two readings alike.
+    // Wait until two consecutive readings agree.
     let memory = clusterMiB(data);
     for (let i = 0; i < 20; i++) {
       await Bun.sleep(250);
@@ -54,10 +52,10 @@ async function once(rests: boolean): Promise<Figures> {
       if (Math.abs(now - memory) < 0.5) break;
       memory = now;
     }
-    const rested = rests ? await Bun.sleep(REST).then(() => clusterMiB(data)) : undefined;
+    const idleMemory = waitsForIdle ? await Bun.sleep(IDLE_TIME).then(() => clusterMiB(data)) : undefined;
     await kubun("down", `--data-dir=${data}`);
-    const again = await up();
-    return { ready, again, served, memory, rested };
+    const restart = await up();
+    return { ready, restart, served, memory, idleMemory };
   } finally {
     await kubun("down", "--purge", `--data-dir=${data}`);
     rmSync(dir, { recursive: true, force: true });
@@ -79,9 +77,9 @@ export default async function boot({ quick }: BenchOptions): Promise<Row[]> {
   });
   return [
     row("from nothing to every component ready and the node Ready", "s", (f) => f.ready, "< 1, goal 0.5"),
-    row("the same with an existing data directory", "s", (f) => f.again, "< 1, goal 0.5"),
+    row("the same with an existing data directory", "s", (f) => f.restart, "< 1, goal 0.5"),
     row("from kubectl apply to the first served request", "s", (f) => f.served, "< 1, goal 0.5"),
     row("memory (PSS) of all of kubun's processes, idle", "MiB", (f) => f.memory, "< 150, goal 100"),
-    row("the same after 20 s of quiet", "MiB", (f) => f.rested, "< 150, goal 100"),
+    row("the same after 20 s of quiet", "MiB", (f) => f.idleMemory, "< 150, goal 100"),
   ];
 }

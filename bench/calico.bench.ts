@@ -1,4 +1,4 @@
-// Calico's parts beside what upstream has for them. Each file of calico/ measures one.
+// Calico's components against their upstream counterparts. Each file in calico/ measures one.
 import { bgp } from "./calico/bgp.ts";
 import { networkSets } from "./calico/network-sets.ts";
 import { policies } from "./calico/policies.ts";

@@ -46,7 +46,7 @@ async function controlPlanes(root: string, quick: boolean): Promise<Row[]> {
   ];
 }
 
-/** As Debian-based images have them: about 40 KB a file, and 20 files in a directory. */
+/** Mimics a Debian-based image: about 40 KB per file, and 20 files per directory. */
 function writeImage(dir: string, mebibytes: number): void {
   for (let i = 0; i < mebibytes * 25; i++) {
     const parent = join(dir, `d${Math.floor(i / 400)}`, `d${Math.floor(i / 20)}`);

@@ -1,4 +1,4 @@
-// What benchmarks of a whole cluster share.
+// Helpers for benchmarks of a whole cluster.
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,14 +18,14 @@ export async function ok(command: string[], env: Record<string, string> = {}): P
 
 export const kubun = (...args: string[]): Promise<string> => ok([executable, ...args]);
 
-/** The process of the cluster in a data folder. */
+/** The PID of the cluster in a data directory. */
 export const pidOf = (data: string): number => JSON.parse(readFileSync(join(data, "cluster.json"), "utf8")).pid;
 
 /** All processes of the cluster in a data directory. */
 export const clusterPids = (data: string): number[] =>
   findProcesses((args) => (args.includes(`--data-dir=${data}`) ? {} : undefined)).map(({ process }) => process.pid);
 
-/** MiB of proportional set size over them. */
+/** The total PSS of the cluster's processes, in MiB. */
 export const clusterMiB = (data: string): number => memoryOf(clusterPids(data)).pss;
 
 export const residentMiB = (pid: number): number => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024;

@@ -1,12 +1,12 @@
-// How many pictures a second a table of pods scrolls with, and what one costs the browser's main thread.
+// The frame rate of scrolling a table of pods, and each frame's cost on the browser's main thread.
 
 import { startApiServer } from "../src/testing/api-server.ts";
 import { openPage } from "../src/testing/chromium.ts";
 import { unmet } from "../src/testing/needs.ts";
 import { type Benchmark, type Row, spread } from "./report.ts";
 
-const PICTURES = 100;
-/** Pixels a picture, and what they are. */
+const FRAMES = 100;
+/** The scroll speeds, in pixels per frame. */
 const speeds: readonly [pixels: number, name: string][] = [
   [40, "scrolling by a wheel"],
   [4000, "dragging the scroll bar: all rows change"],
@@ -31,7 +31,7 @@ const benchmark: Benchmark = async ({ quick }) => {
   await page.until("document.querySelector('#token')");
   await page.evaluate("sessionStorage.setItem('kubun-token', 'bench'); location.hash = '#/pods'; location.reload()");
   await page.until(`document.querySelector("[role=status]")?.textContent.trim() === "${count}"`, 60_000);
-  // The thread's own time, whatever else the machine does.
+  // Measure thread CPU time, which other load does not affect.
   await page.send("Performance.enable", { timeDomain: "threadTicks" });
   const spent = async (): Promise<number> => {
     const { metrics } = (await page.send("Performance.getMetrics")) as { metrics: { name: string; value: number }[] };
@@ -42,7 +42,7 @@ const benchmark: Benchmark = async ({ quick }) => {
     const before = await spent();
     const took = await page.evaluate(`new Promise((resolve) => {
       const box = document.querySelector(".rows");
-      let left = ${PICTURES};
+      let left = ${FRAMES};
       box.scrollTop = 0;
       let first;
       const next = (now) => {
@@ -53,7 +53,7 @@ const benchmark: Benchmark = async ({ quick }) => {
       };
       requestAnimationFrame(next);
     })`);
-    return { cost: ((await spent()) - before) / PICTURES, rate: (1000 * PICTURES) / Number(took) };
+    return { cost: ((await spent()) - before) / FRAMES, rate: (1000 * FRAMES) / Number(took) };
   };
   for (const [pixels, name] of speeds) {
     const runs = [await scroll(pixels), await scroll(pixels), await scroll(pixels)];

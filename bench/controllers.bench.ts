@@ -1,6 +1,5 @@
-// How fast controllers bring a cluster to what its objects say, and what they cost when
-// nothing changes. Upstream's controller manager, if it is found, runs beside ours on the
-// same apiserver.
+// The controllers' throughput and idle cost. Upstream's controller manager, if installed, runs against the same API
+// server for comparison.
 import { executable } from "../src/testing/executable.ts";
 import { Manager } from "./controllers/manager.ts";
 import { Lines } from "./lines.ts";
@@ -24,10 +23,10 @@ export default async function controllers({ quick }: BenchOptions): Promise<Row[
         lines.add(isOurs, value, metric, unit, aim, more);
       await manager.rollOut("small", updated);
       add(await manager.update("small"), `rolling update of ${updated} pods`, "pods/s", "faster than upstream's");
-      const began = manager.cpuSeconds;
+      const startedAt = manager.cpuSeconds;
       add(await manager.rollOut("large", replicas), `a Deployment of ${replicas}, until its endpoints are complete`, "pods/s", "2000");
-      // On a machine that others keep busy this says more than the time that passes.
-      const spent = (1000 * (manager.cpuSeconds - began)) / replicas;
+      // On a busy machine, CPU time is more reliable than wall time.
+      const spent = (1000 * (manager.cpuSeconds - startedAt)) / replicas;
       add(spent, "controller CPU time per pod", "ms", "less than upstream's", false);
       add(await manager.empty(objects), `deletion of a namespace with ${objects} objects`, "objects/s", "faster than upstream's");
       add(await manager.idleRequests(seconds), "requests when nothing changes", "/s", "those of its lease alone", false);

@@ -1,4 +1,4 @@
-// The control plane on Deno beside the same one on Bun: its start, its memory, and how fast it answers.
+// The control plane on Deno and on Bun: startup time, memory and throughput.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -36,7 +36,7 @@ async function once(program: readonly string[], requests: number): Promise<Figur
         ...["h2load", "-t1", `-n${count}`, `-c${CONNECTIONS}`, `-m${STREAMS}`, "-H", `authorization: Bearer ${token}`],
         `${server}/api/v1/namespaces/default/configmaps/kube-root-ca.crt`,
       ]);
-    // The engine compiles what is often run.
+    // Warm up the JIT.
     await load(requests);
     const report = await load(requests);
     if (!report.includes(` ${requests} succeeded, 0 failed`)) throw new Error(`not all requests succeeded:\n${report}`);

@@ -1,5 +1,4 @@
-// Answers about Services' names, beside name servers that have the same names. Each
-// server has one CPU, and dnsperf another.
+// Service lookups, compared with other DNS servers that have the same records. Each server gets one CPU, and dnsperf another.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,47 +21,56 @@ const records = Array.from({ length: 1000 }, (_, i) => ({
 }));
 
 /** Queries a second at which latency is measured. */
-const PACE = 5000;
+const LATENCY_QPS = 5000;
 /** A server that uses less of its CPU at full load was waiting for the client. */
 const SATURATED = 0.9;
 
-interface Place {
+interface Setup {
   dir: string;
   port: number;
   kubeconfig: string;
 }
 
-function written(dir: string, name: string, lines: readonly string[]): string {
+function writeLines(dir: string, name: string, lines: readonly string[]): string {
   writeFileSync(join(dir, name), `${lines.join("\n")}\n`);
   return join(dir, name);
 }
 
 /** Each writes its configuration, and returns its arguments. */
-const peers: readonly { name: string; versionFlag?: string; configure(place: Place): string[] }[] = [
+const peers: readonly { name: string; versionFlag?: string; configure(setup: Setup): string[] }[] = [
   {
     name: "coredns",
     configure({ dir, port, kubeconfig }) {
       // kubeadm's Corefile turns the cache off for the cluster's names, and adds metrics: this one is faster.
       const plugins = ["bind 127.0.0.1", "errors", "kubernetes cluster.local {", `kubeconfig ${kubeconfig}`, "ttl 30", "}", "cache 30"];
-      return ["-conf", written(dir, "Corefile", [`.:${port} {`, ...plugins, "}"])];
+      return ["-conf", writeLines(dir, "Corefile", [`.:${port} {`, ...plugins, "}"])];
     },
   },
   {
     name: "unbound",
     versionFlag: "-V",
     configure({ dir, port }) {
-      const alone = ["do-daemonize: no", 'username: ""', 'chroot: ""', 'pidfile: ""', "use-syslog: no", `directory: "${dir}"`];
+      const standalone = ["do-daemonize: no", 'username: ""', 'chroot: ""', 'pidfile: ""', "use-syslog: no", `directory: "${dir}"`];
       const serving = ["interface: 127.0.0.1", `port: ${port}`, 'module-config: "iterator"', 'local-zone: "cluster.local." static'];
       const data = records.map(({ name, ip }) => `local-data: "${name}. 5 IN A ${ip}"`);
-      return ["-c", written(dir, "unbound.conf", ["server:", ...alone, ...serving, ...data, "remote-control:", "control-enable: no"])];
+      return [
+        "-c",
+        writeLines(dir, "unbound.conf", ["server:", ...standalone, ...serving, ...data, "remote-control:", "control-enable: no"]),
+      ];
     },
   },
   {
     name: "dnsmasq",
     configure({ dir, port }) {
       const hosts = records.map(({ name, ip }) => `${ip} ${name}`);
-      const alone = ["--no-daemon", "--no-resolv", "--no-hosts", "--conf-file=/dev/null", "--user=root", "--bind-interfaces"];
-      return [...alone, `--addn-hosts=${written(dir, "hosts", hosts)}`, `--port=${port}`, "--listen-address=127.0.0.1", "--local-ttl=5"];
+      const standalone = ["--no-daemon", "--no-resolv", "--no-hosts", "--conf-file=/dev/null", "--user=root", "--bind-interfaces"];
+      return [
+        ...standalone,
+        `--addn-hosts=${writeLines(dir, "hosts", hosts)}`,
+        `--port=${port}`,
+        "--listen-address=127.0.0.1",
+        "--local-ttl=5",
+      ];
     },
   },
 ];
@@ -70,16 +78,16 @@ const peers: readonly { name: string; versionFlag?: string; configure(place: Pla
 interface Running {
   title: string;
   pid: number;
-  /** Runs dnsperf for so many seconds, and returns what it printed. */
+  /** Runs dnsperf, and returns its output. */
   load(seconds: number, ...flags: string[]): Promise<string>;
 }
 
 const isAllAnswered = (output: string) => /Response codes:\s+NOERROR \d+ \(100\.00%\)\n/.test(output);
 
 /** Resolves when the server knows the names, and has answered for a second. */
-async function start(parts: AsyncDisposableStack, title: string, command: string[], { dir, port }: Place): Promise<Running> {
+async function start(cleanup: AsyncDisposableStack, title: string, command: string[], { dir, port }: Setup): Promise<Running> {
   const child = Bun.spawn(["taskset", "-c", "0", ...command], { stdout: "ignore", stderr: process.env.KUBUN_DEBUG ? "inherit" : "ignore" });
-  parts.defer(async () => {
+  cleanup.defer(async () => {
     child.kill("SIGKILL");
     await child.exited;
   });
@@ -101,28 +109,28 @@ async function measure({ title, pid, load }: Running, isOurs: boolean, lines: Li
   lines.add(isOurs, 100 * busy, "of its CPU in use meanwhile", "%", `> ${100 * SATURATED}, or the client is the limit`);
   lines.add(isOurs, rate / busy, "answers per second of CPU time", "1/s", "more");
   // "> NOERROR NAME A SECONDS" for each answer.
-  const answers = (await load(seconds, "-Q", String(PACE), "-v")).matchAll(/^> NOERROR \S+ A ([\d.]+)$/gm);
-  const times = Array.from(answers, ([, time]) => 1000 * Number(time));
-  lines.add(isOurs, quantile(times, 0.99), `p99 at ${PACE} queries a second`, "ms", "less", false);
+  const samples = (await load(seconds, "-Q", String(LATENCY_QPS), "-v")).matchAll(/^> NOERROR \S+ A ([\d.]+)$/gm);
+  const times = Array.from(samples, ([, time]) => 1000 * Number(time));
+  lines.add(isOurs, quantile(times, 0.99), `p99 at ${LATENCY_QPS} queries a second`, "ms", "less", false);
   lines.add(isOurs, memoryOf([pid]).rss, "resident memory", "MiB", "", false);
 }
 
 export default async function dns({ quick }: BenchOptions): Promise<Row[]> {
   installPackages([{ name: "dnsperf", why: "sends DNS queries", files: ["dnsperf"] }]);
-  await using parts = new AsyncDisposableStack();
+  await using cleanup = new AsyncDisposableStack();
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-dns-"));
-  parts.defer(() => rmSync(dir, { recursive: true }));
+  cleanup.defer(() => rmSync(dir, { recursive: true }));
   const queries = records.map(({ name }) => `${name} A`);
-  written(dir, "queries", queries);
-  const { api, kubeconfig } = parts.use(await startApiServer());
+  writeLines(dir, "queries", queries);
+  const { api, kubeconfig } = cleanup.use(await startApiServer());
   const admin = api.transport({ name: "admin", groups: ["system:masters"] });
   for (const { service: name, ip: clusterIP } of records)
     await admin.create({ ...services, namespace: "default" }, { metadata: { name }, spec: { clusterIP, ports: [{ port: 80 }] } });
-  const newPlace = (): Place => ({ dir, kubeconfig, port: freePorts(1)[0]! });
+  const newSetup = (): Setup => ({ dir, kubeconfig, port: freePorts(1)[0]! });
 
-  const own = newPlace();
+  const own = newSetup();
   const command = [executable, "dns", `--kubeconfig=${kubeconfig}`, `--listen=127.0.0.1:${own.port}`];
-  const ours = await start(parts, "kubun", command, own);
+  const ours = await start(cleanup, "kubun", command, own);
   const compare = async (peer?: Running) => {
     const lines = new Lines("dns");
     for (let round = 0; round < (quick ? 1 : 3); round++)
@@ -134,8 +142,8 @@ export default async function dns({ quick }: BenchOptions): Promise<Row[]> {
     const peer = findPeer(name, versionFlag);
     if (!peer) continue;
     await using one = new AsyncDisposableStack();
-    const place = newPlace();
-    rows.push(...(await compare(await start(one, peer.title, [peer.path, ...configure(place)], place))));
+    const setup = newSetup();
+    rows.push(...(await compare(await start(one, peer.title, [peer.path, ...configure(setup)], setup))));
   }
   return rows.length > 0 ? rows : compare();
 }

@@ -1,5 +1,5 @@
-// Pods on a node of kubun's beside containerd, of which nothing but calls of its
-// CRI is asked: any kubelet on top of it takes longer. containerd, its shim and ctr are those on PATH.
+// Pods on a kubun node, compared with bare CRI calls to containerd, which are a lower bound for any kubelet. It uses
+// the containerd, shim and ctr on PATH.
 import { startContainerd } from "../src/kubelet/testing/containerd.ts";
 import { containerdContainers, unmet } from "../src/testing/needs.ts";
 import { Account } from "./kubelet/account.ts";
@@ -14,19 +14,19 @@ const LOG_MIB = 64;
 const logger = ["sh", "-c", `yes ${"0123456789".repeat(6)}012 | head -c ${LOG_MIB << 20}`];
 
 async function milliseconds(work: () => Promise<unknown>): Promise<number> {
-  const began = performance.now();
+  const startedAt = performance.now();
   await work();
-  return performance.now() - began;
+  return performance.now() - startedAt;
 }
 
-/** Processor time in ms that an account is charged for some work. */
-async function processorTime(account: Account, work: () => Promise<unknown>): Promise<number> {
+/** The CPU time in milliseconds that an account uses during `work`. */
+async function cpuTime(account: Account, work: () => Promise<unknown>): Promise<number> {
   const before = account.seconds;
   await work();
   return (account.seconds - before) * 1000;
 }
 
-/** What both runtimes are asked in the same words. */
+/** Measures the same CRI calls on either runtime. */
 async function calls(isOurs: boolean, cri: CriPods, lines: Lines): Promise<void> {
   let pod: CriPod;
   const took = await milliseconds(async () => {
@@ -45,7 +45,7 @@ async function logs(isOurs: boolean, cri: CriPods, lines: Lines): Promise<void> 
 }
 
 async function idle(accounts: readonly [isOurs: boolean, Account][], lines: Lines, podCount: number, seconds: number): Promise<void> {
-  // What follows the last start, such as events, is not idle yet.
+  // Let the events of the last start finish.
   await Bun.sleep(5000);
   const before = accounts.map(([, account]) => account.seconds);
   await Bun.sleep(seconds * 1000);
@@ -54,12 +54,12 @@ async function idle(accounts: readonly [isOurs: boolean, Account][], lines: Line
 }
 
 export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
-  const why = unmet(...containerdContainers);
-  if (why) console.error(`without containerd beside it, which ${why}`);
+  const reason = unmet(...containerdContainers);
+  if (reason) console.error(`without containerd beside it, which ${reason}`);
   const lines = new Lines("kubelet");
   await using node = await KubunNode.start();
   await using ours = await CriPods.connect(node.socket, node.dir, node.cgroupRoot);
-  await using containerd = why ? undefined : await startContainerd({ hostPorts: false });
+  await using containerd = reason ? undefined : await startContainerd({ hostPorts: false });
   await using account = containerd && new Account();
   if (containerd) account!.add(containerd.pid);
   await using theirs = containerd && (await CriPods.connect(containerd.socket, containerd.dir, containerd.cgroupRoot));
@@ -74,7 +74,7 @@ export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
     let took = 0;
     lines.add(
       true,
-      await processorTime(node.account, async () => {
+      await cpuTime(node.account, async () => {
         took = await milliseconds(() => node.run(name));
       }),
       spent,
@@ -88,7 +88,7 @@ export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
     let pod: CriPod;
     lines.add(
       false,
-      await processorTime(account!, async () => {
+      await cpuTime(account!, async () => {
         took = await milliseconds(async () => {
           pod = await theirs.start();
         });

@@ -1,31 +1,30 @@
-// Figures of two programs that take turns, and the ratio of each.
+// Collects samples of kubun and a peer, and computes their ratios.
 import { type Row, spread } from "./report.ts";
 
 interface Line {
   unit: string;
   aim: string;
-  /** More is better. Otherwise the ratio is turned round. */
-  more: boolean;
+  higherIsBetter: boolean;
   ours: number[];
   peer: number[];
 }
 
-/** The lines of one comparison, in the order in which they came up. */
+/** The metrics of one comparison, in order of first appearance. */
 export class Lines {
   readonly #lines = new Map<string, Line>();
   readonly #name: string;
   readonly #suffix: string;
 
-  /** @param suffix stands behind each metric */
+  /** @param suffix appended to each metric's name */
   constructor(name: string, suffix = "") {
     this.#name = name;
     this.#suffix = suffix;
   }
 
-  add(isOurs: boolean, value: number, metric: string, unit: string, aim: string, more = true): void {
+  add(isOurs: boolean, value: number, metric: string, unit: string, aim: string, higherIsBetter = true): void {
     let line = this.#lines.get(metric);
     if (!line) {
-      line = { unit, aim, more, ours: [], peer: [] };
+      line = { unit, aim, higherIsBetter, ours: [], peer: [] };
       this.#lines.set(metric, line);
     }
     (isOurs ? line.ours : line.peer).push(value);
@@ -35,8 +34,8 @@ export class Lines {
     return [...this.#lines].map(([metric, line]) => {
       const ours = spread(line.ours);
       const peerValue = line.peer.length > 0 ? spread(line.peer).median : null;
-      const quotient = peerValue === null ? Number.NaN : line.more ? ours.median / peerValue : peerValue / ours.median;
-      // Two that both need nothing are not to be compared.
+      const quotient = peerValue === null ? Number.NaN : line.higherIsBetter ? ours.median / peerValue : peerValue / ours.median;
+      // 0 / 0 has no ratio.
       const ratio = Number.isNaN(quotient) ? null : quotient;
       const { unit, aim } = line;
       return {

@@ -1,9 +1,8 @@
-// The udp backend with each level of kernel offload, for TCP and UDP, and its
-// WebAssembly beside the same code in TypeScript. All in one run, one after the
-// other, because a machine is never twice the same.
+// The udp backend at each level of kernel offload, and its WebAssembly kernel against the TypeScript twin. All variants
+// run in one session, because a machine's speed varies between sessions.
 import type { TestNetwork } from "../src/flannel/testing.ts";
 import { compareKernels } from "./overlay/kernels.ts";
-import { connectBy, twoHosts, wayNames } from "./overlay/networks.ts";
+import { connectBy, dataPathNames, twoHosts } from "./overlay/networks.ts";
 import { roundTrips, transfer } from "./overlay/traffic.ts";
 import { type BenchOptions, type Row, type Spread, spread } from "./report.ts";
 
@@ -14,24 +13,23 @@ const PACKETS = "udp by packets";
 interface Measure {
   metric: string;
   unit: string;
-  /** Whether less is better. */
-  less?: boolean;
+  lowerIsBetter?: boolean;
 }
 
 const measures = {
   stream: { metric: "TCP, 1 stream", unit: "Gbit/s" },
   streams: { metric: "TCP, 4 streams", unit: "Gbit/s" },
-  cpu: { metric: "CPU of both hosts and programs, TCP", unit: "s/GB", less: true },
+  cpu: { metric: "CPU of both hosts and programs, TCP", unit: "s/GB", lowerIsBetter: true },
   udp64: { metric: "UDP, 64 bytes", unit: "k/s" },
   udp512: { metric: "UDP, 512 bytes", unit: "k/s" },
   udp1400: { metric: "UDP, 1400 bytes", unit: "k/s" },
-  latency: { metric: "ping and answer", unit: "µs", less: true },
+  latency: { metric: "ping and answer", unit: "µs", lowerIsBetter: true },
 } satisfies Record<string, Measure>;
 type Figures = Record<keyof typeof measures, number>;
 
 async function once(network: TestNetwork, name: string, seconds: number): Promise<Figures> {
-  await using way = await connectBy(name, network);
-  const run = (...argv: string[]) => transfer(network, way, seconds, ...argv);
+  await using dataPath = await connectBy(name, network);
+  const run = (...argv: string[]) => transfer(network, dataPath, seconds, ...argv);
   const datagrams = async (length: number) => (await run("-u", "-b", "0", "-l", String(length))).packets / 1000;
   const stream = await run();
   return {
@@ -57,7 +55,7 @@ const comparisons: readonly [ours: string, peer: string, aims: Partial<Record<ke
 ];
 
 export default async function offload({ quick }: BenchOptions): Promise<Row[]> {
-  const found = new Map<string, Figures[]>(wayNames.map((name) => [name, []]));
+  const found = new Map<string, Figures[]>(dataPathNames.map((name) => [name, []]));
   {
     await using network = await twoHosts();
     for (let round = 0; round < (quick ? 1 : 5); round++)
@@ -69,7 +67,7 @@ export default async function offload({ quick }: BenchOptions): Promise<Row[]> {
     if (!found.has(peer)) continue;
     for (const [key, { metric, unit, ...rest }] of Object.entries(measures) as [keyof typeof measures, Measure][]) {
       const [a, b] = [of(ours, key), of(peer, key).median];
-      const ratio = rest.less ? b / a.median : a.median / b;
+      const ratio = rest.lowerIsBetter ? b / a.median : a.median / b;
       rows.push({ name: "offload", metric: `${metric}: ${ours}`, unit, ours: a, peer, peerValue: b, ratio, aim: aims[key] ?? "-" });
     }
   }

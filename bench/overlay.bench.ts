@@ -2,7 +2,7 @@
 // flanneld (KUBUN_FLANNELD, or on PATH). Each has its own pair of hosts, and they
 // take turns in short rounds, so that a change in the machine's speed affects all.
 import type { TestNetwork } from "../src/flannel/testing.ts";
-import { connectBy, twoHosts, type Way, wayNames } from "./overlay/networks.ts";
+import { connectBy, type DataPath, dataPathNames, twoHosts } from "./overlay/networks.ts";
 import { idleCpu, roundTrips, transfer } from "./overlay/traffic.ts";
 import { type BenchOptions, type Row, spread } from "./report.ts";
 
@@ -31,13 +31,13 @@ type Key = keyof typeof measures;
 interface Subject {
   name: string;
   network: TestNetwork;
-  way: Way;
+  dataPath: DataPath;
   samples: Partial<Record<Key, number>>[];
 }
 
-async function round({ network, way }: Subject): Promise<Omit<Record<Key, number>, "idle">> {
-  const stream = await transfer(network, way, 1);
-  const streams = await transfer(network, way, 1, "-P", "4");
+async function round({ network, dataPath }: Subject): Promise<Omit<Record<Key, number>, "idle">> {
+  const stream = await transfer(network, dataPath, 1);
+  const streams = await transfer(network, dataPath, 1, "-P", "4");
   const sparse = await roundTrips(network, 300, 0.002);
   return {
     stream: stream.gigabits,
@@ -52,12 +52,12 @@ async function round({ network, way }: Subject): Promise<Omit<Record<Key, number
 export default async function overlay({ quick }: BenchOptions): Promise<Row[]> {
   await using stack = new AsyncDisposableStack();
   const subjects: Subject[] = [];
-  for (const name of [OURS, "vxlan", "flanneld"].filter((name) => wayNames.includes(name))) {
+  for (const name of [OURS, "vxlan", "flanneld"].filter((name) => dataPathNames.includes(name))) {
     const network = stack.use(await twoHosts());
-    subjects.push({ name, network, way: stack.use(await connectBy(name, network)), samples: [] });
+    subjects.push({ name, network, dataPath: stack.use(await connectBy(name, network)), samples: [] });
   }
   for (let i = 0; i < (quick ? 1 : 5); i++) for (const subject of subjects) subject.samples.push(await round(subject));
-  await Promise.all(subjects.map(async ({ way, samples }) => samples.push({ idle: await idleCpu(way, quick ? 2 : 5) })));
+  await Promise.all(subjects.map(async ({ dataPath, samples }) => samples.push({ idle: await idleCpu(dataPath, quick ? 2 : 5) })));
 
   const of = ({ samples }: Subject, key: Key) => spread(samples.flatMap((sample) => sample[key] ?? []));
   return subjects.slice(1).flatMap((peer) =>

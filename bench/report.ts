@@ -19,7 +19,7 @@ export interface Row {
   peerValue: number | null;
   /** How many times better ours is than the peer; null without a peer. */
   ratio: number | null;
-  /** What the project holds itself to, in words. */
+  /** The project's target, as text. */
   aim: string;
 }
 
@@ -39,7 +39,7 @@ export function spread(values: number[]): Spread {
   return { min: sorted[0]!, median, max: sorted.at(-1)! };
 }
 
-/** The value that so large a part of the others does not exceed. */
+/** @param part from 0 to 1 */
 export const quantile = (values: readonly number[], part: number): number =>
   [...values].sort((a, b) => a - b)[Math.min(values.length - 1, Math.floor(part * values.length))] ?? Number.NaN;
 

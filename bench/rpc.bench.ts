@@ -1,5 +1,5 @@
-// The wire without what is behind it: calls of gRPC to a handler that does
-// nothing, beside grpc-js on the same Bun, and one message to a thousand streams.
+// The cost of the gRPC layer alone: calls to a no-op handler, compared with grpc-js on the same Bun, and a broadcast to
+// 1,000 streams.
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { connect, createClient } from "../src/rpc/client.ts";
@@ -61,7 +61,7 @@ async function unary(kind: string, mode: string, clients: number, requests: numb
   return { perSecond, cpu: ((await server.cpu()) - before) / requests };
 }
 
-/** One message to so many streams on so many connections, over and over: streams' messages per second, and nanoseconds of CPU each. */
+/** Broadcasts repeatedly. Returns the messages delivered per second, and the CPU nanoseconds per message. */
 async function broadcast(connections: number, streams: number, rounds: number) {
   await using server = await new Server("ours", "raw").start();
   const head = [
@@ -95,7 +95,7 @@ async function broadcast(connections: number, streams: number, rounds: number) {
   }
   using channel = connect({ host: "127.0.0.1", port: server.port });
   const client = createClient(KV, channel);
-  // The server counts its watchers, for they come over other connections.
+  // Wait until the server has seen all watchers, which use other connections.
   while (Number((await client.compact({ revision: 1n })).header?.revision) < streams);
   const round = async () => {
     const { promise, resolve } = Promise.withResolvers<void>();

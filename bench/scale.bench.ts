@@ -1,9 +1,9 @@
-// What a cluster costs as it grows, and whether it keeps upstream's limits for calls and
-// starts while pods come and go. KUBUN_SCALE=NODES,PODS takes another size than 5000,150000.
+// The cost of a growing cluster, and whether it meets upstream's SLOs for API and pod startup latency under churn.
+// KUBUN_SCALE=NODES,PODS overrides the default of 5000,150000.
 import { type BenchOptions, type Row, spread } from "./report.ts";
 import { ScaledCluster } from "./scale/cluster.ts";
 
-/** Parts of the pods after which the cluster is measured. */
+/** The fractions of the pod count at which the cluster is measured. */
 const steps = [0.1, 0.25, 0.5, 0.75, 1];
 const PER_SECOND = 100;
 
@@ -23,15 +23,15 @@ export default async function scale({ quick }: BenchOptions): Promise<Row[]> {
     const add = (metric: string, unit: string, value: number, aim: string) => {
       const row = { name: "scale", metric: `${count} pods on ${nodes} nodes: ${metric}`, unit, ours: spread([value]), aim };
       rows.push({ ...row, peer: null, peerValue: null, ratio: null });
-      // A whole run takes long, and may be ended before its table comes.
+      // Print each result early, because a long run may be interrupted.
       console.error(`${row.metric}: ${value.toFixed(2)} ${unit}`);
     };
     add("CPU time per new pod", "ms", await cluster.grow(count), "the same at every size");
-    const turnover = await cluster.replace(PER_SECOND, quick ? 5 : 10);
-    add("pods replaced", "pods/s", turnover.rate, String(PER_SECOND));
-    add("API latency meanwhile, p99", "ms", turnover.calls, "1000");
-    add("pod startup latency, p99", "s", turnover.start, "5");
-    add("CPUs in use", "", turnover.cpu, "1");
+    const churn = await cluster.replace(PER_SECOND, quick ? 5 : 10);
+    add("pods replaced", "pods/s", churn.rate, String(PER_SECOND));
+    add("API latency meanwhile, p99", "ms", churn.calls, "1000");
+    add("pod startup latency, p99", "s", churn.start, "5");
+    add("CPUs in use", "", churn.cpu, "1");
     add("memory", "MiB", cluster.memory, "8192");
     add("store on the disk", "MiB", cluster.stored, "2048");
   }

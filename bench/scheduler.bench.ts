@@ -1,6 +1,5 @@
-// How many pods a second find a node: by the scheduler's cycle without an apiserver,
-// for workloads of upstream's scheduler_perf, and by the scheduler as a process on an
-// apiserver. Upstream's scheduler, if it is found, runs beside the latter.
+// Scheduling throughput for the workloads of upstream's scheduler_perf: the bare cycle, and the whole scheduler against
+// an API server. Upstream's scheduler, if installed, is compared with the latter.
 
 import { join } from "node:path";
 import { executable } from "../src/testing/executable.ts";
@@ -12,23 +11,23 @@ import { type Workload, workloads } from "./scheduler/workloads.ts";
 
 const ours = [executable, "scheduler"];
 
-/** Pods that are measured, of a workload on an apiserver. */
-const MOST = 5000;
+/** The maximum number of measured pods against an API server. */
+const MAX_PODS = 5000;
 
-/** A tenth of its nodes and pods. */
+/** Scales a workload down to a tenth. */
 function shrunk(workload: Workload): Workload {
   const { nodes, before, measured, each } = workload;
-  const sizes = { nodes: Math.ceil(nodes / 10), before: before / 10, measured: Math.min(measured, MOST) / 10 };
-  // Each of the first pods stands for ten, and the measured ones follow as they are.
+  const sizes = { nodes: Math.ceil(nodes / 10), before: before / 10, measured: Math.min(measured, MAX_PODS) / 10 };
+  // Take every tenth initial pod, and the measured pods in order.
   return { ...workload, ...sizes, each: each && ((i) => each(i < sizes.before ? 10 * i : before + i - sizes.before)) };
 }
 
-/** Workloads on an apiserver; when it has to be quick the first one alone, in a small cluster. */
-async function bound(chosen: readonly Workload[], quick: boolean): Promise<Row[]> {
+/** Runs workloads against an API server. With `quick`, only a scaled-down first one runs. */
+async function endToEnd(chosen: readonly Workload[], quick: boolean): Promise<Row[]> {
   const peer = findPeer("kube-scheduler");
   const lines = new Lines("scheduler", ", on an apiserver");
   const add = async (isOurs: boolean, command: readonly string[], workload: Workload) => {
-    const { rate, waits, cpu, memory, preempted } = await bind(command, workload, MOST);
+    const { rate, waits, cpu, memory, preempted } = await bind(command, workload, MAX_PODS);
     const { name, arrival = Number.POSITIVE_INFINITY } = workload;
     console.error(`${isOurs ? "kubun" : peer!.title}: ${name}: ${rate.toFixed(0)} pods/s, ${cpu.toFixed(2)} ms of CPU time per pod`);
     if (Number.isFinite(arrival)) {
@@ -52,8 +51,8 @@ interface Run {
   p99: number;
 }
 
-async function bare(workload: Workload, most: number): Promise<Run> {
-  const command = [process.execPath, join(import.meta.dirname, "scheduler/bare-process.ts"), workload.name, String(most)];
+async function bare(workload: Workload, max: number): Promise<Run> {
+  const command = [process.execPath, join(import.meta.dirname, "scheduler/bare-process.ts"), workload.name, String(max)];
   const run = Bun.spawn(command, { stdout: "pipe", stderr: "inherit" });
   const text = await new Response(run.stdout).text();
   if ((await run.exited) !== 0) throw new Error(`${workload.name} failed`);
@@ -83,5 +82,5 @@ export default async function scheduler({ quick, only }: BenchOptions): Promise<
       row("p99 of an attempt", "ms", of("p99"), ""),
     );
   }
-  return [...rows, ...(await bound(chosen, quick))];
+  return [...rows, ...(await endToEnd(chosen, quick))];
 }

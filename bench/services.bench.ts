@@ -1,5 +1,5 @@
-// Services beside what others have for them. Each file of services/ measures one thing.
-// KUBUN_KUBE_PROXY and KUBUN_HAPROXY are paths of the programs; those on PATH are found.
+// Services, compared with kube-proxy and HAProxy from KUBUN_KUBE_PROXY, KUBUN_HAPROXY or PATH. Each file in services/
+// measures one thing.
 import type { BenchOptions, Row } from "./report.ts";
 import { changes } from "./services/changes.ts";
 import { connections } from "./services/connections.ts";

@@ -1,6 +1,5 @@
-// Whether a cluster that works for long keeps only what it has to: rounds of a
-// test suite's kind (a namespace with pods, services, jobs, watches, logs and
-// exec, all deleted again), and the process's memory after each stretch of them.
+// Checks a long-running cluster for memory leaks. Each round creates and deletes a namespace with pods, Services, Jobs,
+// watches, logs and exec, and memory is sampled periodically.
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -108,12 +107,12 @@ async function round(api: HttpTransport, number: number, kubeconfig: string): Pr
   if (seen < 3) throw new Error(`a watch of ${namespace} saw ${seen} events`);
 }
 
-/** Milliseconds from one round's start to the next one's: what is kept of the last minutes follows the pace, so it is a steady one. */
-const PACE = 5000;
+/** Milliseconds between rounds. The rate is fixed, because the size of recent history depends on it. */
+const ROUND_INTERVAL = 5000;
 
 export default async function soak({ quick }: BenchOptions): Promise<Row[]> {
   const minutes = quick ? 0.8 : Number(process.env.KUBUN_SOAK_MINUTES ?? 60);
-  const stretches = quick ? 3 : 12;
+  const periods = quick ? 3 : 12;
   const dir = mkdtempSync(join(tmpdir(), "kubun-soak-"));
   const data = join(dir, "data");
   const kubeconfig = join(data, "admin.kubeconfig");
@@ -127,19 +126,19 @@ export default async function soak({ quick }: BenchOptions): Promise<Row[]> {
     await kubun("image", "build", join(dir, "image"), "-t", "soak:local", `--data-dir=${data}`);
     const api = new HttpTransport(await loadKubeconfig(kubeconfig));
     const memory: number[] = [];
-    const began = Date.now();
+    const startedAt = Date.now();
     let rounds = 0;
-    for (let stretch = 1; stretch <= stretches; stretch++) {
-      for (let next = Date.now(); next < began + (stretch * minutes * 60_000) / stretches; next += PACE) {
+    for (let period = 1; period <= periods; period++) {
+      for (let next = Date.now(); next < startedAt + (period * minutes * 60_000) / periods; next += ROUND_INTERVAL) {
         await Bun.sleep(Math.max(0, next - Date.now()));
         await round(api, rounds++, kubeconfig);
       }
-      // What a busy minute leaves is given back within seconds.
+      // Give the processes time to release memory.
       await Bun.sleep(5000);
       memory.push(clusterMiB(data));
-      console.error(`  ${((Date.now() - began) / 60_000).toFixed(1)} min, ${rounds} rounds: ${memory.at(-1)!.toFixed(0)} MiB`);
+      console.error(`  ${((Date.now() - startedAt) / 60_000).toFixed(1)} min, ${rounds} rounds: ${memory.at(-1)!.toFixed(0)} MiB`);
     }
-    // The history of the last busy minutes goes with the second compaction.
+    // Recent history is freed only by the second compaction.
     if (!quick) await Bun.sleep(660_000);
     const idle = clusterMiB(data);
     await kubun("down", `--data-dir=${data}`);
@@ -157,8 +156,8 @@ export default async function soak({ quick }: BenchOptions): Promise<Row[]> {
     });
     return [
       row("rounds", "", [rounds], ""),
-      row("memory, first third", "MiB", memory.slice(0, stretches / 3), ""),
-      row("memory, last third", "MiB", memory.slice(-stretches / 3), "as in the first third"),
+      row("memory, first third", "MiB", memory.slice(0, periods / 3), ""),
+      row("memory, last third", "MiB", memory.slice(-periods / 3), "as in the first third"),
       ...(quick ? [] : [row("after 11 idle minutes", "MiB", [idle], "")]),
       row("after a restart", "MiB", [clusterMiB(data)], ""),
     ];

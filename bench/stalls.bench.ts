@@ -1,4 +1,4 @@
-// What other clients of a cluster notice while one user does the worst that the limits allow.
+// The latency that other clients see while one user sends the most expensive requests that the limits allow.
 import { Resolver } from "node:dns/promises";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

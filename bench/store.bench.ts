@@ -9,16 +9,16 @@ import { Lines } from "./lines.ts";
 import { cpuSecondsOf, memoryOf, settledMemory } from "./processes.ts";
 import type { BenchOptions, Row } from "./report.ts";
 import { get, getSerializable, keyOf, put, txn } from "./store/frames.ts";
-import { type Loaded, load, noH2load } from "./store/h2load.ts";
+import { type LoadResult, load, noH2load } from "./store/h2load.ts";
 import { Cluster, type Cpus, type Kind } from "./store/servers.ts";
-import type { Watched } from "./store/watchers.ts";
+import type { WatchResult } from "./store/watchers.ts";
 
 const kinds: readonly Kind[] = ["ours", "etcd"];
 const KEYS = 10_000;
 const PUT_PATH = "/etcdserverpb.KV/Put";
 const GET_PATH = "/etcdserverpb.KV/Range";
 
-function say(text: string): void {
+function log(text: string): void {
   console.error(`  ${text}`);
 }
 
@@ -31,7 +31,7 @@ async function kv<T>(cluster: Cluster, run: (client: ReturnType<typeof createCli
 const revisionOf = (cluster: Cluster) =>
   kv(cluster, async (c) => Number((await c.range({ key: keyOf(0), countOnly: true })).header!.revision));
 
-/** Puts keys of so many bytes, 100 a transaction. */
+/** Puts `keys` values of `bytes` each, 100 per transaction. */
 function fill(cluster: Cluster, keys: number, bytes: number): Promise<void> {
   return kv(cluster, async (c) => {
     const batch = 100;
@@ -59,16 +59,16 @@ interface Work {
   clients: number;
   /** Each request makes a revision, which is counted afterwards. */
   writes: boolean;
-  /** Fewest bytes of a right answer; one that failed has none. */
-  answer: number;
+  /** The minimum size of a successful response. */
+  minResponseBytes: number;
 }
 
-/** With the CPU time that the servers took for a request, in microseconds: it varies least where others use the machine too. */
-type Measured = Loaded & { cpu: number };
+/** Adds the servers' CPU microseconds per request, the most stable figure on a shared machine. */
+type Measured = LoadResult & { cpu: number };
 
-/** Warms up, which also tells how many requests fill the time. */
+/** Warms up first, which also gives the request count for `seconds`. */
 async function measure(cluster: Cluster, work: Work, cpus: Cpus, seconds: number): Promise<Measured> {
-  const { path, body, clients, writes, answer } = work;
+  const { path, body, clients, writes, minResponseBytes } = work;
   const target = { endpoint: cluster.endpoint, path, body, clients, cpus: cpus.client };
   const warm = await load({ ...target, requests: Math.max(200, clients * 30) });
   const requests = Math.max(clients * 10, Math.round(warm.perSecond * seconds));
@@ -76,30 +76,31 @@ async function measure(cluster: Cluster, work: Work, cpus: Cpus, seconds: number
   const cpu = cpuSecondsOf(cluster.pids);
   const loaded = await load({ ...target, requests });
   const cpuEach = ((cpuSecondsOf(cluster.pids) - cpu) / requests) * 1e6;
-  const made = (await revisionOf(cluster)) - before;
-  if (made !== (writes ? requests : 0)) throw new Error(`${cluster.kind}: ${requests} requests of ${path} made ${made} revisions`);
-  if (loaded.bytes < requests * answer) throw new Error(`${cluster.kind}: ${path} answered ${loaded.bytes} bytes to ${requests} requests`);
+  const created = (await revisionOf(cluster)) - before;
+  if (created !== (writes ? requests : 0)) throw new Error(`${cluster.kind}: ${requests} requests of ${path} made ${created} revisions`);
+  if (loaded.bytes < requests * minResponseBytes)
+    throw new Error(`${cluster.kind}: ${path} answered ${loaded.bytes} bytes to ${requests} requests`);
   if (writes) await compact(cluster);
   return { ...loaded, cpu: cpuEach };
 }
 
-async function watch(cluster: Cluster, watchers: number, puts: number, cpus: Cpus): Promise<Watched> {
+async function watch(cluster: Cluster, watchers: number, puts: number, cpus: Cpus): Promise<WatchResult> {
   const script = join(import.meta.dirname, "store/watchers.ts");
   const command = ["taskset", "-c", cpus.client, process.execPath, script, cluster.endpoint, String(watchers), String(puts)];
   const child = Bun.spawn(command, { stdout: "pipe", stderr: "inherit" });
   try {
-    let said = "";
+    let output = "";
     let started: Promise<unknown> | undefined;
     for await (const chunk of child.stdout) {
-      said += new TextDecoder().decode(chunk);
-      if (!started && said.startsWith("ready\n")) {
+      output += new TextDecoder().decode(chunk);
+      if (!started && output.startsWith("ready\n")) {
         started = load({ endpoint: cluster.endpoint, path: PUT_PATH, body: put, clients: 64, requests: puts, cpus: cpus.client });
       }
     }
     await started;
     if ((await child.exited) !== 0) throw new Error(`the watchers of ${cluster.kind} failed`);
     await compact(cluster);
-    return JSON.parse(said.split("\n")[1]!) as Watched;
+    return JSON.parse(output.split("\n")[1]!) as WatchResult;
   } finally {
     child.kill("SIGKILL");
   }
@@ -112,7 +113,7 @@ interface Plan {
   rounds: number;
   seconds: number;
   inFlight: readonly number[];
-  /** Puts, and gets, before anything is measured: compilers take their time. */
+  /** The number of puts and of gets for warming up the JIT. */
   warmUp: number;
   /** Watchers, and puts that they see. */
   watches: readonly [number, number][];
@@ -127,7 +128,7 @@ async function traffic(plan: Plan, peer: string): Promise<Row[]> {
   await using etcd = await Cluster.start("etcd", size, cpus);
   const clusters = { ours, etcd };
   await Promise.all(kinds.map((kind) => fill(clusters[kind], KEYS, 256)));
-  say(`warming up: ${plan.warmUp} puts and gets each`);
+  log(`warming up: ${plan.warmUp} puts and gets each`);
   for (const kind of kinds) {
     const { endpoint } = clusters[kind];
     await load({ endpoint, path: PUT_PATH, body: put, clients: 64, requests: plan.warmUp, cpus: cpus.client });
@@ -138,10 +139,10 @@ async function traffic(plan: Plan, peer: string): Promise<Row[]> {
     for (const kind of kinds) add(kind, await measure(clusters[kind], work, cpus, seconds));
   };
   for (let round = 1; round <= rounds; round++) {
-    say(`${size} member${size > 1 ? "s" : ""}${plan.suffix}: round ${round} of ${rounds}`);
+    log(`${size} member${size > 1 ? "s" : ""}${plan.suffix}: round ${round} of ${rounds}`);
     for (const clients of plan.inFlight) {
       const aim = clients >= 64 ? "≥ 3×" : "≥ 1×";
-      await each({ path: PUT_PATH, body: put, clients, writes: true, answer: 10 }, (kind, l) => {
+      await each({ path: PUT_PATH, body: put, clients, writes: true, minResponseBytes: 10 }, (kind, l) => {
         lines.add(kind === "ours", l.perSecond, `puts at ${clients} in flight`, "1/s", aim);
         lines.add(kind === "ours", l.p50, `p50 of puts at ${clients} in flight`, "ms", "≥ 1×", false);
         lines.add(kind === "ours", l.p99, `p99 of puts at ${clients} in flight`, "ms", "≥ 1×", false);
@@ -156,13 +157,13 @@ async function traffic(plan: Plan, peer: string): Promise<Row[]> {
     await each({ ...read, body: getSerializable }, (kind, l) =>
       lines.add(kind === "ours", l.perSecond, "serializable gets, 64 in flight", "1/s", "≥ 3×"),
     );
-    await each({ path: "/etcdserverpb.KV/Txn", body: txn, clients: 64, writes: true, answer: 10 }, (kind, l) =>
+    await each({ path: "/etcdserverpb.KV/Txn", body: txn, clients: 64, writes: true, minResponseBytes: 10 }, (kind, l) =>
       lines.add(kind === "ours", l.perSecond, "transactions, 64 in flight", "1/s", "≥ 3×"),
     );
     for (const [watchers, puts] of plan.watches) {
       for (const kind of kinds) {
         const w = await watch(clusters[kind], watchers, puts, cpus);
-        if (w.cpu > w.seconds * 0.9) say(`the client is what is measured: ${kind}, ${watchers} watchers`);
+        if (w.cpu > w.seconds * 0.9) log(`the client is what is measured: ${kind}, ${watchers} watchers`);
         lines.add(kind === "ours", w.events / w.seconds, `watch events to ${watchers} watcher${watchers > 1 ? "s" : ""}`, "1/s", "≥ 1×");
       }
     }
@@ -170,13 +171,13 @@ async function traffic(plan: Plan, peer: string): Promise<Row[]> {
   return lines.rows(peer);
 }
 
-/** 100 000 keys of 1 KB: what they cost, and how long a start with them takes. */
+/** Memory and startup time with 100,000 keys of 1 KB. */
 async function hundredThousand(rounds: number, cpus: Cpus, peer: string): Promise<Row[]> {
   const lines = new Lines("store");
   await using ours = await Cluster.start("ours", 1, cpus);
   await using etcd = await Cluster.start("etcd", 1, cpus);
   const clusters = { ours, etcd };
-  say("100 000 keys of 1 KB");
+  log("100 000 keys of 1 KB");
   for (const kind of kinds) {
     await fill(clusters[kind], 100_000, 1024);
     const { rss, pss } = await settledMemory(clusters[kind].pids);
@@ -187,9 +188,9 @@ async function hundredThousand(rounds: number, cpus: Cpus, peer: string): Promis
     for (const kind of kinds) {
       const cluster = clusters[kind];
       await cluster.down();
-      const begun = performance.now();
+      const startedAt = performance.now();
       await cluster.up();
-      lines.add(kind === "ours", performance.now() - begun, "start with them, until a linearizable read", "ms", "≥ 1×", false);
+      lines.add(kind === "ours", performance.now() - startedAt, "start with them, until a linearizable read", "ms", "≥ 1×", false);
       const count = await kv(cluster, async (c) =>
         Number((await c.range({ key: keyOf(0), rangeEnd: Buffer.from("bench0"), countOnly: true })).count),
       );
@@ -205,17 +206,17 @@ async function hundredThousand(rounds: number, cpus: Cpus, peer: string): Promis
 export default async function store({ quick }: BenchOptions): Promise<Row[]> {
   const missing = noH2load ?? (Bun.which("etcd") ? undefined : "no etcd on PATH (Debian package etcd-server)");
   if (missing) {
-    say(`skipped: ${missing}`);
+    log(`skipped: ${missing}`);
     return [];
   }
   const peer = `etcd ${/Version: (\S+)/.exec(Bun.spawnSync(["etcd", "--version"]).stdout.toString())![1]}`;
   const count = availableParallelism();
   const one: Cpus = count > 1 ? { server: "0", client: count > 2 ? `1-${count - 1}` : "1" } : { server: "0", client: "0" };
   const all: Cpus = { server: `0-${count - 1}`, client: one.client };
-  say(
+  log(
     `${peer}; the server on CPU ${one.server}, the load (h2load, watchers) on ${one.client}. Go's etcd can use more: see the lines "all CPUs".`,
   );
-  say("n in flight: 1 = 1 connection; 64 and 256 = 16 connections; 1000 = 20. Values of 256 bytes. The revisions made are counted.");
+  log("n in flight: 1 = 1 connection; 64 and 256 = 16 connections; 1000 = 20. Values of 256 bytes. The revisions made are counted.");
   const watches: [number, number][] = quick
     ? [
         [1, 4000],
@@ -227,7 +228,7 @@ export default async function store({ quick }: BenchOptions): Promise<Row[]> {
         [100, 5000],
         [1000, 500],
       ];
-  // Of three members on two CPUs, the engine goes on compiling up to here: a sixth of all CPU time after 40 000 puts.
+  // With three members on two CPUs, JIT compilation still takes a sixth of the CPU time after 40,000 puts.
   const warmUp = 120_000;
   const single = { size: 1, rounds: quick ? 1 : 5, seconds: quick ? 0.5 : 2, inFlight: inFlight, watches, warmUp };
   const rows = await traffic({ ...single, cpus: one, suffix: "" }, peer);
@@ -237,7 +238,7 @@ export default async function store({ quick }: BenchOptions): Promise<Row[]> {
   try {
     rows.push(...(await traffic({ ...three, cpus: all, suffix: " (3 members, all CPUs)" }, peer)));
   } catch (error) {
-    say(`3 members: not possible: ${(error as Error).message}`);
+    log(`3 members: not possible: ${(error as Error).message}`);
   }
   return rows;
 }

@@ -8,7 +8,7 @@ test.each([
   ['const { serve } = await import("bun");', 'import("bun"'],
   ["const here = import.meta.dir;", "import.meta.dir"],
   ['if (import.meta.dirname.startsWith("/$bunfs")) go();', "/$bunfs"],
-])("%s is for Bun alone", (source, found) => {
+])("%s is Bun-specific", (source, found) => {
   expect(bunApi(source)).toBe(found);
 });
 

@@ -1,5 +1,4 @@
-// Holds that a module's constants have one style of names, by which a reader knows a
-// literal from a table, an object or a function: MAX_PODS, and verbs.
+// Checks the naming of module constants: UPPER_CASE for literals, and camelCase for tables, objects and functions.
 import { join, resolve } from "node:path";
 import { misnamed } from "./constants.ts";
 

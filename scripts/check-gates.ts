@@ -1,5 +1,5 @@
-// Holds that feature gates are asked: those that fields name exist and are heeded when an
-// object is written, and those that the code is said to ask are asked there.
+// Checks that every feature gate has an effect: a field's gate must exist and apply on writes, and a gate that is
+// listed as read by code must be read.
 import { join, resolve } from "node:path";
 import { versionChanges } from "../src/api/features/changes.ts";
 import { fieldName, keptFields, reachable } from "../src/api/features/fields.ts";
@@ -9,8 +9,8 @@ import { allMessages, type FieldSchema, type MessageSchema } from "../src/api/sc
 
 const root = resolve(import.meta.dirname, "..");
 
-/** Fields whose gate there is not, or that no write asks for: `written` are those of stored objects. */
-export function unheeded(messages: Iterable<MessageSchema>, written: ReadonlySet<FieldSchema>): string[] {
+/** Reports fields whose gate is unknown or never applied. `written` has the fields of stored kinds. */
+export function ineffectiveFieldGates(messages: Iterable<MessageSchema>, written: ReadonlySet<FieldSchema>): string[] {
   const found: string[] = [];
   const names = new Set<string>();
   for (const message of messages)
@@ -30,12 +30,14 @@ export function unheeded(messages: Iterable<MessageSchema>, written: ReadonlySet
 }
 
 /** The gates and version changes that no code reads. */
-async function unaskedInCode(): Promise<string[]> {
+async function unusedInCode(): Promise<string[]> {
   let source = "";
   for await (const file of new Bun.Glob("src/**/*.ts").scan(root))
     if (!file.endsWith(".test.ts")) source += await Bun.file(join(root, file)).text();
-  const unusedGates = Object.entries(askedBy).flatMap(([who, gates]) =>
-    gates.filter((gate) => !source.includes(`enabled("${gate}")`)).map((gate) => `the ${who} is said to ask ${gate}, and no code does`),
+  const unusedGates = Object.entries(askedBy).flatMap(([component, gates]) =>
+    gates
+      .filter((gate) => !source.includes(`enabled("${gate}")`))
+      .map((gate) => `the ${component} is said to ask ${gate}, and no code does`),
   );
   const changes = Object.values(versionChanges).flatMap(Object.keys);
   return [
@@ -46,8 +48,8 @@ async function unaskedInCode(): Promise<string[]> {
 
 if (import.meta.main) {
   const written = new Set(kinds.flatMap((kind) => [...reachable(kind.schema)]).flatMap((message) => message.jsonFields));
-  const found = [...unheeded(allMessages(), written), ...(await unaskedInCode())];
-  for (const one of found) console.error(one);
+  const found = [...ineffectiveFieldGates(allMessages(), written), ...(await unusedInCode())];
+  for (const problem of found) console.error(problem);
   if (found.length > 0) process.exit(1);
   console.log("every feature gate of a field is asked");
 }

@@ -1,5 +1,4 @@
-// Holds that an option is declared once: by the system whose setting it is, or by
-// the one file of commands that has it. A second default is one that goes stale.
+// Checks that each option and its default are declared only once, so that no copy can go stale.
 import { dirname, join, relative, resolve } from "node:path";
 import type { Option } from "../src/api/options/option.ts";
 import type { Options } from "../src/api/options/settings.ts";
@@ -12,53 +11,53 @@ const isOption = (value: unknown): value is Option<unknown> =>
 const isOptions = (value: unknown): value is Options =>
   typeof value === "object" && value !== null && Object.values(value).length > 0 && Object.values(value).every(isOption);
 
-/** What two commands say of a flag in the same words, though each by itself. A command that repeats its system's setting does not load. */
+/** Reports identical flags that two commands declare separately. */
 export async function repeated(): Promise<string[]> {
   const found = new Map<string, { command: string; flag: Option<unknown> }[]>();
-  const said: string[] = [];
+  const problems: string[] = [];
   for (const { name: command, load } of commands) {
     const { flags } = await load();
     for (const [name, flag] of Object.entries(flags)) {
       if (flag.hidden) continue;
       const same = JSON.stringify([name, flag.help, flag.placeholder, flag.fallback]);
       const others = found.get(same) ?? [];
-      // A setting of `up` that is made from a system's option is a copy of it with a field.
+      // A setting of `up` may wrap a component's option, adding a field.
       const isCopy = (a: Option<unknown>, b: Option<unknown>) => "field" in a && a.parse === b.parse;
       const other = others.find((o) => o.flag !== flag && !isCopy(o.flag, flag));
-      if (other) said.push(`--${name} is declared both for 'kubun ${other.command}' and 'kubun ${command}'`);
+      if (other) problems.push(`--${name} is declared both for 'kubun ${other.command}' and 'kubun ${command}'`);
       found.set(same, [...others, { command, flag }]);
     }
   }
-  return said;
+  return problems;
 }
 
-/** Defaults of settings that stand in the code of their system, beside the table that has them. */
+/** Reports defaults that a component's code repeats from its settings table. */
 export async function defaultsInCode(): Promise<string[]> {
-  const said: string[] = [];
+  const problems: string[] = [];
   for await (const table of new Bun.Glob("src/*/**/settings.ts").scan(root)) {
     if (table.startsWith("src/cmd/") || table.startsWith("src/api/")) continue;
     const names = Object.values((await import(join(root, table))) as object)
       .filter(isOptions)
       .flatMap((options) => Object.entries(options).flatMap(([name, { fallback }]) => (fallback === undefined ? [] : [name])));
     if (names.length === 0) continue;
-    // "x ?? 5", and "{ x = 5 }" of what is taken apart.
-    const some = `(${names.join("|")})`;
+    // Matches `x ?? 5` and the destructuring default `{ x = 5 }`.
+    const anyName = `(${names.join("|")})`;
     const value = `(?!"")(?=["'\\d[{]|true|false)`;
-    const pattern = new RegExp(`\\b${some} \\?\\? ${value}|(?<=[{,] )${some} = ${value}`, "g");
-    const [, room] = table.split("/");
-    for await (const file of new Bun.Glob(`src/${room}/**/*.ts`).scan(root)) {
+    const pattern = new RegExp(`\\b${anyName} \\?\\? ${value}|(?<=[{,] )${anyName} = ${value}`, "g");
+    const [, pkg] = table.split("/");
+    for await (const file of new Bun.Glob(`src/${pkg}/**/*.ts`).scan(root)) {
       if (file === table || file.endsWith(".test.ts")) continue;
       const source = await Bun.file(join(root, file)).text();
-      for (const [, asked, taken] of source.matchAll(pattern))
-        said.push(`${file} has a default of ${asked ?? taken}, which ${relative(dirname(file), table)} has already`);
+      for (const [, coalesced, destructured] of source.matchAll(pattern))
+        problems.push(`${file} has a default of ${coalesced ?? destructured}, which ${relative(dirname(file), table)} has already`);
     }
   }
-  return said;
+  return problems;
 }
 
 if (import.meta.main) {
   const found = [...(await repeated()), ...(await defaultsInCode())];
-  for (const one of found) console.error(one);
+  for (const problem of found) console.error(problem);
   if (found.length > 0) process.exit(1);
   console.log("each option is declared once");
 }

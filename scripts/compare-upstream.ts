@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util";
 import { DEFAULT_VERSION } from "../src/api/version.ts";
 import { startServers } from "../test/differential/api/servers.ts";
-import { flagsOf, programsAtHand, unknownFlags } from "./upstream/flags.ts";
+import { flagsOf, installedPrograms, unknownFlags } from "./upstream/flags.ts";
 import { inventories } from "./upstream/inventories.ts";
 import { recordFlags, recordPermissions, recordValidation } from "./upstream/record.ts";
 
@@ -14,7 +14,7 @@ Starts the directory's kube-apiserver on etcd, and kubun's API server as the sam
   --record   also rewrite the unit tests' recorded data; upstream must be or emulate ${DEFAULT_VERSION}`;
 
 const { values } = parseArgs({ options: { help: { type: "boolean", short: "h" }, record: { type: "boolean" } } });
-if (values.help || !programsAtHand().some(({ command }) => command === "apiserver")) {
+if (values.help || !installedPrograms().some(({ command }) => command === "apiserver")) {
   console.log(USAGE);
   process.exit(values.help ? 0 : 2);
 }
@@ -36,7 +36,7 @@ for (const { title, of, ignoresExtras } of inventories) {
   print(title, [...[...upstream.difference(ours)].map((line) => `+ ${line}`), ...extras.map((line) => `- ${line}`)]);
 }
 
-const flags = new Map(programsAtHand().map(({ command, program }) => [command, flagsOf(program)]));
+const flags = new Map(installedPrograms().map(({ command, program }) => [command, flagsOf(program)]));
 for (const [command, names] of flags)
   print(
     `Flags of ${command}`,

@@ -1,5 +1,4 @@
-// The pages of docs/components: what people wrote, and between marks the flags and
-// metrics that the sources declare. Run without arguments, it brings these up to date.
+// Generates the tables of flags and metrics between the markers in docs/components. Run it to update the pages.
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,9 +10,9 @@ import { specSchema } from "../src/cmd/up/schema.ts";
 import { acceptedDifferences } from "../test/differential/accepted.ts";
 
 const root = join(import.meta.dirname, "..");
-const folder = join(root, "docs/components");
+const directory = join(root, "docs/components");
 
-/** "<!-- flags of store -->", "<!-- metrics of src/store -->", and what stands until "<!-- end -->". */
+/** Matches from "<!-- flags of store -->" or "<!-- metrics of src/store -->" to "<!-- end -->". */
 const PART = /<!-- (flags|metrics) of (.+?) -->\n[\s\S]*?<!-- end -->/g;
 
 const METRIC = /"([a-z]+(?:_[a-z0-9]+)+)",\s*(?:"(?:counter|gauge|histogram)",\s*)?"(?:\[ALPHA\] )?([A-Z][^"]* [^"]*)"/g;
@@ -31,7 +30,7 @@ async function flagsOf(command: string): Promise<string> {
   return ["| Flag | Description | Default |", "| --- | --- | --- |", ...rows].join("\n");
 }
 
-/** Some files put what all their names begin with in front later. */
+/** Expands the PREFIX constant that some files prepend to their metric names. */
 function withPrefix(source: string): string {
   const prefix = /const PREFIX = "(\w+)"/.exec(source)?.[1];
   if (!prefix) return source;
@@ -40,14 +39,14 @@ function withPrefix(source: string): string {
   return rows.replaceAll(/`\$\{PREFIX\}_(\w+)`/g, `"${prefix}_$1"`);
 }
 
-function metricsOf(rooms: string): string {
+function metricsOf(paths: string): string {
   const found = new Map<string, string>();
-  for (const room of rooms.split(" ")) {
-    const names = room.endsWith(".ts") ? [""] : readdirSync(join(root, room), { recursive: true, encoding: "utf8" });
-    for (const file of names.map((name) => join(room, name))) {
+  for (const path of paths.split(" ")) {
+    const names = path.endsWith(".ts") ? [""] : readdirSync(join(root, path), { recursive: true, encoding: "utf8" });
+    for (const file of names.map((name) => join(path, name))) {
       if (!file.endsWith(".ts") || /\.test\.ts$|testing/.test(file)) continue;
       const source = withPrefix(readFileSync(join(root, file), "utf8"));
-      // A name and, in the same call or row, its help; a type may stand between them.
+      // A metric is a name, an optional type and a help text in one call or row.
       for (const [, metric, help] of source.matchAll(METRIC)) found.set(metric!, help!);
     }
   }
@@ -94,12 +93,12 @@ interface Page {
   after: string;
 }
 
-/** Each page with its parts as the sources have them now. */
+/** Returns each page's current and regenerated text. */
 export async function upToDate(): Promise<Page[]> {
-  const names = readdirSync(folder).filter((name) => name.endsWith(".md"));
+  const names = readdirSync(directory).filter((name) => name.endsWith(".md"));
   const pages = await Promise.all(
     names.sort().map(async (name) => {
-      const file = join(folder, name);
+      const file = join(directory, name);
       const before = readFileSync(file, "utf8");
       let after = before;
       for (const [part, kind, of] of before.matchAll(PART)) {

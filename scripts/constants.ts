@@ -1,6 +1,6 @@
-/** A module's own constants: biome leaves them at the beginning of a line. */
+/** Matches top-level constants, which the formatter leaves unindented. */
 const DECLARATION = /^(?:export )?const (\w+)(?:: .+?)? = /gm;
-/** What an expression of literals is made of; other constants, also of a module or enum, count as such. */
+/** A token of a literal expression. Other UPPER_CASE constants count as literals. */
 const PART =
   /\s+|0[box][\da-fA-F_]+n?|\d[\d_]*(?:\.\d+)?(?:e-?\d+)?n?|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\/(?![/*\s])(?:\\.|\[(?:\\.|[^\]\\])*\]|[^/\\[\n])+\/[a-z]*|(?:true|false)\b|(?:[A-Za-z]\w*\.)?[A-Z_][A-Z\d_]*\b(?![.(])|[-+*/%~!|&^<>()]|as const\b/y;
 const UPPER_CASE = /^[A-Z_][A-Z\d_]*$/;
@@ -30,15 +30,12 @@ function afterLiterals(source: string, from: number): number {
   }
 }
 
-/**
- * The names of a module's constants that are not in the project's style, each with what it should be:
- * numbers, strings, booleans, patterns and what is reckoned from them are UPPER_CASE, and all else is not.
- */
+/** Returns the constants with the wrong naming style. Literals and expressions of literals are UPPER_CASE, and all else is camelCase. */
 export function misnamed(source: string): { name: string; wants: "UPPER_CASE" | "camelCase" }[] {
   const found: ReturnType<typeof misnamed> = [];
   let end = 0;
   for (const declaration of source.matchAll(DECLARATION)) {
-    // Programs in templates declare their own.
+    // Skip declarations inside template literals.
     if (declaration.index < end) continue;
     const name = declaration[1]!;
     end = afterLiterals(source, declaration.index + declaration[0].length);

@@ -1,7 +1,7 @@
-// Debian packages that tests and benchmarks find on the system, beside what a node needs.
+// The Debian packages that tests and benchmarks need.
 import { buildah, cniPlugins, containerd, nodePackages, type SystemPackage } from "../src/cluster/doctor/packages.ts";
 
-/** Where Debian puts it, by the machine's architecture. */
+/** The paths of libfaketime, by architecture. */
 export const fakeClocks = ["x86_64", "aarch64"].map((cpu) => `/usr/lib/${cpu}-linux-gnu/faketime/libfaketime.so.1`);
 
 const peers: readonly SystemPackage[] = [
@@ -39,7 +39,7 @@ export const testPackages: readonly SystemPackage[] = [
   { name: "fish", why: "completion in another shell than bash", files: ["fish"] },
   { name: "libfaketime", why: "a clock that jumps", files: fakeClocks },
   { name: "apparmor", why: "reads the profile of containers", files: ["apparmor_parser"] },
-  { name: "dbus-daemon", why: "a bus on which a shutdown is told", files: ["dbus-daemon"] },
+  { name: "dbus-daemon", why: "the bus for logind's shutdown signal", files: ["dbus-daemon"] },
   { name: "openssl", why: "another reader and writer of certificates", files: ["openssl"] },
   { name: "e2fsprogs", why: "file systems on loop devices", files: ["mkfs.ext4"] },
   { name: "uidmap", why: "maps the users of a rootless node", files: ["newuidmap"] },

@@ -1,11 +1,11 @@
-// That the pages name commands and flags that there are. test/e2e/docs.test.ts runs them.
+// Checks that the docs use only existing commands and flags. test/e2e/docs.test.ts runs them.
 import { expect, test } from "bun:test";
 import { withConfigFlag } from "../src/cmd/model/flag-file.ts";
 import { parseFlags } from "../src/cmd/model/flags.ts";
 import { commandOf } from "../src/cmd/names.ts";
 import { blocksOf, callsOf, pages } from "./doc-blocks.ts";
 
-test("calls are found where shells have them", () => {
+test("kubun commands are found in shell text", () => {
   const text = [
     "D=/tmp kubun store --name=a \\",
     "  --data-dir=$D 2>$D/log &",
@@ -38,7 +38,7 @@ test("no block of the manual relies on kubectl's current context", () => {
   expect(unpinned.map(({ page, line }) => `${page}:${line}`)).toEqual([]);
 });
 
-test("every command of the pages is one, with flags and values that it takes", async () => {
+test("every command in the docs exists, and accepts its flags and values", async () => {
   const wrong: string[] = [];
   for (const block of pages.flatMap((page) => blocksOf(page))) {
     for (const words of callsOf(block.text)) {
@@ -49,7 +49,7 @@ test("every command of the pages is one, with flags and values that it takes", a
         continue;
       }
       const found = withConfigFlag(await row.load());
-      // What a shell fills in may be a number.
+      // Replace shell variables with a value that numeric flags accept too.
       const argv = words.slice(row.name.split(" ").length).map((word) => word.replaceAll(/\$(\w+|\{\w+\})/g, "1"));
       try {
         parseFlags(found, argv);

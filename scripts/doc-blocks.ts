@@ -13,13 +13,13 @@ const root = join(import.meta.dirname, "..");
 
 export interface Block {
   readonly page: string;
-  /** The first of its text. */
+  /** The line number of the block's first line. */
   readonly line: number;
   readonly text: string;
   readonly test?: "cluster" | "alone";
   /** Its last command runs until it is stopped. */
   readonly stays?: true;
-  /** Commands before it that the page has not. */
+  /** Setup commands that the page does not show. */
   readonly first?: string;
   /** Commands after it that check its result. */
   readonly check?: string;
@@ -34,7 +34,7 @@ export const pages = [
     .map((name) => `docs/${name}`),
 ].filter((name) => name.endsWith(".md"));
 
-/** What a comment says of the block behind it. */
+/** Parses the comment before a block. */
 function markOf(comment = ""): Pick<Block, "test" | "stays" | "first" | "check" | "untested"> {
   const [, untested] = /^no test: (.+)$/.exec(comment) ?? [];
   if (untested) return { untested };
@@ -56,10 +56,10 @@ export const blocksOf = (page: string, markdown = readFileSync(join(root, page),
     ...markOf(match[1]),
   }));
 
-/** Calls of kubun in a shell's text, each as its words. What a shell would fill in stays as it is written. */
+/** Returns the arguments of each kubun command in a shell script. Variables are not expanded. */
 export function callsOf(text: string): string[][] {
   const found: string[][] = [];
-  // Lines go on behind a backslash; what a here-document holds is no command.
+  // Join continued lines, and drop here-documents.
   const lines = text.replaceAll("\\\n", " ").replaceAll(/<<-?\s*(['"]?)(\w+)\1(.*)\n[\s\S]*?\n\2\n/g, "$3\n");
   for (const line of lines.split("\n")) {
     for (const part of line.replace(/(^|\s)#.*$/, "").split(/[;|]|&&|\$\(|\)$|\s&(?:\s|$)/)) {

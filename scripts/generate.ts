@@ -60,7 +60,7 @@ const fieldOptions = (f: DescField) => getOption(f, opts.field);
 const jsonKind = (m: DescMessage) => jsonKinds[getOption(m, opts.json)] ?? "OBJECT";
 const jsonName = (f: DescField) => fieldOptions(f).json || f.name;
 
-// ---- TypeScript types
+// TypeScript types
 
 /** proto file -> module path below src/api/gen, without an extension. */
 const moduleOf = (f: DescFile) => f.name.replace(/^k8s\//, "");
@@ -155,7 +155,7 @@ function typesFile(file: DescFile): string {
 
 for (const f of files) write(`src/api/gen/${moduleOf(f)}.ts`, typesFile(f));
 
-// ---- schema table
+// The schema table
 
 /** Leaves out what is false, empty or undefined, so that the table stays small. */
 const compact = <T extends object>(o: T): Partial<T> =>
@@ -200,7 +200,7 @@ function fieldRow(f: DescField) {
 
 const messages: Record<string, unknown> = {};
 const stringTypes: Record<string, unknown> = {};
-/** A row of the table of kinds, in which a message stands by its name. */
+/** A row of the kinds table, which refers to its message by name. */
 type KindRow = Omit<KindInfo, "schema" | "listSchema"> & { message: string };
 const kinds: Omit<KindRow, "listKind" | "singular">[] = [];
 for (const file of files) {
@@ -262,9 +262,9 @@ write("src/api/gen/kinds.json", lines(kindRows));
 writeRules();
 write("src/api/gen/docs.json", `${JSON.stringify(docs, null, 1)}\n`);
 
-// ---- what is said of kinds by hand
+// Tables of the hand-written rules for each kind
 
-/** "CSIDriver" is csi-driver as the name of a file. */
+/** Converts "CSIDriver" to "csi-driver". */
 function fileName(kind: string): string {
   return kind
     .replace(/([a-z0-9])([A-Z])/g, "$1-$2")
@@ -273,9 +273,8 @@ function fileName(kind: string): string {
 }
 
 /**
- * The types of the kinds that are served, and the table of their rules: one file
- * a kind below src/api/kinds. An older version of a kind has its version behind
- * its name.
+ * Writes the type of all served kinds, and the table of their rules from src/api/kinds. The file of an older version
+ * has the version as a suffix.
  */
 function writeRules(): void {
   const served = kindRows.filter((k) => k.plural !== "");
@@ -302,7 +301,7 @@ function writeRules(): void {
     "src/api/gen/kinds.ts",
     `${BANNER}${types.join("")}\n/** The kinds that are served, by apiVersion and kind. */\nexport interface Kinds {\n${members.join("")}}\n`,
   );
-  /** A table of what one folder says of kinds. */
+  /** Writes a module that imports one file per kind from a directory. */
   const table = (to: string, from: string, some: typeof rows, head: string, type: string) => {
     const constant = (r: (typeof rows)[number]) => r.path.replace(/\W(.)/g, (_, c: string) => c.toUpperCase());
     const imports = some.map((r) => `import { ${r.constant} as ${constant(r)} } from "${from}/${r.path}.ts";\n`);
@@ -325,7 +324,7 @@ function writeRules(): void {
   );
 }
 
-// ---- kernels
+// WebAssembly kernels
 
 for (const name of kernels) {
   write(
@@ -334,7 +333,7 @@ for (const name of kernels) {
   );
 }
 
-// ---- compare
+// Comparison for --check
 
 if (check) {
   const stale: string[] = [];

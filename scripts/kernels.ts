@@ -6,12 +6,12 @@ import { PAGES } from "../wasm/overlay/layout.ts";
 
 const root = join(import.meta.dirname, "..");
 
-/** Pages of a memory that several workers share, which has to have a most; by kernel. */
+/** The maximum pages of each kernel whose memory is shared between workers. */
 const sharedPages: Readonly<Record<string, number>> = { overlay: PAGES };
 
 const homes: Readonly<Record<string, string>> = { overlay: "flannel/udp", proxy: "network/maglev" };
 
-/** Where a kernel's code is committed: the folder below src/ that runs it. */
+/** The directory below src/ for a kernel's generated code. */
 export const kernelHome = (name: string): string => `${homes[name] ?? name}/gen`;
 
 /** The names of the kernels. */
@@ -20,8 +20,8 @@ export const kernels = readdirSync(join(root, "wasm"))
   .sort();
 
 /**
- * Throws with the compiler's message, or when the kernel wants more than a memory.
- * @param entry the file in the kernel's folder that exports its functions
+ * Throws if compilation fails, or if the kernel imports anything but memory.
+ * @param entry the entry point in the kernel's directory
  * @param simd the value of ASC_FEATURE_SIMD in the source
  */
 export async function compileKernel(name: string, entry = "index.ts", simd = true): Promise<Uint8Array> {

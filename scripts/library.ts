@@ -38,7 +38,7 @@ async function compileJavaScript(outdir: string): Promise<void> {
     format: "esm",
     splitting: true,
     packages: "external",
-    // Shared code lies directly in dist/lib, from where src/platform/program.ts finds the package.
+    // Chunks must be directly in dist/lib, because src/platform/program.ts locates the package from there.
     naming: { entry: "[dir]/[name].js", chunk: "[name]-[hash].js" },
     define: { "globalThis.kubunLibraryDirectory": "__directory", "Promise.withResolvers": "__withResolvers" },
     banner: `const __directory = import.meta.dirname;\n${WITH_RESOLVERS}`,
@@ -74,7 +74,7 @@ async function compileTypes(outdir: string): Promise<void> {
   }
 }
 
-/** Declarations take seconds, and a checkout's own code has the sources. They are for a project that installs it. */
+/** Declarations take seconds to build, and only projects that install kubun need them. */
 function needsTypes({ npm_command: command = "", INIT_CWD: startedIn = root } = process.env): boolean {
   const isOwnInstall = ["ci", "install"].includes(command) && realpathSync(startedIn) === root;
   return !isOwnInstall && existsSync(join(root, "node_modules/typescript"));

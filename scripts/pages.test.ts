@@ -1,4 +1,4 @@
-// That pages which repeat what the sources say still say the same.
+// Checks that documentation derived from the sources is up to date.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

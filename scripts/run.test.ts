@@ -1,4 +1,4 @@
-// When `scripts/run` installs packages: with a npm that only tells that it was called.
+// Tests when `scripts/run` installs packages, with a fake npm that only records its calls.
 import { expect, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -38,10 +38,10 @@ class Clone implements Disposable {
 
 test.each<[title: string, wanted: Packages, installed: Packages | undefined, installs: boolean]>([
   ["nothing is installed yet", a, undefined, true],
-  ["all is there", { ...a, ...b }, { ...a, ...b }, false],
+  ["everything is installed", { ...a, ...b }, { ...a, ...b }, false],
   ["one is missing", { ...a, ...b }, a, true],
   ["one has another version", { "node_modules/a": { version: "1.0.1" } }, a, true],
-  ["one is there that nobody wants any more", a, { ...a, ...b }, false],
+  ["an installed package is no longer needed", a, { ...a, ...b }, false],
   ["one for another platform is missing", { ...a, "node_modules/b": { version: "2.0.0", optional: true } }, a, false],
 ])("when %s", (_, wanted, installed, installs) => {
   using clone = new Clone(wanted, installed);

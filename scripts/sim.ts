@@ -1,6 +1,5 @@
-// `bun run sim --seeds N [--from S]`: simulated histories of Raft, each of a
-// seed, on all cores. `bun run sim --seed S` replays one and tells what happens.
-// `bun run sim --mutants [--seeds N]`: which of the mistakes of mutants.ts are found.
+// `bun run sim --seeds N [--from S]` runs one simulated Raft history per seed, on all cores. `--seed S` replays one
+// with a trace. `--mutants` reports which of the bugs in mutants.ts are detected.
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -44,18 +43,23 @@ if (values.help) {
   process.exit(0);
 }
 
-const whole = (flag: string, text: string) => {
+const integerFlag = (flag: string, text: string) => {
   if (/^\d{1,15}$/.test(text)) return Number(text);
   console.error(`--${flag}=${text}: not a whole number`);
   process.exit(2);
 };
 
-if (values.seed !== undefined) replay(whole("seed", values.seed));
+if (values.seed !== undefined) replay(integerFlag("seed", values.seed));
 else if (values.part !== undefined) runPart(values.part);
-else if (values.mutants) process.exit(await runMutants(whole("seeds", values.seeds), Math.max(1, whole("workers", values.workers))));
+else if (values.mutants)
+  process.exit(await runMutants(integerFlag("seeds", values.seeds), Math.max(1, integerFlag("workers", values.workers))));
 else
   process.exit(
-    await runAll(whole("seeds", values.seeds), whole("from", values.from ?? "1"), Math.max(1, whole("workers", values.workers))),
+    await runAll(
+      integerFlag("seeds", values.seeds),
+      integerFlag("from", values.from ?? "1"),
+      Math.max(1, integerFlag("workers", values.workers)),
+    ),
   );
 
 function replay(seed: number): void {
@@ -73,13 +77,13 @@ interface Sums {
   failures: number;
   answered: number;
   entries: number;
-  /** Of virtual time. */
+  /** Virtual time. */
   millis: number;
 }
 
 type Line = { seed: number; error: string } | Sums;
 
-/** Lines of JSON: how far it is now and then, a failure each, then the sums. */
+/** Prints JSON lines: periodic progress, each failure, and finally the totals. */
 function runPart(part: string): void {
   const [from, step, to] = part.split(",").map(Number) as [number, number, number];
   const sums: Sums = { histories: 0, failures: 0, answered: 0, entries: 0, millis: 0 };
@@ -101,13 +105,13 @@ function runPart(part: string): void {
 
 async function runAll(seeds: number, from: number, workers: number): Promise<number> {
   const started = performance.now();
-  const begun = Array<number>(workers).fill(0);
-  let told = started;
-  const tell = (worker: number, count: number) => {
-    begun[worker] = count;
-    if (performance.now() - told < 2000) return;
-    told = performance.now();
-    console.error(`${begun.reduce((sum, n) => sum + n)} of ${seeds} ...`);
+  const progress = Array<number>(workers).fill(0);
+  let reportedAt = started;
+  const reportProgress = (worker: number, count: number) => {
+    progress[worker] = count;
+    if (performance.now() - reportedAt < 2000) return;
+    reportedAt = performance.now();
+    console.error(`${progress.reduce((sum, n) => sum + n)} of ${seeds} ...`);
   };
   const parts = await Promise.all(
     Array.from({ length: workers }, async (_, i) => {
@@ -116,10 +120,10 @@ async function runAll(seeds: number, from: number, workers: number): Promise<num
       const lines: Line[] = [];
       let rest = "";
       for await (const text of p.stdout.pipeThrough(new TextDecoderStream())) {
-        const whole = (rest + text).split("\n");
-        rest = whole.pop() ?? "";
-        for (const line of whole.map((l) => JSON.parse(l))) {
-          if ("begun" in line) tell(i, line.begun);
+        const complete = (rest + text).split("\n");
+        rest = complete.pop() ?? "";
+        for (const line of complete.map((l) => JSON.parse(l))) {
+          if ("begun" in line) reportProgress(i, line.begun);
           else lines.push(line);
         }
       }
@@ -140,7 +144,7 @@ async function runAll(seeds: number, from: number, workers: number): Promise<num
   return sums.failures > 0 ? 1 : 0;
 }
 
-/** The first seed that shows each mistake, or that none does. */
+/** Prints the first seed that detects each mutant. */
 async function runMutants(seeds: number, workers: number): Promise<number> {
   const queue = [...mutants.entries()];
   let missed = 0;

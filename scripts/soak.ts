@@ -1,11 +1,10 @@
-// `bun run soak --minutes N --seed S`: a cluster of several hosts that works while
-// it is harmed. The seed decides what is done to it, and when.
+// `bun run soak --minutes N --seed S` runs a multi-host cluster under load while injecting faults, which the seed selects.
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 import { soak } from "../test/soak/soak.ts";
 
-const USAGE = `A cluster of several hosts that works while it is harmed, and is watched from outside.
+const USAGE = `Runs a multi-host cluster under load, injects faults, and checks it as a client would.
 
 Usage:
   bun run soak [--minutes N] [--seed S] [--network NAME] [--runtime NAME]

@@ -1,18 +1,17 @@
-// A client of a server: a service account with a Role in a namespace of its own,
-// whose requests come from processes of their own.
+// A benchmark client: a service account with a Role in its own namespace. Separate processes generate its load.
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { until } from "../processes.ts";
-import type { Load, Loaded } from "./load.ts";
+import type { Load, LoadResult } from "./load.ts";
 import { role, roleBinding } from "./objects.ts";
 import type { Server } from "./servers.ts";
-import type { Watched, Watches } from "./watchers.ts";
+import type { Watches, WatchResult } from "./watchers.ts";
 
-/** A process of load that has connected. */
+/** A connected load generator. */
 export interface Running<T> extends Disposable {
   readonly result: Promise<T>;
-  /** Ends it with the next answer. */
+  /** Stops after the next response. */
   stop(): void;
 }
 
@@ -32,22 +31,22 @@ export class Client {
   static async make(server: Server, namespace: string, cpus: string): Promise<Client> {
     const core = `/api/v1/namespaces/${namespace}`;
     const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${namespace}`;
-    await server.ask("/api/v1/namespaces", { metadata: { name: namespace } });
-    await server.ask(`${core}/serviceaccounts`, { metadata: { name: "default" } });
-    await server.ask(`${rbac}/roles`, role);
-    await server.ask(`${rbac}/rolebindings`, roleBinding(namespace));
-    const answer = await server.ask(`${core}/serviceaccounts/default/token`, { spec: {} });
-    const { token } = ((await answer.json()) as { status: { token: string } }).status;
-    const allowed = () => server.ask(`${core}/pods`, undefined, token).catch(() => undefined);
+    await server.request("/api/v1/namespaces", { metadata: { name: namespace } });
+    await server.request(`${core}/serviceaccounts`, { metadata: { name: "default" } });
+    await server.request(`${rbac}/roles`, role);
+    await server.request(`${rbac}/rolebindings`, roleBinding(namespace));
+    const response = await server.request(`${core}/serviceaccounts/default/token`, { spec: {} });
+    const { token } = ((await response.json()) as { status: { token: string } }).status;
+    const allowed = () => server.request(`${core}/pods`, undefined, token).catch(() => undefined);
     await until(`${server.name} does not authorize the service account`, 30, allowed, 10);
     return new Client(server, namespace, token, cpus);
   }
 
-  load(load: Load): Promise<Running<Loaded>> {
+  load(load: Load): Promise<Running<LoadResult>> {
     return this.#start("load.ts", load);
   }
 
-  watch(watches: Watches): Promise<Running<Watched>> {
+  watch(watches: Watches): Promise<Running<WatchResult>> {
     return this.#start("watchers.ts", watches);
   }
 
@@ -63,7 +62,7 @@ export class Client {
     };
     await line();
     const result = line().then((text) => JSON.parse(text) as T);
-    // Its caller may wait for another process first, or have given up.
+    // Prevent an unhandled rejection: the caller may await this late, or never.
     result.catch(() => {});
     return { result, stop: () => child.kill("SIGTERM"), [Symbol.dispose]: () => child.kill("SIGKILL") };
   }

@@ -1,5 +1,4 @@
-// One connection of a load generator: HTTP/2 over TLS with prepared frames, which
-// costs less than any server that answers.
+// A load generator's HTTP/2 connection. It sends pre-encoded frames, so that it costs less CPU than the server.
 import type { Socket } from "bun";
 import {
   clientPreface,
@@ -16,7 +15,7 @@ import {
 import { HpackDecoder } from "../../src/rpc/http2/hpack/decoder.ts";
 import { Output } from "../../src/rpc/model/output.ts";
 
-/** A request as it stands on the wire, but for NUMBER in its path or body. */
+/** A request template. Its path and body may contain NUMBER. */
 export interface Prepared {
   method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   /** With the query. */
@@ -26,20 +25,18 @@ export interface Prepared {
   body?: string;
 }
 
-/** Stands for seven digits: the number that each request has of its own. */
+/** A placeholder for each request's seven-digit number. */
 export const NUMBER = "#######";
 
-/** Hears of what comes on a connection. */
 export interface Handler {
-  /** The head of an answer. */
   head(stream: number, status: number): void;
   data(stream: number, bytes: Uint8Array, start: number, end: number): void;
   end(stream: number): void;
-  /** Nothing more comes. */
+  /** The connection has failed. */
   failed(error: Error): void;
 }
 
-/** A literal that no table keeps (RFC 7541, 6.2.2). */
+/** An HPACK literal without indexing (RFC 7541, section 6.2.2). */
 function literal(name: string, value: string): Uint8Array {
   const text = (s: string) => [...(s.length < 127 ? [s.length] : [127, ...rest(s.length - 127)]), ...Buffer.from(s)];
   return Uint8Array.from([0, ...text(name), ...text(value)]);
@@ -56,10 +53,10 @@ function frame(type: number, flags: number, payload: Uint8Array): Uint8Array {
   return out;
 }
 
-/** The frames of a request, into which only numbers are written. */
+/** A request's encoded frames. Only the stream ID and the number are filled in. */
 export class Template {
   readonly #bytes: Uint8Array;
-  /** Where frames begin, and where the number stands. */
+  /** The offsets of the frames, and of the placeholders. */
   readonly #frames: number[] = [0];
   readonly #numbers: number[] = [];
 
@@ -139,8 +136,8 @@ export class Connection {
     return connection;
   }
 
-  /** Puts a request behind those that wait for flush(); returns its stream. */
-  ask(template: Template, number: number): number {
+  /** Queues a request for flush(), and returns its stream ID. */
+  request(template: Template, number: number): number {
     const stream = this.#next;
     this.#next += 2;
     template.write(this.#out, stream, number);

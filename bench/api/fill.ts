@@ -1,5 +1,4 @@
-// Pods by the thousand: one comes through the API, and the store gets copies of
-// it in transactions, which is how a server finds them that others have written.
+// Creates thousands of pods quickly: one per node goes through the API, and copies of it are written directly to etcd.
 import { connect, createClient } from "../../src/rpc/client.ts";
 import { KV } from "../../src/rpc/gen/etcd/rpc_pb.ts";
 import { until } from "../processes.ts";
@@ -20,7 +19,7 @@ export async function createPods(server: Server, namespace: string, count: numbe
   const store = createClient(KV, channel);
   for (let node = 0; node * PODS_ON_NODE < count; node++) {
     const first = node * PODS_ON_NODE;
-    await server.ask(path, pod(nameOf(first), nodeOf(first)));
+    await server.request(path, pod(nameOf(first), nodeOf(first)));
     const { value } = (await store.range({ key: key(nameOf(first)) })).kvs[0]!;
     const uid = /[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/.exec(Buffer.from(value).toString("latin1"))![0];
     const copies = Array.from({ length: Math.min(BATCH, count - first) - 1 }, (_, i) => {
@@ -30,10 +29,10 @@ export async function createPods(server: Server, namespace: string, count: numbe
     });
     await store.txn({ success: copies });
   }
-  // The newest state. A server that is too far behind it refuses the list.
+  // This is a consistent list, which fails while the watch cache is far behind.
   const listsAll = async () => {
-    const answer = await server.ask(`${path}?limit=1`).catch(() => undefined);
-    const list = (await answer?.json()) as { metadata: { remainingItemCount?: number } } | undefined;
+    const response = await server.request(`${path}?limit=1`).catch(() => undefined);
+    const list = (await response?.json()) as { metadata: { remainingItemCount?: number } } | undefined;
     return list?.metadata.remainingItemCount === count - 1 || undefined;
   };
   await until(`${server.name} does not list ${count} pods`, 60, listsAll, 100);

@@ -1,19 +1,19 @@
-// Load in a process of its own: `bun load.ts JOB` says "ready" when it is connected,
-// sends the job's requests, and says a line of JSON. SIGTERM ends the job early.
+// The load generator: `bun load.ts JOB` prints "ready" when connected, sends the requests, and prints the result as
+// JSON. SIGTERM stops it early.
 import { Connection, type Handler, type Prepared, Template } from "./connection.ts";
 
 export interface Load {
   request: Prepared;
-  /** It ends after so many requests, or with the first answer after so many seconds. */
+  /** The job ends after this many requests, or with the first response after `seconds`. */
   requests?: number;
   seconds?: number;
-  /** The first request's number; 0. */
+  /** The first request's number. Default 0. */
   from?: number;
-  /** After so many requests the numbers repeat. */
+  /** The numbers repeat after this many requests. */
   among?: number;
-  /** Requests under way, on up to four connections; 1. */
+  /** Concurrent requests, on up to four connections. Default 1. */
   inFlight?: number;
-  /** The most requests that are begun in a second. */
+  /** The maximum request rate. */
   perSecond?: number;
 }
 
@@ -23,37 +23,37 @@ export interface Job extends Load {
   token: string;
 }
 
-export interface Loaded {
+export interface LoadResult {
   requests: number;
   perSecond: number;
   /** Milliseconds. */
   p99: number;
-  /** Share of the time in which this process had work. */
+  /** The load generator's CPU utilization, from 0 to 1. */
   busy: number;
 }
 
-async function run(job: Job): Promise<Loaded> {
+async function run(job: Job): Promise<LoadResult> {
   const { host, requests = Infinity, seconds = Infinity, from = 0, among = Infinity, inFlight = 1, perSecond = Infinity } = job;
   const template = new Template(job.request, host, job.token);
   const connections = Math.min(inFlight, 4);
-  const took: number[] = [];
+  const latencies: number[] = [];
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   let sent = 0;
-  let begun = 0;
+  let startedAt = 0;
   let last = seconds * 1000;
   process.on("SIGTERM", () => (last = 0));
   const open = async () => {
-    const asked = new Map<number, number>();
+    const sentAt = new Map<number, number>();
     const refused = new Map<number, number>();
-    const ask = (number: number) => asked.set(connection.ask(template, from + (number % among)), performance.now());
+    const send = (number: number) => sentAt.set(connection.request(template, from + (number % among)), performance.now());
     const next = () => {
-      const now = performance.now() - begun;
-      if (sent === requests || (sent > 0 && now > last)) return took.length === sent ? resolve() : undefined;
+      const now = performance.now() - startedAt;
+      if (sent === requests || (sent > 0 && now > last)) return latencies.length === sent ? resolve() : undefined;
       const number = sent++;
       const early = (number / perSecond) * 1000 - now;
-      if (early <= 0) return void ask(number);
+      if (early <= 0) return void send(number);
       setTimeout(() => {
-        ask(number);
+        send(number);
         connection.flush();
       }, early);
     };
@@ -65,8 +65,8 @@ async function run(job: Job): Promise<Loaded> {
         if (refused.has(stream)) reject(new Error(`${refused.get(stream)}: ${Buffer.from(chunk.subarray(start, end))}`));
       },
       end(stream) {
-        took.push(performance.now() - asked.get(stream)!);
-        asked.delete(stream);
+        latencies.push(performance.now() - sentAt.get(stream)!);
+        sentAt.delete(stream);
         next();
       },
       failed: reject,
@@ -80,13 +80,13 @@ async function run(job: Job): Promise<Loaded> {
   const starts = await Promise.all(Array.from({ length: connections }, open));
   console.log("ready");
   const cpu = process.cpuUsage();
-  begun = performance.now();
+  startedAt = performance.now();
   for (const start of starts) start();
   await promise;
-  const elapsed = (performance.now() - begun) / 1000;
+  const elapsed = (performance.now() - startedAt) / 1000;
   const { user, system } = process.cpuUsage(cpu);
-  took.sort((a, b) => a - b);
-  return { requests: sent, perSecond: sent / elapsed, p99: took[Math.floor(sent * 0.99)]!, busy: (user + system) / 1e6 / elapsed };
+  latencies.sort((a, b) => a - b);
+  return { requests: sent, perSecond: sent / elapsed, p99: latencies[Math.floor(sent * 0.99)]!, busy: (user + system) / 1e6 / elapsed };
 }
 
 if (import.meta.main) {

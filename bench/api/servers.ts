@@ -9,7 +9,7 @@ import { executable } from "../../src/testing/executable.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { until } from "../processes.ts";
 
-/** The programs of one side: command lines up to their flags. */
+/** One side's commands, without the common flags. */
 export interface Programs {
   name: string;
   store: string[];
@@ -54,9 +54,9 @@ export class Server implements AsyncDisposable {
     return server;
   }
 
-  /** Starts store and API server; resolves with the milliseconds until that is ready. */
+  /** Starts etcd and the API server. Resolves with the milliseconds until it is ready. */
   async up(): Promise<number> {
-    const begun = performance.now();
+    const startedAt = performance.now();
     const client = `http://${this.store}`;
     const peer = `http://127.0.0.1:${this.#peerPort}`;
     this.#spawn("store", this.#programs.store, [
@@ -86,14 +86,14 @@ export class Server implements AsyncDisposable {
     const ready = async () => {
       if (this.#running.some((p) => p.exitCode !== null))
         throw new Error(`${this.name} ended:\n${this.#log("store")}${this.#log("apiserver")}`);
-      return this.ask("/readyz").catch(() => undefined);
+      return this.request("/readyz").catch(() => undefined);
     };
-    // Each question costs the server a handshake.
+    // Poll slowly, because each request costs the server a TLS handshake.
     await until(`${this.name} is not ready`, 120, ready, 10);
-    return performance.now() - begun;
+    return performance.now() - startedAt;
   }
 
-  /** SIGTERM to both, the API server first, and waits for their end. */
+  /** Stops the API server and then etcd, with SIGTERM. */
   async down(): Promise<void> {
     for (const process of this.#running.splice(0).reverse()) {
       process.kill("SIGTERM");
@@ -105,17 +105,17 @@ export class Server implements AsyncDisposable {
     return this.#running.map((p) => p.pid);
   }
 
-  /** Gets a path, or posts an object there, by default as an administrator. Throws what is refused. */
-  async ask(path: string, object?: object, token = this.token): Promise<Response> {
-    const answer = await fetch(`https://${this.host}${path}`, {
+  /** GETs a path or POSTs an object, by default as an administrator. Throws on an error response. */
+  async request(path: string, object?: object, token = this.token): Promise<Response> {
+    const response = await fetch(`https://${this.host}${path}`, {
       method: object ? "POST" : "GET",
       headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
       body: object && JSON.stringify(object),
       tls: { rejectUnauthorized: false },
       keepalive: false,
     });
-    if (!answer.ok) throw new Error(`${this.name} answers ${path} with ${answer.status}: ${await answer.text()}`);
-    return answer;
+    if (!response.ok) throw new Error(`${this.name} answers ${path} with ${response.status}: ${await response.text()}`);
+    return response;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

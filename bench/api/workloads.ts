@@ -1,20 +1,20 @@
-// What a client asks of a server, in the order in which it is measured.
+// The API workloads, in the order in which they run.
 import { NUMBER, type Prepared } from "./connection.ts";
 import type { Load } from "./load.ts";
 import { configMap, database, deployment, pod } from "./objects.ts";
 
 export interface Workload extends Load {
   what: string;
-  /** What another client does meanwhile. */
+  /** Concurrent load from another client. */
   beside?: Load & { what: string };
-  /** The ratio to upstream's rate that a new server on all CPUs is to reach. */
+  /** The target ratio to upstream's throughput, for a cold server on all CPUs. */
   aim?: string;
 }
 
 export interface Sizes {
   /** Requests of each workload that changes or deletes objects. */
   changes: number;
-  /** Of each workload that reads. */
+  /** The duration of each read workload. */
   seconds: number;
 }
 
@@ -34,7 +34,7 @@ const send = (method: Prepared["method"], path: string, object: object, type = "
 export const updateConfigMap = (namespace: string, name: string): Prepared =>
   send("PUT", `/api/v1/namespaces/${namespace}/configmaps/${name}`, configMap(name, NUMBER));
 
-/** Each uses the objects that those before it left in the namespace. */
+/** Each workload uses the objects that earlier ones created. */
 export function workloads(namespace: string, { changes, seconds }: Sizes): Workload[] {
   const pods = `/api/v1/namespaces/${namespace}/pods`;
   const deployments = `/apis/apps/v1/namespaces/${namespace}/deployments`;

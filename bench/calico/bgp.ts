@@ -1,6 +1,5 @@
-// Routes that a BIRD tells: how long until they are in the tables of the speaker on
-// the next host, and in its kernel. That speaker is ours or another BIRD, in turn.
-// And, on arithmetic alone, how long a cluster's speakers need to agree.
+// Measures how long routes from BIRD take to reach a neighbor's RIB and kernel, for kubun's speaker and for another
+// BIRD. It also simulates the convergence of a cluster's speakers.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { calico, documents, type Host, Lab, node, until } from "../../src/calico/bgp/interop/testing.ts";
@@ -10,12 +9,12 @@ import { type BenchOptions, type Row, type Spread, spread } from "../report.ts";
 const routes = (count: number) => Array.from({ length: count }, (_, i) => `${20 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}.0/24`);
 
 interface Figures {
-  /** Seconds from the session on. */
+  /** Seconds since the session was established. */
   table: number;
   kernel: number;
-  /** Seconds in which the teller has learnt as many routes of this speaker. */
-  told: number;
-  /** Of the processor. */
+  /** Seconds until the sender has learned this speaker's routes. */
+  advertised: number;
+  /** CPU seconds. */
   cpu: number;
   /** MiB. */
   memory: number;
@@ -32,8 +31,8 @@ function usage(pid: number): { cpu: number; memory: number } {
 
 const COMMON = "connect delay time 1; connect retry time 1; error wait time 1,2;";
 
-/** The BIRD that has the routes. */
-async function teller(host: Host, count: number): Promise<void> {
+/** Starts the BIRD that originates the routes. */
+async function sender(host: Host, count: number): Promise<void> {
   const list = routes(count).map((r) => `route ${r} blackhole;`);
   host.bird(`
     protocol static { ipv4; ${list.join("\n")} }
@@ -46,7 +45,7 @@ async function teller(host: Host, count: number): Promise<void> {
   );
 }
 
-/** The one that is measured, as BIRD: with routes of its own for the way back. */
+/** Starts BIRD as the measured speaker, with its own routes to advertise back. */
 function birdLearner(host: Host, own: readonly string[]) {
   return host.bird(`
     protocol kernel { ipv4 { export where source = RTS_BGP; }; }
@@ -56,15 +55,15 @@ function birdLearner(host: Host, own: readonly string[]) {
 
 const ownRoutes = (count: number) => routes(count).map((r) => r.replace(/^\d+/, (first) => String(Number(first) + 100)));
 
-/** The same table from a BIRD, or from a peer that has only to write down what is recorded. */
+/** The routes come from BIRD, or from a peer that replays recorded UPDATEs. */
 type Source = "BIRD" | "recorded";
 
 async function learn(count: number, isOurs: boolean, from: Source): Promise<Figures> {
   await using lab = await Lab.make(2);
   const [learner, source] = lab.hosts as [Host, Host];
-  if (from === "BIRD") await teller(source, count);
+  if (from === "BIRD") await sender(source, count);
   else source.spawn("recorded", [process.execPath, player, learner.address, source.address, "recorded", String(count)]);
-  // Nobody reads them from a recording, and as a file they take more memory than all routes in the tables.
+  // The replaying peer ignores our routes, and their configuration file would dominate the memory figure.
   const own = from === "BIRD" ? ownRoutes(count) : [];
   const child = isOurs
     ? learner.kubun(documents(node(learner, own), calico("BGPPeer", "peer", { peerIP: source.address, asNumber: 64_512 })))
@@ -76,13 +75,13 @@ async function learn(count: number, isOurs: boolean, from: Source): Promise<Figu
     (t) => t.includes("Established"),
     120,
   );
-  const [began, before] = [performance.now(), usage(child.pid)];
-  const since = () => (performance.now() - began) / 1000;
+  const [startedAt, before] = [performance.now(), usage(child.pid)];
+  const since = () => (performance.now() - startedAt) / 1000;
   const has = async (host: Host, at: string) =>
     Number(/(\d+) of \d+ routes for (\d+) networks/.exec(await host.birdc("show route count", at))?.[2] ?? 0);
-  // A listing of the kernel's routes would take its own time: the kernel counts them.
+  // Read the kernel's counter, because listing the routes would distort the timing.
   const inKernel = async () => (await learner.run("cat", "/proc/net/fib_triestat")).match(/Prefixes:\s+(\d+)/)?.[1];
-  const [table, kernel, told] = await Promise.all([
+  const [table, kernel, advertised] = await Promise.all([
     until(
       "routes in the table",
       () => has(learner, socket),
@@ -91,17 +90,17 @@ async function learn(count: number, isOurs: boolean, from: Source): Promise<Figu
     ).then(since),
     until("routes in the kernel", inKernel, (n) => Number(n) >= count, 120).then(since),
     until(
-      "routes at the teller",
+      "routes at the sender",
       () => (from === "BIRD" ? has(source, "bird.ctl") : Promise.resolve(2 * count)),
       (n) => n >= 2 * count,
       120,
     ).then(since),
   ]);
   const after = usage(child.pid);
-  return { table, kernel, told, cpu: after.cpu - before.cpu, memory: after.memory };
+  return { table, kernel, advertised, cpu: after.cpu - before.cpu, memory: after.memory };
 }
 
-/** Seconds until all nodes have all routes, where a message takes a millisecond, and the processor's time for all of them. */
+/** The simulated convergence time with 1 ms of latency, and the total CPU time, in seconds. */
 function converge(nodes: number, reflectors: number): { simulated: number; cpu: number } {
   const network = new Simulation(1);
   const ip = (n: number) => `10.0.${n >> 8}.${n & 255}`;
@@ -136,7 +135,7 @@ export async function bgp({ quick }: BenchOptions): Promise<Row[]> {
     row(`${size} of BIRD's in the kernel`, "s", "kernel", "< 3 s, ≥ 0.5×"),
     row(`${size} of a recorded stream in the table`, "s", "table", "< 1 s, ≥ 0.5×", "recorded"),
     row(`${size} of a recorded stream in the kernel`, "s", "kernel", "< 3 s, ≥ 0.5×", "recorded"),
-    row(`${size} told to BIRD`, "s", "told", "≥ 0.5×"),
+    row(`${size} advertised to BIRD`, "s", "advertised", "≥ 0.5×"),
     row("total CPU time", "s", "cpu", "-"),
     row(`memory at most, with ${size} of a recorded stream`, "MiB", "memory", "-", "recorded"),
   ];

@@ -1,5 +1,4 @@
-// A policy against 100 000 networks, as lists of unwanted addresses have them: how soon
-// the kernel has them all, and a change of one.
+// A deny list of 100,000 CIDRs: how long programming all of them takes, and how long changing one takes.
 import { Felix } from "../../src/calico/felix/mod.ts";
 import { policyDefinitions } from "../../src/calico/resources/policies.ts";
 import { builtin, type Collection, collection, pods } from "../../src/client/resources.ts";
@@ -18,7 +17,7 @@ const collectionOf = (plural: string, kind: string): Collection => collection("p
 const sets = collectionOf("globalnetworksets", "GlobalNetworkSet");
 const policies = collectionOf("globalnetworkpolicies", "GlobalNetworkPolicy");
 
-/** No two of them touch, so that no set of intervals can make one of several. */
+/** No two CIDRs are adjacent, so that an interval set cannot merge them. */
 const network = (i: number) => `${20 + (i >> 15)}.${(i >> 7) & 255}.${(i & 127) * 2}.0/24`;
 const nets = (set: number) => Array.from({ length: PER_SET }, (_, i) => network(set * PER_SET + i));
 
@@ -52,7 +51,7 @@ const has = async (node: TestNode, address: string): Promise<boolean> => {
 interface Figures {
   all: number;
   one: number;
-  /** By nft alone. */
+  /** The same operations with plain nft. */
   allPlain: number;
   onePlain: number;
 }
@@ -67,14 +66,14 @@ async function once(): Promise<Figures> {
   await felix.start();
   const applied = () => Number(/^felix_int_dataplane_apply_time_seconds_count (\d+)/m.exec(felix.metrics.text())?.[1] ?? 0);
   const untilApplied = async (write: () => Promise<unknown>) => {
-    const [before, began] = [applied(), performance.now()];
+    const [before, startedAt] = [applied(), performance.now()];
     await write();
     while (applied() === before) await new Promise((resolve) => setImmediate(resolve));
-    return performance.now() - began;
+    return performance.now() - startedAt;
   };
   const all = await untilApplied(() => api.create(policies, policy));
   if (!(await has(node, network(NETWORKS - 1)))) throw new Error("the kernel lacks networks of the sets");
-  // What follows a change of everything, such as a look at connections, is not a part of the next.
+  // Let follow-up work, such as the conntrack scan, finish before the next measurement.
   await Bun.sleep(1000);
   const one = await untilApplied(() =>
     api.update(
@@ -87,17 +86,17 @@ async function once(): Promise<Figures> {
   const elements = Array.from({ length: NETWORKS }, (_, i) => network(i)).join(", ");
   const script = `add table ip plain\nadd set ip plain s { type ipv4_addr; flags interval; }\nadd element ip plain s { ${elements} }\n`;
   const timed = async (input: string) => {
-    const began = performance.now();
+    const startedAt = performance.now();
     const { code, stderr } = await run([...node.prefix("node"), "nft", "-f", "-"], { input });
     if (code !== 0) throw new Error(stderr);
-    return performance.now() - began;
+    return performance.now() - startedAt;
   };
   return { all, one, allPlain: await timed(script), onePlain: await timed("add element ip plain s { 203.0.113.0/24 }\n") };
 }
 
 export async function networkSets({ quick }: BenchOptions): Promise<Row[]> {
-  const why = unmet("root", "ip", "nft", "conntrack");
-  if (why) throw new Error(`the benchmark of network sets ${why}`);
+  const reason = unmet("root", "ip", "nft", "conntrack");
+  if (reason) throw new Error(`the benchmark of network sets ${reason}`);
   const rounds: Figures[] = [];
   for (let i = 0; i < (quick ? 1 : 3); i++) rounds.push(await once());
   const of = (key: keyof Figures) => spread(rounds.map((r) => r[key]));

@@ -1,5 +1,4 @@
-// Policies in the kernel of one node of a large cluster: how soon it has a change,
-// and what packets pay for many rules.
+// Network policies on one node of a large cluster: the latency of a change, and the throughput cost of many rules.
 
 import { Felix } from "../../src/calico/felix/mod.ts";
 import { networkPolicies, pods } from "../../src/client/resources.ts";
@@ -13,11 +12,11 @@ import { type BenchOptions, type Row, spread } from "../report.ts";
 const POLICIES = 1000;
 const ENDPOINTS = 10_000;
 const NAMESPACES = 100;
-/** As many pods as a kubelet takes. */
+/** The kubelet's default maxPods. */
 const LOCAL = 110;
 
 /** Milliseconds between changes. */
-const REST = 250;
+const PAUSE = 250;
 
 const namespaceOf = (i: number) => `n${i % NAMESPACES}`;
 
@@ -27,7 +26,7 @@ const pod = (i: number, app = i % 10) => ({
   status: { phase: "Running", podIP: `10.${i < LOCAL ? 99 : 100}.${i >> 8}.${(i & 255) + (i < LOCAL ? 2 : 0)}` },
 });
 
-/** Each is for a tenth of its namespace, and lets in a tenth of another. */
+/** Each policy selects a tenth of its namespace, and allows a tenth of another. */
 const policy = (i: number, port: number) => ({
   metadata: { name: `q${i}`, namespace: namespaceOf(i) },
   spec: {
@@ -53,7 +52,7 @@ async function startFelix(node: TestNode, api: MemoryApi): Promise<Felix> {
     nodeName: "n1",
     tableName: "felix-bench",
     podNetworks: [node.podCidr],
-    // As near as a test gets to running there, where nothing stands before nft.
+    // nsenter is the cheapest way to run nft in the node's namespace.
     commandPrefix: ["nsenter", `--net=/run/netns/${node.netns("node")}`, "--"],
   });
   await felix.start();
@@ -62,14 +61,14 @@ async function startFelix(node: TestNode, api: MemoryApi): Promise<Felix> {
 
 const applied = (felix: Felix) => Number(/^felix_int_dataplane_apply_time_seconds_count (\d+)/m.exec(felix.metrics.text())?.[1] ?? 0);
 
-/** Milliseconds from a write until the rules that follow from it hold, which the kernel's number for their state tells. */
+/** Milliseconds from a write until the last resulting change of the nftables generation. */
 async function untilApplied(node: TestNode, felix: Felix, write: () => Promise<unknown>): Promise<number> {
-  // Without the looks at connections that follow the change before.
-  await Bun.sleep(REST);
+  // Let the previous change's conntrack scan finish.
+  await Bun.sleep(PAUSE);
   const generation = () => inNamespace("net", `/run/netns/${node.netns("node")}`, nftablesGeneration);
   const before = applied(felix);
   let [seen, changed] = [generation(), 0];
-  const began = performance.now();
+  const startedAt = performance.now();
   await write();
   while (applied(felix) === before) {
     await Bun.sleep(1);
@@ -77,7 +76,7 @@ async function untilApplied(node: TestNode, felix: Felix, write: () => Promise<u
     if (now !== seen) changed = performance.now();
     seen = now;
   }
-  return changed - began;
+  return changed - startedAt;
 }
 
 async function latency(rounds: number): Promise<Row[]> {
@@ -88,11 +87,11 @@ async function latency(rounds: number): Promise<Row[]> {
   const felix = await startFelix(node, api);
   const [policyTimes, labelTimes]: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds; round++) {
-    // The policy that is for this round's pod; most others are for none of this node.
+    // Pick the policy that selects this round's pod. Most others select no local pod.
     const i = round + NAMESPACES * (round % 10);
     const target = { ...networkPolicies, namespace: namespaceOf(i), name: `q${i}` };
     policyTimes.push(await untilApplied(node, felix, () => api.update(target, policy(i, 1000 + round))));
-    // One of this node, so that policies of its own come and go.
+    // Relabel a local pod, so that its set of policies changes.
     const changed = { ...pods, namespace: namespaceOf(round), name: `p${round}` };
     labelTimes.push(await untilApplied(node, felix, () => api.update(changed, pod(round, (round + 1) % 10))));
   }
@@ -135,7 +134,7 @@ async function throughput(rounds: number, seconds: number): Promise<Row[]> {
   for (let round = 0; round < rounds; round++) {
     without.push(await stream(node, seconds));
     const felix = await startFelix(node, api);
-    // Only the last lets the stream in.
+    // Only the last policy allows the stream.
     const port = (i: number) => (i === POLICIES - 1 ? 5201 : 10_000 + i);
     for (let i = 0; i < POLICIES; i++)
       await api.create(
@@ -169,7 +168,7 @@ async function throughput(rounds: number, seconds: number): Promise<Row[]> {
 }
 
 export async function policies({ quick }: BenchOptions): Promise<Row[]> {
-  const why = unmet("root", "ip", "nft", "conntrack", "iperf3");
-  if (why) throw new Error(`the benchmark of policies ${why}`);
+  const reason = unmet("root", "ip", "nft", "conntrack", "iperf3");
+  if (reason) throw new Error(`the benchmark of policies ${reason}`);
   return [...(await latency(quick ? 10 : 50)), ...(await throughput(quick ? 1 : 3, quick ? 2 : 5))];
 }

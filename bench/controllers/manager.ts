@@ -1,4 +1,4 @@
-// A controller manager as a process of its own, on an apiserver of kubun's with simulated nodes.
+// Runs a controller manager process against kubun's API server with simulated nodes.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,8 +14,8 @@ import { cpuSecondsOf, settledMemory, until } from "../processes.ts";
 import { SimulatedNodes } from "./nodes.ts";
 
 const NAMESPACE = "bench";
-const PATIENCE = 600;
-/** Nodes here send no signs of life, and bring their addresses. */
+const TIMEOUT = 600;
+/** The simulated nodes send no heartbeats and need no pod CIDRs. */
 const CONTROLLERS = "--controllers=*,-node-lifecycle-controller,-node-ipam-controller";
 
 export class Manager implements AsyncDisposable {
@@ -33,7 +33,7 @@ export class Manager implements AsyncDisposable {
     this.#api = server.api.transport({ name: "admin", groups: ["system:masters"] });
   }
 
-  /** @param podCount of nobody's, which are there before it starts */
+  /** @param podCount the number of unowned pods to create before it starts */
   static async start(command: readonly string[], podCount = 0): Promise<Manager> {
     const server = await startApiServer({
       store: new MemoryStore().client(),
@@ -62,13 +62,13 @@ export class Manager implements AsyncDisposable {
     return manager;
   }
 
-  #until<T>(what: string, ask: () => Promise<T | undefined>, pause = 20): Promise<T> {
+  #until<T>(what: string, condition: () => Promise<T | undefined>, pause = 20): Promise<T> {
     return until(
       what,
-      PATIENCE,
+      TIMEOUT,
       async () => {
         if (this.#process.exitCode !== null) throw new Error(`the controller manager ended with ${this.#process.exitCode}`);
-        return ask();
+        return condition();
       },
       pause,
     );
@@ -80,10 +80,10 @@ export class Manager implements AsyncDisposable {
     return { metadata: { name, namespace: NAMESPACE }, spec: { selector: { matchLabels: labels }, template } };
   }
 
-  /** Pods a second from a new Deployment to the last of its endpoints. */
+  /** Pods per second, from creating a Deployment to its last endpoint. */
   async rollOut(name: string, replicas: number): Promise<number> {
     await resource(this.#api, services, NAMESPACE).create({ metadata: { name }, spec: { selector: { app: name }, ports: [{ port: 80 }] } });
-    const begun = performance.now();
+    const startedAt = performance.now();
     const deployment = this.#deployment(name);
     await resource(this.#api, deployments, NAMESPACE).create({ ...deployment, spec: { ...deployment.spec, replicas } });
     const labelSelector = `kubernetes.io/service-name=${name}`;
@@ -96,14 +96,14 @@ export class Manager implements AsyncDisposable {
       const ready = items.reduce((n, slice) => n + (slice.endpoints ?? []).filter((e) => e.conditions?.ready).length, 0);
       return ready === replicas || undefined;
     });
-    return (1000 * replicas) / (performance.now() - begun);
+    return (1000 * replicas) / (performance.now() - startedAt);
   }
 
-  /** Pods a second that another image replaces. */
+  /** Pods per second in a rolling update. */
   async update(name: string): Promise<number> {
     const all = resource(this.#api, deployments, NAMESPACE);
     const { spec } = await all.get(name);
-    const begun = performance.now();
+    const startedAt = performance.now();
     const containers = [{ name: "c", image: "v2" }];
     const { metadata } = await all.patch(name, "strategic", { spec: { template: { spec: { containers } } } });
     await this.#until("the rollout does not end", async () => {
@@ -111,16 +111,16 @@ export class Manager implements AsyncDisposable {
       const numbers = [status?.updatedReplicas, status?.replicas, status?.availableReplicas];
       return (status?.observedGeneration === metadata.generation && numbers.every((n) => n === spec.replicas)) || undefined;
     });
-    return (1000 * spec.replicas!) / (performance.now() - begun);
+    return (1000 * spec.replicas!) / (performance.now() - startedAt);
   }
 
-  /** Objects a second that go with their namespace. */
+  /** Objects per second in a namespace deletion. */
   async empty(objects: number): Promise<number> {
     const name = "full";
     await this.#api.create(namespaces, { metadata: { name }, spec: {} });
     for (let i = 0; i < objects; i++)
       await this.#api.create({ ...configMaps, namespace: name }, { metadata: { name: `c-${i}` }, data: { a: "b" } });
-    const begun = performance.now();
+    const startedAt = performance.now();
     await resource(this.#api, namespaces).delete(name);
     await this.#until("the namespace stays", () =>
       resource(this.#api, namespaces)
@@ -130,7 +130,7 @@ export class Manager implements AsyncDisposable {
           (error: unknown) => (isNotFound(error) ? true : Promise.reject(error)),
         ),
     );
-    return (1000 * objects) / (performance.now() - begun);
+    return (1000 * objects) / (performance.now() - startedAt);
   }
 
   async metricsText(): Promise<string> {
@@ -146,9 +146,9 @@ export class Manager implements AsyncDisposable {
     return total;
   }
 
-  /** Requests a second while nothing changes, over so many seconds. Watches that are renewed do not count. */
+  /** Requests per second while nothing changes, excluding watches. */
   async idleRequests(seconds: number): Promise<number> {
-    // What was changed last still has its echo.
+    // Wait until the effects of the last change have died down.
     for (let i = 0, before = -1, now = await this.#requests(); i < 15 && now - before > 2; i++, now = await this.#requests()) {
       before = now;
       await Bun.sleep(2000);
@@ -158,7 +158,6 @@ export class Manager implements AsyncDisposable {
     return ((await this.#requests()) - before) / seconds;
   }
 
-  /** Seconds of processor time that it has taken. */
   get cpuSeconds(): number {
     return cpuSecondsOf([this.#process.pid]);
   }

@@ -1,12 +1,11 @@
-// Nodes without machines: pods are bound to them in turn, run at once, and end when they are deleted.
+// Simulated nodes: pods are bound round-robin, run immediately, and are removed when deleted.
 import type * as core from "../../src/api/gen/core/v1.ts";
 import { isConflict, isNotFound } from "../../src/api/status.ts";
 import { InformerFactory } from "../../src/client/informer.ts";
 import { nodes, pods } from "../../src/client/resources.ts";
 import type { ApiTransport } from "../../src/client/transport.ts";
 
-/** Pods that are looked after at the same time. */
-const WIDTH = 64;
+const CONCURRENCY = 64;
 
 export class SimulatedNodes implements AsyncDisposable {
   readonly #api: ApiTransport;
@@ -27,36 +26,36 @@ export class SimulatedNodes implements AsyncDisposable {
     const allocatable = { cpu: "64", memory: "256Gi", pods: "2000" };
     const ready = { type: "Ready", status: "True", lastHeartbeatTime: "2026-01-01T00:00:00Z", lastTransitionTime: "2026-01-01T00:00:00Z" };
     for (const name of names) {
-      const made = await api.create<object>(nodes, { metadata: { name }, spec: {} });
+      const created = await api.create<object>(nodes, { metadata: { name }, spec: {} });
       const status = { allocatable, capacity: allocatable, conditions: [ready] };
-      await api.update({ ...nodes, name, subresource: "status" }, { ...made, status });
+      await api.update({ ...nodes, name, subresource: "status" }, { ...created, status });
     }
     const simulated = new SimulatedNodes(api, names);
-    const look = (pod: core.Pod) => simulated.#look(pod);
-    simulated.#informers.for<core.Pod>(pods).on({ add: look, update: (_, pod) => look(pod) });
+    const enqueue = (pod: core.Pod) => simulated.#enqueue(pod);
+    simulated.#informers.for<core.Pod>(pods).on({ add: enqueue, update: (_, pod) => enqueue(pod) });
     simulated.#informers.start();
     await simulated.#informers.synced();
     return simulated;
   }
 
-  #look(pod: core.Pod): void {
+  #enqueue(pod: core.Pod): void {
     if (pod.metadata.deletionTimestamp === undefined && pod.status?.podIP) return;
     this.#queue.set(pod.metadata.uid!, pod);
-    while (this.#busy < WIDTH && this.#queue.size > 0) void this.#work();
+    while (this.#busy < CONCURRENCY && this.#queue.size > 0) void this.#work();
   }
 
   async #work(): Promise<void> {
     this.#busy++;
     for (let [first] = this.#queue; first; [first] = this.#queue) {
       this.#queue.delete(first[0]);
-      await this.#tend(first[1]).catch((error: unknown) => {
+      await this.#syncPod(first[1]).catch((error: unknown) => {
         if (!isNotFound(error) && !isConflict(error)) throw error;
       });
     }
     this.#busy--;
   }
 
-  async #tend({ metadata, spec }: core.Pod): Promise<void> {
+  async #syncPod({ metadata, spec }: core.Pod): Promise<void> {
     const at = { ...pods, namespace: metadata.namespace, name: metadata.name! };
     if (metadata.deletionTimestamp) return void (await this.#api.delete(at, { gracePeriodSeconds: 0 }));
     const n = this.#next++;

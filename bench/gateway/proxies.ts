@@ -7,7 +7,7 @@ import { issue } from "../../src/platform/crypto/certificate.ts";
 import { executable } from "../../src/testing/executable.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
 
-/** Of the benchmark's network namespace. An EndpointSlice may not name a loopback address. */
+/** An address in the benchmark's network namespace, because an EndpointSlice cannot have a loopback address. */
 export const IP = "198.51.100.2";
 export const HOST = "bench.localhost";
 export const BACKEND_PORT = 8080;
@@ -17,7 +17,7 @@ export const kubun = [executable];
 export interface Contender {
   name: string;
   command: string[];
-  /** That of HTTPS is the next one. */
+  /** The HTTP port. HTTPS uses the next one. */
   port: number;
 }
 

@@ -1,5 +1,4 @@
-// Processor time of daemons and all that they start, without the containers:
-// those have cgroups of their own.
+// Measures the CPU time of daemons and their children with a cgroup. Containers are excluded, as they have their own.
 import { writeFileSync } from "node:fs";
 import { cgroupDir, cgroupUsage, createCgroup, killCgroup, removeCgroup } from "../../src/platform/linux/cgroup.ts";
 
@@ -10,7 +9,7 @@ export class Account implements AsyncDisposable {
     createCgroup(this.#path);
   }
 
-  /** From now on a process and its children count here. */
+  /** Adds a process and its future children. */
   add(pid: number): void {
     writeFileSync(`${cgroupDir("cpuacct", this.#path)}/cgroup.procs`, String(pid));
   }

@@ -1,12 +1,12 @@
-// Pods by nothing but calls of the CRI, one after the other as a kubelet has to make them.
+// Runs pods with the CRI calls that a kubelet would make.
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Cri, dial } from "../../src/kubelet/cri/client.ts";
 import { IMAGE } from "../../src/kubelet/testing/node.ts";
 import { ContainerState, NamespaceMode } from "../../src/rpc/gen/cri/runtime_pb.ts";
 
-/** Runs until it is asked to end. As the first process of its namespace, `sleep` would not hear of that. */
-export const untilAsked = ["sh", "-c", "trap exit TERM; sleep 2147483647 & wait"];
+/** Runs until SIGTERM, which a plain `sleep` would ignore as PID 1. */
+export const sleepUntilTerm = ["sh", "-c", "trap exit TERM; sleep 2147483647 & wait"];
 
 export interface CriPod {
   sandbox: string;
@@ -17,7 +17,7 @@ export class CriPods implements AsyncDisposable {
   readonly #cri: Cri;
   readonly #logs: string;
   readonly #cgroupRoot: string;
-  readonly #made: CriPod[] = [];
+  readonly #pods: CriPod[] = [];
   #count = 0;
 
   private constructor(cri: Cri, dir: string, cgroupRoot: string) {
@@ -31,7 +31,7 @@ export class CriPods implements AsyncDisposable {
   }
 
   /** Resolves when the pod has an address and its container runs. */
-  async start(command: readonly string[] = untilAsked): Promise<CriPod> {
+  async start(command: readonly string[] = sleepUntilTerm): Promise<CriPod> {
     const { runtime } = this.#cri;
     const name = `cri-${this.#count++}`;
     const logDirectory = join(this.#logs, name);
@@ -56,7 +56,7 @@ export class CriPods implements AsyncDisposable {
     const { containerId } = await runtime.createContainer({ podSandboxId, config, sandboxConfig });
     await runtime.startContainer({ containerId });
     const pod = { sandbox: podSandboxId, container: containerId };
-    this.#made.push(pod);
+    this.#pods.push(pod);
     return pod;
   }
 
@@ -66,7 +66,7 @@ export class CriPods implements AsyncDisposable {
     await runtime.removeContainer({ containerId: pod.container });
     await runtime.stopPodSandbox({ podSandboxId: pod.sandbox });
     await runtime.removePodSandbox({ podSandboxId: pod.sandbox });
-    this.#made.splice(this.#made.indexOf(pod), 1);
+    this.#pods.splice(this.#pods.indexOf(pod), 1);
   }
 
   async exec({ container }: CriPod): Promise<void> {
@@ -87,7 +87,7 @@ export class CriPods implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#made].map((pod) => this.remove(pod)));
+    await Promise.all([...this.#pods].map((pod) => this.remove(pod)));
     await this.#cri.close();
   }
 }

@@ -1,4 +1,4 @@
-// A node of kubun's: runtime and kubelet as processes of their own, and an apiserver in this one.
+// A kubun node: the runtime and the kubelet as separate processes, and an API server in this one.
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -23,7 +23,7 @@ import { freePorts } from "../../src/testing/ports.ts";
 import { ok } from "../cluster.ts";
 import { until } from "../processes.ts";
 import { Account } from "./account.ts";
-import { untilAsked } from "./cri.ts";
+import { sleepUntilTerm } from "./cri.ts";
 
 const program = [executable];
 const NAMESPACE = "default";
@@ -80,7 +80,7 @@ export class KubunNode implements AsyncDisposable {
 
   async #start(): Promise<void> {
     const { dir } = this;
-    // Of the addresses that are kept for benchmarks (RFC 2544).
+    // From the range reserved for benchmarks (RFC 2544).
     const subnet = `198.19.${Number.parseInt(this.#id.slice(0, 2), 16)}.0/24`;
     const ipam = { type: "host-local", dataDir: `${dir}/ipam`, ranges: [[{ subnet }]], routes: [{ dst: "0.0.0.0/0" }] };
     writeCniConfig(`${dir}/cni`, [{ type: "bridge", bridge: `kb-${this.#id}`, isGateway: true, hairpinMode: true, ipam }]);
@@ -98,7 +98,7 @@ export class KubunNode implements AsyncDisposable {
       ...["--hostname-override=n1", "--node-ip=127.0.0.1", "--address=127.0.0.1", `--port=${port}`, "--healthz-port=0"],
       ...[`--container-runtime-endpoint=unix://${this.socket}`, `--root-dir=${dir}/kubelet`, `--pod-logs-dir=${dir}/logs`],
       ...[`--cgroup-root=${this.cgroupRoot}`, `--cert-dir=${dir}/kubelet`, "--max-pods=250"],
-      // The disk of the machine may be as full as it likes.
+      // Disable eviction on disk pressure.
       "--eviction-hard=memory.available<1Mi",
     );
     this.#pods.start();
@@ -133,7 +133,7 @@ export class KubunNode implements AsyncDisposable {
   /** Resolves when the API says that the pod is Ready. */
   async run(name: string): Promise<void> {
     const ready = this.#until(name, (pod) => pod && isReady(pod));
-    const containers = [{ name: "c", image: IMAGE, imagePullPolicy: "Never", command: untilAsked }];
+    const containers = [{ name: "c", image: IMAGE, imagePullPolicy: "Never", command: sleepUntilTerm }];
     await this.#api.create({ ...pods, namespace: NAMESPACE }, { metadata: { name }, spec: { nodeName: "n1", containers } });
     await ready;
   }
@@ -152,7 +152,7 @@ export class KubunNode implements AsyncDisposable {
     }
     await ok([...program, "cri", ...this.#runtimeFlags, "--cleanup"]);
     await removeAllPods({ rootDir: join(this.dir, "kubelet") });
-    // There was one if there was a pod.
+    // The bridge exists only if a pod ran.
     await run(["ip", "link", "delete", `kb-${this.#id}`]);
     await this.#server[Symbol.asyncDispose]();
     await this.account[Symbol.asyncDispose]();

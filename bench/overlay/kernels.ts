@@ -1,5 +1,4 @@
-// Packets that the kernel in WebAssembly and its twin in TypeScript do in a second,
-// without system calls.
+// The packet rates of the WebAssembly kernel and its TypeScript twin, without system calls.
 
 import { compileKernel } from "../../scripts/kernels.ts";
 import { parseNetwork } from "../../src/api/rules/ip.ts";
@@ -11,7 +10,7 @@ import { socketAddress } from "../../src/platform/linux/datagram-socket.ts";
 import * as L from "../../wasm/overlay/layout.ts";
 
 const NET = 10 << 24;
-/** Subnets of 256 addresses, one after the other from 10.0.0.0 on; the first is the host's own. */
+/** Routes for consecutive /24s from 10.0.0.0. The first subnet is local. */
 async function memoryWith(routes: number): Promise<OverlayMemory> {
   const memory = new OverlayMemory();
   memory.mtu = 1472;
@@ -35,14 +34,14 @@ const packet = (from: number, to: number, protocol: number, content: Uint8Array)
   ...{ protocol, hops: 64, fragment: 0x4000, id: 0, options: 0, content },
 });
 
-/** What a worker does after a batch. Returns whether there was anything to send. */
+/** Finishes a batch as the worker does. Returns whether there was anything to send. */
 function sendAll(kernel: KernelTwin): boolean {
   const messages = kernel.messagesOut(0);
   kernel.moreOut();
   return messages > 0;
 }
 
-/** Lookups of random addresses, in a loop that is as fast as either can have it. */
+/** Looks up random addresses in a tight loop on both sides. */
 async function compareLookups(memory: OverlayMemory, routes: number, milliseconds: number): Promise<Pick<Comparison, "wasm" | "twin">> {
   const count = 4096;
   const table = new Int32Array(memory.memory.buffer)[L.TABLE / 4]!;
@@ -61,7 +60,7 @@ async function compareLookups(memory: OverlayMemory, routes: number, millisecond
   return { wasm: speed(wasm, milliseconds), twin: speed(typeScript, milliseconds) };
 }
 
-/** Short packets to random hosts, as many as are sent at once. */
+/** A full batch of small packets to random hosts. */
 function shortPackets(memory: OverlayMemory, kernel: KernelTwin, routes: number): () => number {
   const bytes = new Uint8Array(memory.memory.buffer);
   const packets = Array.from({ length: L.OUT_MAX }, (_, i) =>
@@ -83,8 +82,8 @@ function shortPackets(memory: OverlayMemory, kernel: KernelTwin, routes: number)
 const MSS = 1420;
 const SEGMENT = 44;
 
-/** A segment of 44 packets that is cut. */
-function cutting(memory: OverlayMemory, kernel: KernelTwin): () => number {
+/** Segments a GSO packet into 44 packets. */
+function segmenting(memory: OverlayMemory, kernel: KernelTwin): () => number {
   const virtio = Buffer.alloc(L.HEADER_BYTES);
   virtio.set([1, 1, 52, 0, MSS & 255, MSS >> 8, 20, 0, 16, 0]);
   const read = Buffer.concat([virtio, build(packet(2, 258, 6, tcp(1, 1, 0x10, Buffer.alloc(MSS * SEGMENT, 5), 3)), true)]);
@@ -97,8 +96,8 @@ function cutting(memory: OverlayMemory, kernel: KernelTwin): () => number {
   };
 }
 
-/** The same packets, which are joined. */
-function joining(memory: OverlayMemory, kernel: KernelTwin): () => number {
+/** Coalesces the same packets. */
+function coalescing(memory: OverlayMemory, kernel: KernelTwin): () => number {
   const parts = Array.from({ length: SEGMENT }, (_, i) => build(packet(258, 2, 6, tcp(1, i * MSS, 0x10, Buffer.alloc(MSS, 5), 3))));
   const received = Buffer.concat(parts);
   const bytes = new Uint8Array(memory.memory.buffer);
@@ -113,7 +112,7 @@ function joining(memory: OverlayMemory, kernel: KernelTwin): () => number {
   };
 }
 
-/** Millions a second, the best of some rounds: others of the machine can only make it less. */
+/** Millions per second. It takes the best round, because other load can only slow it down. */
 function speed(work: () => number, milliseconds: number): number {
   let best = 0;
   for (const end = performance.now() + milliseconds; performance.now() < end; ) {
@@ -145,7 +144,7 @@ export async function compareKernels(milliseconds: number): Promise<Comparison[]
     compare(`packets of 64 bytes, ${routes} routes`, "M/s", memory, (k) => shortPackets(memory, k, routes));
   }
   const memory = await memoryWith(10);
-  compare("packets cut off segments", "M/s", memory, (k) => cutting(memory, k));
-  compare("packets joined to segments", "M/s", memory, (k) => joining(memory, k));
+  compare("packets cut off segments", "M/s", memory, (k) => segmenting(memory, k));
+  compare("packets joined to segments", "M/s", memory, (k) => coalescing(memory, k));
   return found;
 }

@@ -1,4 +1,4 @@
-// The ways between two hosts that are compared.
+// The data paths between two hosts that are compared.
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,14 +7,14 @@ import { startBackend } from "../../src/flannel/udp/testing/process.ts";
 import type { Offload } from "../../src/flannel/udp/udp.ts";
 import { Vxlan } from "../../src/flannel/vxlan/vxlan.ts";
 
-export interface Way extends AsyncDisposable {
-  /** Of pods. */
+export interface DataPath extends AsyncDisposable {
+  /** The pods' MTU. */
   readonly mtu: number;
   /** Processes that carry packets. */
   readonly pids: readonly number[];
 }
 
-/** Ends processes by closing what they read, or by a signal, and waits for them. */
+/** Stops processes by closing their stdin or with a signal, and waits for them. */
 async function end(processes: readonly Bun.Subprocess[]): Promise<void> {
   for (const p of processes) {
     if (p.stdin && typeof p.stdin !== "number") await p.stdin.end();
@@ -23,10 +23,10 @@ async function end(processes: readonly Bun.Subprocess[]): Promise<void> {
   await Promise.all(processes.map((p) => p.exited));
 }
 
-/** Routes between the hosts, and nothing around the packets. */
-async function plain({ hosts }: TestNetwork): Promise<Way> {
-  const route = (what: "add" | "delete") =>
-    Promise.all(hosts.map((host, i) => host.run("ip", "route", what, `10.244.${2 - i}.0/24`, "via", hosts[1 - i]!.address)));
+/** Plain routing, without encapsulation. */
+async function plain({ hosts }: TestNetwork): Promise<DataPath> {
+  const route = (verb: "add" | "delete") =>
+    Promise.all(hosts.map((host, i) => host.run("ip", "route", verb, `10.244.${2 - i}.0/24`, "via", hosts[1 - i]!.address)));
   await route("add");
   return {
     mtu: 1500,
@@ -37,7 +37,7 @@ async function plain({ hosts }: TestNetwork): Promise<Way> {
   };
 }
 
-async function vxlan({ hosts }: TestNetwork): Promise<Way> {
+async function vxlan({ hosts }: TestNetwork): Promise<DataPath> {
   const backend = {
     type: "vxlan" as const,
     vni: 1,
@@ -59,16 +59,16 @@ async function vxlan({ hosts }: TestNetwork): Promise<Way> {
   };
 }
 
-/** Our udp backend, a process a host. */
-async function udp({ hosts }: TestNetwork, offload: Offload): Promise<Way> {
+/** Our udp backend, with one process per host. */
+async function udp({ hosts }: TestNetwork, offload: Offload): Promise<DataPath> {
   const processes = await Promise.all(hosts.map((host) => startBackend(host, offload)));
   return { mtu: 1472, pids: processes.map((p) => p.pid), [Symbol.asyncDispose]: () => end(processes) };
 }
 
 const flanneldPath = process.env.KUBUN_FLANNELD ?? Bun.which("flanneld");
 
-/** Upstream's, with its leases in an etcd on the first host. */
-async function flanneld({ hosts }: TestNetwork, path: string): Promise<Way> {
+/** Upstream's flanneld, with its leases in an etcd on the first host. */
+async function flanneld({ hosts }: TestNetwork, path: string): Promise<DataPath> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-flannel-"));
   const url = `http://${hosts[0]!.address}:2379`;
   const quiet = { stdin: "ignore", stdout: "ignore", stderr: "ignore" } as const;
@@ -78,7 +78,7 @@ async function flanneld({ hosts }: TestNetwork, path: string): Promise<Way> {
   const etcdctl = ["env", "ETCDCTL_API=3", "etcdctl", "--endpoints", url, "--dial-timeout=20s", "--command-timeout=20s"];
   const put = (key: string, value: unknown) => hosts[0]!.run(...etcdctl, "put", `/coreos.com/network/${key}`, JSON.stringify(value));
   await put("config", { Network: "10.244.0.0/16", Backend: { Type: "udp" } });
-  // It takes the subnet again that its address had before.
+  // flanneld reuses the lease that has its address.
   for (const { n, address } of hosts) await put(`subnets/10.244.${n}.0-24`, { PublicIP: address, PublicIPv6: null, BackendType: "udp" });
   const files = hosts.map(({ n }) => join(dir, `${n}.env`));
   const daemons = files.map((file, i) => inHost(i, path, `--etcd-endpoints=${url}`, "--iface=eth0", `--subnet-file=${file}`));
@@ -96,7 +96,7 @@ async function flanneld({ hosts }: TestNetwork, path: string): Promise<Way> {
   return { mtu: 1472, pids: daemons.map((p) => p.pid), [Symbol.asyncDispose]: stop };
 }
 
-const ways: Readonly<Record<string, (network: TestNetwork) => Promise<Way>>> = {
+const dataPaths: Readonly<Record<string, (network: TestNetwork) => Promise<DataPath>>> = {
   veth: plain,
   vxlan,
   "udp with offload": (network) => udp(network, "all"),
@@ -104,7 +104,7 @@ const ways: Readonly<Record<string, (network: TestNetwork) => Promise<Way>>> = {
   "udp by packets": (network) => udp(network, "none"),
   ...(flanneldPath ? { flanneld: (network: TestNetwork) => flanneld(network, flanneldPath) } : {}),
 };
-export const wayNames: readonly string[] = Object.keys(ways);
+export const dataPathNames: readonly string[] = Object.keys(dataPaths);
 
 /** Two hosts on a switch, which has no firewall. */
 export async function twoHosts(): Promise<TestNetwork> {
@@ -113,9 +113,9 @@ export async function twoHosts(): Promise<TestNetwork> {
   return network;
 }
 
-/** Joins the hosts' pods one way until it is disposed of. */
-export async function connectBy(name: string, network: TestNetwork): Promise<Way> {
-  const way = await ways[name]!(network);
-  for (const host of network.hosts) await host.pod("ip", "link", "set", "eth0", "mtu", String(way.mtu));
-  return way;
+/** Connects the hosts' pods by the named data path, until it is disposed. */
+export async function connectBy(name: string, network: TestNetwork): Promise<DataPath> {
+  const dataPath = await dataPaths[name]!(network);
+  for (const host of network.hosts) await host.pod("ip", "link", "set", "eth0", "mtu", String(dataPath.mtu));
+  return dataPath;
 }

@@ -1,13 +1,13 @@
-// What is measured between the pods of two hosts.
+// Measures traffic between the pods of two hosts.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import type { TestNetwork } from "../../src/flannel/testing.ts";
-import type { Way } from "./networks.ts";
+import type { DataPath } from "./networks.ts";
 
 const POD = "10.244.2.10";
-/** USER_HZ, which Linux has fixed for programs. */
+/** USER_HZ, which is constant in Linux's ABI. */
 const TICKS = 100;
 
-/** Seconds of CPU that a process has had, system calls and interrupts in them included. */
+/** A process's user and system CPU time, in seconds. */
 function cpuOf(pid: number | string): number {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
@@ -18,7 +18,7 @@ function cpuOf(pid: number | string): number {
   }
 }
 
-/** The kernel's threads that go on with packets where a processor has too many of them. */
+/** ksoftirqd threads process packets when a CPU is overloaded. */
 const softirqs = readdirSync("/proc").filter((pid) => {
   try {
     return readFileSync(`/proc/${pid}/comm`, "utf8").startsWith("ksoftirqd/");
@@ -31,9 +31,9 @@ export interface Transfer {
   gigabits: number;
   /** Packets per second that arrived. */
   packets: number;
-  /** Seconds of CPU a gigabyte, of both ends and all between them. */
+  /** CPU seconds per gigabyte, including both iperf3 processes. */
   cpu: number;
-  /** Of these, those of the processes and threads that carried packets. */
+  /** The part of `cpu` that is spent on forwarding. */
   carrying: number;
 }
 
@@ -46,12 +46,12 @@ interface Report {
   };
 }
 
-/** @param argv of iperf3's client, beside the address */
-export async function transfer({ hosts }: TestNetwork, way: Way, seconds: number, ...argv: string[]): Promise<Transfer> {
+/** @param argv further arguments for the iperf3 client */
+export async function transfer({ hosts }: TestNetwork, dataPath: DataPath, seconds: number, ...argv: string[]): Promise<Transfer> {
   const [a, b] = hosts;
   const server = Bun.spawn(["nsenter", `--net=${b!.podNetns}`, "iperf3", "-s", "-1", "--forceflush"], { stdout: "pipe", stderr: "ignore" });
   await server.stdout.getReader().read();
-  const carriers = [...way.pids, ...softirqs];
+  const carriers = [...dataPath.pids, ...softirqs];
   const before = carriers.map((pid) => cpuOf(pid));
   const text = await a!.pod("iperf3", "-c", POD, "-t", String(seconds), "-J", ...argv);
   const carried = carriers.reduce<number>((sum, pid, i) => sum + cpuOf(pid) - before[i]!, 0);
@@ -85,7 +85,7 @@ export async function roundTrips({ hosts }: TestNetwork, count: number, interval
 }
 
 /** Milliseconds of CPU per second that one host's process uses without traffic. */
-export async function idleCpu({ pids }: Way, seconds: number): Promise<number> {
+export async function idleCpu({ pids }: DataPath, seconds: number): Promise<number> {
   const before = threadTimes(pids);
   await Bun.sleep(seconds * 1000);
   const used = [...threadTimes(pids)].reduce((sum, [thread, ns]) => sum + ns - (before.get(thread) ?? 0), 0);

@@ -1,5 +1,4 @@
-// A control plane with simulated nodes, and a user who adds pods, replaces some and
-// measures how long calls and starts take meanwhile.
+// A control plane with simulated nodes, and a client that adds and replaces pods while it measures API and startup latency.
 import { lstatSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,24 +13,24 @@ import { quantile } from "../report.ts";
 
 const NAMESPACE = "scale";
 const PER_DEPLOYMENT = 500;
-const PATIENCE = 7200;
-/** Milliseconds between the user's own calls. */
+const TIMEOUT = 7200;
+/** Milliseconds between latency probes. */
 const PAUSE = 50;
 
 const bytesIn = (path: string): number => {
   const found = lstatSync(path);
-  // Blocks, as files are filled ahead of time.
+  // Count blocks, because files are preallocated.
   return found.isDirectory() ? readdirSync(path).reduce((sum, name) => sum + bytesIn(join(path, name)), 0) : found.blocks * 512;
 };
 
-export interface Turnover {
-  /** Milliseconds that 99 of 100 calls take at most. */
+export interface ChurnResult {
+  /** The p99 of API latency, in milliseconds. */
   calls: number;
-  /** Seconds in which 99 of 100 pods run, from when a watch tells of them. */
+  /** The p99 from a pod's ADDED event to Running, in seconds. */
   start: number;
-  /** Of one processor. */
+  /** The number of CPUs in use. */
   cpu: number;
-  /** Pods a second that have come and run. */
+  /** Pods started per second. */
   rate: number;
 }
 
@@ -62,14 +61,14 @@ export class ScaledCluster implements AsyncDisposable {
     await api.create(namespaces, { metadata: { name: NAMESPACE } });
     // Pods need the namespace's service account.
     const account = { group: "", version: "v1", resource: "serviceaccounts", namespace: NAMESPACE, name: "default" };
-    await until("there is no service account", PATIENCE, () => api.get(account).catch(() => undefined), 100);
+    await until("there is no service account", TIMEOUT, () => api.get(account).catch(() => undefined), 100);
     return new ScaledCluster(dir, api, child);
   }
 
-  /** Adds Deployments until there are so many pods, and all run. Returns milliseconds of the cluster's processor time for each. */
+  /** Adds Deployments until `count` pods are running. Returns the cluster's CPU milliseconds per pod. */
   async grow(count: number): Promise<number> {
     const all = resource(this.#api, deployments, NAMESPACE);
-    const [before, began] = [this.#deployments, cpuSecondsOf([this.#pid])];
+    const [before, start] = [this.#deployments, cpuSecondsOf([this.#pid])];
     for (; this.#deployments * PER_DEPLOYMENT < count; this.#deployments++) {
       const labels = { app: `web-${this.#deployments}` };
       const containers = [{ name: "c", image: "any", resources: { requests: { cpu: "10m", memory: "10Mi" } } }];
@@ -81,31 +80,31 @@ export class ScaledCluster implements AsyncDisposable {
       await all.create({ metadata: { name: labels.app }, spec });
       await this.#running(labels.app);
     }
-    return (1000 * (cpuSecondsOf([this.#pid]) - began)) / ((this.#deployments - before) * PER_DEPLOYMENT);
+    return (1000 * (cpuSecondsOf([this.#pid]) - start)) / ((this.#deployments - before) * PER_DEPLOYMENT);
   }
 
   #running(name: string): Promise<true> {
     const all = resource(this.#api, deployments, NAMESPACE);
-    const look = async () => (await all.get(name)).status?.readyReplicas === PER_DEPLOYMENT || undefined;
-    return until(`the pods of ${name} do not run`, PATIENCE, look, 100);
+    const isReady = async () => (await all.get(name)).status?.readyReplicas === PER_DEPLOYMENT || undefined;
+    return until(`the pods of ${name} do not run`, TIMEOUT, isReady, 100);
   }
 
-  /** Deletes so many pods a second, which their ReplicaSets replace, and measures that. */
-  async replace(perSecond: number, seconds: number): Promise<Turnover> {
+  /** Deletes pods at a fixed rate, and measures their replacement. */
+  async replace(perSecond: number, seconds: number): Promise<ChurnResult> {
     const target = { ...pods, namespace: NAMESPACE };
     const { items, metadata } = await this.#api.list<core.Pod>(target, { limit: perSecond * seconds });
     const stop = new AbortController();
     const [calls, starts] = [[] as number[], [] as number[]];
     const following = this.#follow(metadata.resourceVersion, starts, stop.signal);
     const calling = this.#call(calls, items.at(-1)!.metadata.name!, stop.signal);
-    const [began, cpu] = [performance.now(), cpuSecondsOf([this.#pid])];
+    const [start, cpu] = [performance.now(), cpuSecondsOf([this.#pid])];
     for (let i = 0; i < seconds; i++) {
       const part = items.slice(i * perSecond, (i + 1) * perSecond - (i === seconds - 1 ? 1 : 0));
       await Promise.all(part.map((pod) => this.#api.delete({ ...target, name: pod.metadata.name! })));
-      await Bun.sleep(Math.max(0, began + 1000 * (i + 1) - performance.now()));
+      await Bun.sleep(Math.max(0, start + 1000 * (i + 1) - performance.now()));
     }
-    await until("replaced pods do not run", PATIENCE, async () => starts.length >= items.length - 1 || undefined, 20);
-    const took = (performance.now() - began) / 1000;
+    await until("replaced pods do not run", TIMEOUT, async () => starts.length >= items.length - 1 || undefined, 20);
+    const took = (performance.now() - start) / 1000;
     const used = cpuSecondsOf([this.#pid]) - cpu;
     stop.abort();
     await Promise.all([following, calling]);
@@ -113,30 +112,30 @@ export class ScaledCluster implements AsyncDisposable {
   }
 
   async #follow(resourceVersion: string | undefined, starts: number[], signal: AbortSignal): Promise<void> {
-    const made = new Map<string, number>();
+    const addedAt = new Map<string, number>();
     for await (const { type, object } of this.#api.watch<core.Pod>({ ...pods, namespace: NAMESPACE }, { resourceVersion }, signal)) {
       const { metadata, status } = object as core.Pod;
       const { uid = "" } = metadata;
-      if (type === "ADDED") made.set(uid, performance.now());
-      const since = status?.phase === "Running" ? made.get(uid) : undefined;
+      if (type === "ADDED") addedAt.set(uid, performance.now());
+      const since = status?.phase === "Running" ? addedAt.get(uid) : undefined;
       if (since === undefined) continue;
       starts.push(performance.now() - since);
-      made.delete(uid);
+      addedAt.delete(uid);
     }
   }
 
-  /** Reads and changes one object after another, as users do. */
+  /** Alternately gets and patches a pod, recording the latencies. */
   async #call(times: number[], pod: string, signal: AbortSignal): Promise<void> {
     const target = { ...pods, namespace: NAMESPACE, name: pod };
     for (let i = 0; !signal.aborted; i++) {
-      const began = performance.now();
+      const start = performance.now();
       try {
         if (i % 2 === 0) await this.#api.get(target);
         else await this.#api.patch(target, "merge", { metadata: { annotations: { look: String(i) } } });
       } catch (error) {
         if (!isNotFound(error)) throw error;
       }
-      times.push(performance.now() - began);
+      times.push(performance.now() - start);
       await Bun.sleep(PAUSE);
     }
   }

@@ -1,5 +1,4 @@
-// The control plane of a cluster of simulated nodes, all in one process as `up` has it,
-// with its store in a folder. Prints its kubeconfig's path when it is ready.
+// A single-process control plane with simulated nodes and an on-disk store. It prints its kubeconfig's path when ready.
 import { startApiServer } from "../../src/testing/api-server.ts";
 import "../../src/controllers/all.ts";
 import { ControllerManager } from "../../src/controllers/mod.ts";

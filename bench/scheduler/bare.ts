@@ -9,13 +9,13 @@ import { type PodInfo, podInfo } from "../../src/scheduler/pod-info.ts";
 import { findCandidates, pickOneNodeForPreemption } from "../../src/scheduler/preemption.ts";
 import { SchedulingQueue } from "../../src/scheduler/queue.ts";
 import { Topology } from "../../src/scheduler/topology.ts";
-import { gatedPod, nodeOf, otherPod, pauseOf, podOf, selects } from "./objects.ts";
+import { gatedPod, nodeOf, otherPod, pauseOf, podOf, serviceOf } from "./objects.ts";
 import type { Workload } from "./workloads.ts";
 
 export interface Measured {
   /** Pods a second. */
   rate: number;
-  /** Milliseconds of each attempt, the shortest first; pods of one batch share theirs. */
+  /** Each attempt's milliseconds, sorted. The pods of a batch share its time equally. */
   times: Float64Array;
 }
 
@@ -25,17 +25,17 @@ export class Bare {
   readonly #topology: Topology;
   readonly #cycle: Cycle;
   readonly #workload: Workload;
-  readonly #most: number;
+  readonly #maxPods: number;
   readonly #random: () => number;
-  #made = 0;
+  #created = 0;
   #others = 0;
 
-  /** @param most pods that are there before, and that are measured; all nodes are there in any case */
-  constructor(workload: Workload, most: number) {
+  /** @param max caps the initial pods and the measured pods, but not the nodes */
+  constructor(workload: Workload, max: number) {
     this.#workload = workload;
-    this.#most = most;
+    this.#maxPods = max;
     const services = new Store<coreV1.Service>();
-    if (workload.service) services.set(selects(workload));
+    if (workload.service) services.set(serviceOf(workload));
     const groups = {
       services,
       replicationControllers: new Store<never>(),
@@ -52,47 +52,47 @@ export class Bare {
     this.#cycle = new Cycle(this.#cache, this.#random, undefined, this.#topology);
     for (let i = 0; i < workload.nodes; i++) this.#cache.setNode(nodeOf(workload, i));
     if (workload.meanwhile !== "gated") return;
-    for (let i = 0; i < Math.min(10_000, most); i++) this.#enqueue(gatedPod(i));
+    for (let i = 0; i < Math.min(10_000, max); i++) this.#enqueue(gatedPod(i));
   }
 
-  #enqueue(made: coreV1.Pod): void {
-    this.#queue.add(podInfo(made, this.#cache.columns), performance.now());
+  #enqueue(pod: coreV1.Pod): void {
+    this.#queue.add(podInfo(pod, this.#cache.columns), performance.now());
   }
 
-  /** Each pod as if it had just come from the apiserver. */
+  /** Clones each pod, as if it had been decoded from the API server. */
   #pods(count: number, first: number): coreV1.Pod[] {
-    return Array.from({ length: count }, (_, i) => structuredClone(podOf(this.#workload, first + i, `pod-${this.#made++}`)));
+    return Array.from({ length: count }, (_, i) => structuredClone(podOf(this.#workload, first + i, `pod-${this.#created++}`)));
   }
 
-  /** Pods that are placed together, and the one after them that can't be. */
-  #next(room: number): PodInfo[][] {
+  /** Pops the next batch, and separately the first pod that does not fit into it. */
+  #next(capacity: number): PodInfo[][] {
     const batch: PodInfo[] = [];
     let group: string | undefined;
-    while (batch.length < room) {
+    while (batch.length < capacity) {
       const queued = this.#queue.pop(performance.now());
       if (!queued) break;
-      const its = this.#cycle.batchKey(queued.info, group);
-      if (batch.length > 0 && (its === undefined || its !== group)) return [batch, [queued.info]];
+      const key = this.#cycle.batchKey(queued.info, group);
+      if (batch.length > 0 && (key === undefined || key !== group)) return [batch, [queued.info]];
       batch.push(queued.info);
-      if (its === undefined) break;
-      group = its;
+      if (key === undefined) break;
+      group = key;
     }
     return [batch];
   }
 
   #place(pods: readonly coreV1.Pod[], times?: Float64Array): void {
-    for (const made of pods) this.#enqueue(made);
+    for (const pod of pods) this.#enqueue(pod);
     let since = performance.now();
     for (let next = 0; next < pods.length; ) {
-      const began = performance.now();
-      if (times && began - since > pauseOf(this.#workload)) {
-        since = began;
-        this.#meanwhile();
+      const startedAt = performance.now();
+      if (times && startedAt - since > pauseOf(this.#workload)) {
+        since = startedAt;
+        this.#disturb();
       }
       const batches = this.#next(Math.min(MAX_BATCH, pods.length - next));
       for (const batch of batches) this.#decide(batch);
       const done = batches.flat().length;
-      times?.fill((performance.now() - began) / done, next, next + done);
+      times?.fill((performance.now() - startedAt) / done, next, next + done);
       next += done;
     }
   }
@@ -106,8 +106,8 @@ export class Bare {
     });
   }
 
-  /** A pod comes that fits nowhere, or a node and a pod come and go. */
-  #meanwhile(): void {
+  /** Simulates background activity: an unschedulable or preempting pod, and node churn. */
+  #disturb(): void {
     const { meanwhile } = this.#workload;
     const name = `other-${this.#others++}`;
     if (meanwhile === "churn") {
@@ -130,12 +130,12 @@ export class Bare {
 
   run(): Measured {
     const { before, measured } = this.#workload;
-    const there = Math.min(before, this.#most);
-    this.#place(this.#pods(there, 0));
-    const pods = this.#pods(Math.min(measured, this.#most), before);
+    const initial = Math.min(before, this.#maxPods);
+    this.#place(this.#pods(initial, 0));
+    const pods = this.#pods(Math.min(measured, this.#maxPods), before);
     const times = new Float64Array(pods.length);
-    const began = performance.now();
+    const startedAt = performance.now();
     this.#place(pods, times);
-    return { rate: (1000 * pods.length) / (performance.now() - began), times: times.sort() };
+    return { rate: (1000 * pods.length) / (performance.now() - startedAt), times: times.sort() };
   }
 }

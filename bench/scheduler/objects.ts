@@ -16,7 +16,7 @@ export function nodeOf({ zones, nodes }: Workload, i: number): coreV1.Node {
   return { metadata: { name, labels }, spec: {}, status: { allocatable: offers } } as coreV1.Node;
 }
 
-/** The i-th pod, counted from the first that is there before. */
+/** The i-th pod, counting the initial pods first. */
 export function podOf({ labels, spec, each }: Workload, i: number, name = `pod-${i}`): coreV1.Pod {
   const own = each?.(i) ?? {};
   return pod(name, { labels: own.labels ?? labels, spec: { ...spec, ...own.spec } }, own.namespace);
@@ -28,7 +28,7 @@ export function pod(name: string, { labels, spec }: Pick<Workload, "labels" | "s
   return { metadata: { name, namespace, ...(labels ? { labels } : {}) }, spec: { containers, ...spec } } as unknown as coreV1.Pod;
 }
 
-/** A pod that comes while others are placed, and fits nowhere or takes the place of others. */
+/** A background pod, which is unschedulable or preempts others. */
 export function otherPod(name: string, meanwhile: Workload["meanwhile"]): coreV1.Pod {
   const cpu = meanwhile === "preemptors" ? "3" : "9";
   const containers = [{ name: "c", image: "pause", resources: { requests: { cpu, memory: "500Mi" } } }];
@@ -37,8 +37,8 @@ export function otherPod(name: string, meanwhile: Workload["meanwhile"]): coreV1
 
 export const gatedPod = (i: number): coreV1.Pod => pod(`gated-${i}`, { spec: { schedulingGates: [{ name: "wait" }] } });
 
-/** Milliseconds after which something comes while pods are placed. */
+/** Milliseconds between background events. */
 export const pauseOf = ({ meanwhile }: Workload): number => (meanwhile === "churn" ? 1000 : 200);
 
-export const selects = ({ labels }: Workload): coreV1.Service =>
+export const serviceOf = ({ labels }: Workload): coreV1.Service =>
   ({ metadata: { name: "s", namespace: NAMESPACE }, spec: { selector: labels, ports: [{ port: 80 }] } }) as coreV1.Service;

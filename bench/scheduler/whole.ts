@@ -1,5 +1,4 @@
-// A scheduler as a process of its own on an apiserver with a store on the disk: how fast
-// it binds the pods of a workload.
+// Measures how fast a scheduler process binds a workload's pods, against an API server with an on-disk store.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,17 +10,16 @@ import { Store } from "../../src/store/mod.ts";
 import { startApiServer } from "../../src/testing/api-server.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { cpuSecondsOf, memoryOf, until } from "../processes.ts";
-import { gatedPod, nodeOf, otherPod, pauseOf, pod, podOf, selects } from "./objects.ts";
+import { gatedPod, nodeOf, otherPod, pauseOf, pod, podOf, serviceOf } from "./objects.ts";
 import type { Workload } from "./workloads.ts";
 
-/** Objects that are written at the same time. */
-const WIDTH = 64;
+const CONCURRENCY = 64;
 const PROBE = "probe";
-/** Pods here have no account, and neither classes of priority nor a kubelet. */
+/** There are no service accounts, PriorityClasses or kubelets here. */
 const disabledAdmission = ["ServiceAccount", "TaintNodesByCondition", "Priority"];
 
-export interface Bound {
-  /** Pods a second, from the first that is bound, or the first that arrives, to the last that is bound. */
+export interface BindResult {
+  /** Pods per second, from the first binding or arrival to the last binding. */
   rate: number;
   /** Milliseconds from each arrival to its binding. */
   waits: number[];
@@ -29,7 +27,7 @@ export interface Bound {
   cpu: number;
   /** Pods that the scheduler has deleted. */
   preempted: number;
-  /** MiB that the scheduler has in the end. */
+  /** The scheduler's final PSS, in MiB. */
   memory: number;
 }
 
@@ -38,50 +36,50 @@ async function each(count: number, write: (i: number) => Promise<unknown>): Prom
   const work = async () => {
     while (next < count) await write(next++);
   };
-  await Promise.all(Array.from({ length: WIDTH }, work));
+  await Promise.all(Array.from({ length: CONCURRENCY }, work));
 }
 
 async function makeNode(api: ApiTransport, node: coreV1.Node): Promise<void> {
-  const made = await api.create<coreV1.Node>(nodes, node);
-  await api.update({ ...nodes, name: made.metadata.name!, subresource: "status" }, { ...made, status: node.status });
+  const created = await api.create<coreV1.Node>(nodes, node);
+  await api.update({ ...nodes, name: created.metadata.name!, subresource: "status" }, { ...created, status: node.status });
 }
 
 const makePod = (api: ApiTransport, pod: coreV1.Pod) => api.create({ ...pods, namespace: pod.metadata.namespace }, pod);
 
-/** The cluster as it is before: the first pods have their nodes. */
+/** Creates the initial state, in which the initial pods are already bound. */
 async function fill(api: ApiTransport, workload: Workload, measured: number): Promise<void> {
   const all = ["sched-0", "sched-1", ...Array.from({ length: 100 }, (_, i) => `ns-${i}`)];
   for (const name of all) await api.create(namespaces, { metadata: { name, labels: { team: "devops" } }, spec: {} });
   await each(workload.nodes, (i) => makeNode(api, nodeOf(workload, i)));
-  if (workload.service) await api.create({ ...services, namespace: "sched-0" }, selects(workload));
+  if (workload.service) await api.create({ ...services, namespace: "sched-0" }, serviceOf(workload));
   if (workload.meanwhile === "gated") await each(Math.min(10_000, measured), (i) => makePod(api, gatedPod(i)));
   await each(workload.before, (i) => {
     const pod = podOf(workload, i);
     return makePod(api, { ...pod, spec: { ...pod.spec, nodeName: `node-${i % workload.nodes}` } });
   });
-  // Its binding shows that the scheduler has started.
+  // The probe pod's binding shows that the scheduler has started.
   if (workload.arrival) await makePod(api, pod(PROBE, { spec: { containers: [{ name: "c", image: "pause" }] } }));
   else await each(measured, (i) => makePod(api, podOf(workload, workload.before + i)));
 }
 
 /** Creates the measured pods at the workload's pace, and notes when each was sent. */
 async function arrive(api: ApiTransport, workload: Workload, measured: number, sent: Map<string, number>): Promise<void> {
-  const began = performance.now();
+  const startedAt = performance.now();
   await each(measured, async (i) => {
-    const pause = began + (1000 * i) / workload.arrival! - performance.now();
+    const pause = startedAt + (1000 * i) / workload.arrival! - performance.now();
     if (pause > 0) await Bun.sleep(pause);
-    const made = podOf(workload, workload.before + i);
-    sent.set(made.metadata.name!, performance.now());
-    await makePod(api, made);
+    const created = podOf(workload, workload.before + i);
+    sent.set(created.metadata.name!, performance.now());
+    await makePod(api, created);
   });
 }
 
-/** A pod that fits nowhere or preempts others, or a node, a Service and a pod that come and go. */
-async function happen(api: ApiTransport, workload: Workload, i: number): Promise<void> {
+/** Creates a background pod. For churn, it also creates and deletes a node and a Service. */
+async function backgroundEvent(api: ApiTransport, workload: Workload, i: number): Promise<void> {
   const pod = otherPod(`other-${i}`, workload.meanwhile);
   await makePod(api, pod);
   if (workload.meanwhile !== "churn") return;
-  const [node, service] = [nodeOf(workload, workload.nodes + i), selects({ ...workload, labels: { app: "churn" } })];
+  const [node, service] = [nodeOf(workload, workload.nodes + i), serviceOf({ ...workload, labels: { app: "churn" } })];
   await makeNode(api, node);
   await api.create({ ...services, namespace: "sched-0" }, service);
   await resource(api, nodes).delete(node.metadata.name!);
@@ -90,19 +88,19 @@ async function happen(api: ApiTransport, workload: Workload, i: number): Promise
 }
 
 /**
- * @param command that of kube-scheduler, up to its flags
- * @param most pods that are measured
+ * @param command the scheduler's command, without the common flags
+ * @param max the maximum number of measured pods
  */
-export async function bind(command: readonly string[], workload: Workload, most: number): Promise<Bound> {
-  await using parts = new AsyncDisposableStack();
+export async function bind(command: readonly string[], workload: Workload, max: number): Promise<BindResult> {
+  await using cleanup = new AsyncDisposableStack();
   const dataDir = mkdtempSync(join(tmpdir(), "kubun-bench-scheduler-"));
-  parts.defer(() => rmSync(dataDir, { recursive: true, force: true }));
+  cleanup.defer(() => rmSync(dataDir, { recursive: true, force: true }));
   const store = new Store({ dataDir });
   await store.start();
-  parts.defer(() => store.stop());
-  const server = parts.use(await startApiServer({ store: store.client(), disabledAdmission }));
+  cleanup.defer(() => store.stop());
+  const server = cleanup.use(await startApiServer({ store: store.client(), disabledAdmission }));
   const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
-  const measured = Math.min(workload.measured, most);
+  const measured = Math.min(workload.measured, max);
   await fill(api, workload, measured);
 
   const waiting = new Set(Array.from({ length: measured }, (_, i) => `pod-${workload.before + i}`));
@@ -123,36 +121,36 @@ export async function bind(command: readonly string[], workload: Workload, most:
     },
   });
   informers.start();
-  parts.defer(() => informers.stop());
+  cleanup.defer(() => informers.stop());
   await informers.synced();
 
   const [port] = freePorts(1);
   const flags = [`--kubeconfig=${server.kubeconfig}`, `--secure-port=${port}`, "--bind-address=127.0.0.1", "--leader-elect=false"];
   const scheduler = Bun.spawn([...command, ...flags], { stdout: "ignore", stderr: "ignore" });
-  const reach = <T>(what: string, look: () => T | undefined) =>
+  const waitUntil = <T>(what: string, condition: () => T | undefined) =>
     until(`${command[0]} has not ${what}`, 300, async () => {
       if (scheduler.exitCode !== null) throw new Error(`${command.join(" ")} ended with ${scheduler.exitCode}`);
-      return look();
+      return condition();
     });
   let others = 0;
-  let happening = Promise.resolve();
+  let background = Promise.resolve();
   const disturb = () => {
-    if (workload.meanwhile && workload.meanwhile !== "gated") happening = happening.then(() => happen(api, workload, others++));
+    if (workload.meanwhile && workload.meanwhile !== "gated") background = background.then(() => backgroundEvent(api, workload, others++));
   };
   let timer: ReturnType<typeof setInterval> | undefined;
   try {
-    const { at, cpu } = await reach("bound a pod", () => started);
+    const { at, cpu } = await waitUntil("bound a pod", () => started);
     disturb();
     timer = setInterval(disturb, pauseOf(workload));
     if (workload.arrival) await arrive(api, workload, measured, sent);
-    await reach("bound all pods", () => waiting.size === 0 || undefined);
+    await waitUntil("bound all pods", () => waiting.size === 0 || undefined);
     const spent = (1000 * (cpuSecondsOf([scheduler.pid]) - cpu)) / measured;
     // The first victim of a short run may not be gone yet.
     if (workload.preempts) await until(`${command[0]} has preempted no pod`, 10, async () => preempted > 0 || undefined);
     return { rate: (1000 * measured) / (last - at), waits, cpu: spent, preempted, memory: memoryOf([scheduler.pid]).pss };
   } finally {
     clearInterval(timer);
-    await happening;
+    await background;
     scheduler.kill("SIGTERM");
     await scheduler.exited;
   }

@@ -4,20 +4,20 @@ import type * as coreV1 from "../../src/api/gen/core/v1.ts";
 export interface Workload {
   name: string;
   nodes: number;
-  /** Nodes take turns in them; 0 for nodes without a zone. */
+  /** Nodes are spread evenly over the zones; 0 for no zone label. */
   zones: number;
-  /** Pods that are there before. */
+  /** The number of initial pods. */
   before: number;
   measured: number;
-  /** Pods a second: ten times what upstream's CI holds kube-scheduler to; 0 for none. */
+  /** The target in pods per second: ten times the threshold of upstream's CI; 0 for none. */
   aim: number;
   labels?: Record<string, string>;
   spec?: Partial<coreV1.PodSpec>;
   /** A Service selects the pods. */
   service?: boolean;
-  /** What differs from pod to pod; `i` counts from the first that is there before. */
+  /** Per-pod overrides. `i` counts the initial pods first. */
   each?: (i: number) => Pick<Workload, "labels" | "spec"> & { namespace?: string };
-  /** What happens while the pods are placed. */
+  /** The background activity during scheduling. */
   meanwhile?: "preemptors" | "unschedulable" | "churn" | "gated";
   /** Pods a second that are created while the scheduler runs, on an apiserver only. Without it, all are pending when it starts. */
   arrival?: number;
@@ -46,16 +46,16 @@ const zoned: coreV1.NodeAffinity = {
 const named = (name: string): coreV1.NodeAffinity => ({
   [REQUIRED]: { nodeSelectorTerms: [{ matchFields: [{ key: "metadata.name", operator: "In", values: [name] }] }] },
 });
-const apart = { labels: { color: "green" }, spec: { affinity: { podAntiAffinity: { [REQUIRED]: [term("green", HOST)] } } } };
-const together = { labels: { color: "blue" }, spec: { affinity: { podAffinity: { [REQUIRED]: [term("blue", ZONE)] } } } };
-const likes = { labels: { color: "red" }, spec: { affinity: { podAffinity: weighted("red") } } };
-const dislikes = { labels: { color: "yellow" }, spec: { affinity: { podAntiAffinity: weighted("yellow") } } };
-const asking = (cpu: string): coreV1.Container[] => [{ name: "c", image: "pause", resources: { requests: { cpu, memory: "500Mi" } } }];
-/** No kubelet ends a victim that has a grace period. */
+const antiAffinity = { labels: { color: "green" }, spec: { affinity: { podAntiAffinity: { [REQUIRED]: [term("green", HOST)] } } } };
+const affinity = { labels: { color: "blue" }, spec: { affinity: { podAffinity: { [REQUIRED]: [term("blue", ZONE)] } } } };
+const preferredAffinity = { labels: { color: "red" }, spec: { affinity: { podAffinity: weighted("red") } } };
+const preferredAntiAffinity = { labels: { color: "yellow" }, spec: { affinity: { podAntiAffinity: weighted("yellow") } } };
+const requesting = (cpu: string): coreV1.Container[] => [{ name: "c", image: "pause", resources: { requests: { cpu, memory: "500Mi" } } }];
+/** There is no kubelet to finish a graceful deletion. */
 const evictable = { priority: 0, terminationGracePeriodSeconds: 0 };
-/** Four fill a node, and a preemptor needs the room of three. */
-const lowPriority: Partial<coreV1.PodSpec> = { ...evictable, containers: asking("900m") };
-const highPriority: Partial<coreV1.PodSpec> = { priority: 10, containers: asking("3") };
+/** Four of these fill a node, and a preemptor evicts three. */
+const lowPriority: Partial<coreV1.PodSpec> = { ...evictable, containers: requesting("900m") };
+const highPriority: Partial<coreV1.PodSpec> = { priority: 10, containers: requesting("3") };
 
 /** Fifty applications take turns, so that no pod is like the one before it. Each has its own size, and one of five kinds of constraint. */
 function mixed(i: number): Pick<Workload, "labels" | "spec"> {
@@ -68,7 +68,7 @@ function mixed(i: number): Pick<Workload, "labels" | "spec"> {
     { affinity: { podAntiAffinity: { [REQUIRED]: [term(color, HOST)] } } },
     { affinity: { podAntiAffinity: weighted(color) } },
   ];
-  return { labels: { color }, spec: { containers: asking(`${50 + 5 * n}m`), ...constraints[n % 5] } };
+  return { labels: { color }, spec: { containers: requesting(`${50 + 5 * n}m`), ...constraints[n % 5] } };
 }
 
 const of = (name: string, before: number, measured: number, aim: number, more: Partial<Workload> = {}): Workload => ({
@@ -106,13 +106,13 @@ export const workloads: readonly Workload[] = [
   of("TopologySpreading", 5000, 5000, 4600, { zones: 3, labels: { color: "blue" }, spec: spread("DoNotSchedule") }),
   of("PreferredTopologySpreading", 5000, 5000, 3400, { zones: 3, labels: { color: "blue" }, spec: spread("ScheduleAnyway") }),
   of("DefaultTopologySpreading", 5000, 50_000, 1600, { zones: 3, labels: { color: "blue" }, service: true }),
-  of("SchedulingPodAntiAffinity", 1000, 2000, 600, apart),
-  of("SchedulingPodAffinity", 5000, 5000, 350, { zones: 1, ...together }),
-  of("SchedulingPreferredPodAffinity", 5000, 5000, 900, likes),
-  of("SchedulingPreferredPodAntiAffinity", 5000, 5000, 900, dislikes),
+  of("SchedulingPodAntiAffinity", 1000, 2000, 600, antiAffinity),
+  of("SchedulingPodAffinity", 5000, 5000, 350, { zones: 1, ...affinity }),
+  of("SchedulingPreferredPodAffinity", 5000, 5000, 900, preferredAffinity),
+  of("SchedulingPreferredPodAntiAffinity", 5000, 5000, 900, preferredAntiAffinity),
   of("MixedSchedulingBasePod", 10_000, 5000, 1400, {
     zones: 1,
-    each: (i) => (i < 10_000 ? [{}, together, apart, likes, dislikes][Math.floor(i / 2000)]! : {}),
+    each: (i) => (i < 10_000 ? [{}, affinity, antiAffinity, preferredAffinity, preferredAntiAffinity][Math.floor(i / 2000)]! : {}),
   }),
   of("SchedulingRequiredPodAntiAffinityWithNSSelector", 4000, 2000, 240, {
     nodes: 6000,

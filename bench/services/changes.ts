@@ -1,12 +1,12 @@
-// How soon the kernel follows an endpoint that comes or goes, among many Services.
+// The latency from an endpoint change to nftables, with many Services.
 import { Lines } from "../lines.ts";
 import type { BenchOptions, Row } from "../report.ts";
 import { kubeProxy, Machine, ours } from "./machine.ts";
 
-/** Of each Service. */
+/** Per Service. */
 const ENDPOINTS = 10;
-/** Milliseconds between changes, after which no proxy has a reason to wait. */
-const REST = 1200;
+/** Milliseconds between changes, longer than any proxy's minimum sync period. */
+const PAUSE = 1200;
 
 const endpoints = (i: number) =>
   Array.from({ length: ENDPOINTS }, (_, n) => `10.100.${((i * ENDPOINTS + n) >> 8) & 255}.${(i * ENDPOINTS + n) & 255}`);
@@ -33,7 +33,7 @@ class Changes implements Disposable {
     return first!;
   }
 
-  /** The first after a time, both in milliseconds since the epoch. */
+  /** The time of the first change after `time`, in milliseconds since the epoch. */
   async after(time: number): Promise<number> {
     for (;;) {
       const found = Number(await this.#line());
@@ -49,26 +49,26 @@ class Changes implements Disposable {
 export async function changes({ quick }: BenchOptions): Promise<Row[]> {
   const rows: Row[] = [];
   await using machine = await Machine.make(0);
-  let made = 0;
+  let created = 0;
   let moves = 0;
   for (const count of quick ? [100, 1000] : [100, 1000, 10_000]) {
-    await machine.fill(made, count, endpoints);
-    made = count;
+    await machine.fill(created, count, endpoints);
+    created = count;
     const lines = new Lines("services");
     for (const program of [ours, ...(kubeProxy ? [kubeProxy] : [])]) {
       await using _proxy = await machine.proxy(program);
       using seen = new Changes(machine);
-      // A proxy may look at all of its table once more after its start.
+      // A proxy may do a full resync after it starts.
       await Bun.sleep(quick ? 2500 : 5000);
       for (let round = 0; round < (quick ? 3 : 10); round++) {
-        await Bun.sleep(REST);
-        const began = performance.timeOrigin + performance.now();
+        await Bun.sleep(PAUSE);
+        const startedAt = performance.timeOrigin + performance.now();
         const all = endpoints(round);
-        // Another one each time, whichever proxy watches.
+        // Use a new address each time, also across proxies.
         await machine.move(round, [...all.slice(1), `10.101.${++moves >> 8}.${moves & 255}`]);
         lines.add(
           program === ours,
-          (await seen.after(began)) - began,
+          (await seen.after(startedAt)) - startedAt,
           `endpoint change to kernel, ${count} Services`,
           "ms",
           "at most 20",

@@ -1,16 +1,15 @@
-// `client.ts SECONDS ADDRESS:PORT…`: makes connections to each address in turn, with a
-// request and its answer, sixteen at a time, and prints how many a second each would
-// have had alone. In turn, because a busy machine is then as busy for all of them.
+// `client.ts SECONDS ADDRESS:PORT…` makes one request per connection, 16 at a time, and prints the connection rate of
+// each address. It alternates between the addresses, so that other load affects them equally.
 export {};
 
 const [seconds = "1", ...targets] = process.argv.slice(2);
 const PARALLEL = 16;
 
-/** Milliseconds that it took; undefined where there was no answer. */
+/** Returns the latency in milliseconds, or undefined on failure. */
 function once(target: string): Promise<number | undefined> {
   const [hostname = "", port] = target.split(":");
   const { promise, resolve } = Promise.withResolvers<number | undefined>();
-  const began = performance.now();
+  const startedAt = performance.now();
   const fail = () => resolve(undefined);
   Bun.connect({
     hostname,
@@ -18,7 +17,7 @@ function once(target: string): Promise<number | undefined> {
     socket: {
       open: (socket) => void socket.write(`GET / HTTP/1.1\r\nHost: ${hostname}\r\nConnection: close\r\n\r\n`),
       data(socket) {
-        resolve(performance.now() - began);
+        resolve(performance.now() - startedAt);
         socket.end();
       },
       close: fail,

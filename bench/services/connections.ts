@@ -1,5 +1,4 @@
-// What a connection pays for going through a Service instead of to a pod at once,
-// and how many that are open are lost when an endpoint leaves.
+// The cost of connecting through a Service instead of directly to a pod.
 import { Lines } from "../lines.ts";
 import type { BenchOptions, Row } from "../report.ts";
 import { kubeProxy, Machine, ours } from "./machine.ts";
@@ -7,7 +6,7 @@ import { kubeProxy, Machine, ours } from "./machine.ts";
 const client = new URL("client.ts", import.meta.url).pathname;
 const PORT = 8080;
 
-/** haproxy in the node's network, in front of the pod; undefined where it is not to be had. */
+/** Null if HAProxy is not installed. */
 const haproxy = process.env.KUBUN_HAPROXY ?? Bun.which("haproxy");
 const HAPROXY_PORT = 18_080;
 
@@ -34,13 +33,13 @@ export async function connections({ quick }: BenchOptions): Promise<Row[]> {
   await node.serve(0, PORT, "pod");
   await machine.fill(0, 1, () => [node.podIP(0)]);
   const direct = `${node.podIP(0)}:${PORT}`;
-  /** Connections a second by one way and by the other. */
+  /** Connections per second for each target. */
   const rates = async (seconds: number, ...targets: string[]) =>
     JSON.parse(await node.in(1, process.execPath, client, String(seconds), ...targets)) as number[];
   const rows: Row[] = [];
   const compare = async (what: string, target: string) => {
     const lines = new Lines("services");
-    // Until it is there.
+    // Wait until the target accepts connections.
     while ((await rates(0.1, target))[0] === 0) await Bun.sleep(50);
     for (let i = 0; i < (quick ? 3 : 10); i++)
       for (const [n, rate] of (await rates(quick ? 1 : 3, target, direct)).entries())

@@ -1,4 +1,4 @@
-// How many flows of UDP find themselves at another endpoint when one of a hundred leaves.
+// How many UDP flows move to another endpoint when one of 100 is removed.
 import { Lines } from "../lines.ts";
 import type { BenchOptions, Row } from "../report.ts";
 import { kubeProxy, Machine, ours } from "./machine.ts";
@@ -8,13 +8,13 @@ const FLOWS = 1000;
 
 const addresses = Array.from({ length: ENDPOINTS }, (_, i) => `10.99.0.${100 + i}`);
 
-/** Each address answers with itself. */
+/** Each endpoint replies with its address. */
 const server = `
   for (const hostname of ${JSON.stringify(addresses)})
     await Bun.udpSocket({ hostname, port: 8080, socket: { data: (s, _, port, address) => { s.send(hostname, port, address); } } });
   console.log("up");`;
 
-/** Asks on each of its sockets, and once more for each line that it gets; prints who answered. */
+/** For each line on stdin, queries on every socket and prints which endpoint replied. */
 const client = (address: string) => `
   const sockets = [], answers = [];
   for (let i = 0; i < ${FLOWS}; i++)
@@ -60,22 +60,22 @@ export async function flows({ quick }: BenchOptions): Promise<Row[]> {
   }
 }
 
-/** Percent of the flows that have another endpoint than before. */
+/** The percentage of flows whose endpoint changed. */
 async function moved(machine: Machine, leaving: number): Promise<number> {
-  const asking = Bun.spawn([...machine.node.prefix(1), process.execPath, "-e", client(machine.addressOf(0))], {
+  const child = Bun.spawn([...machine.node.prefix(1), process.execPath, "-e", client(machine.addressOf(0))], {
     stdin: "pipe",
     stdout: "pipe",
   });
-  const lines = asking.stdout.pipeThrough(new TextDecoderStream()).getReader();
-  const ask = async () => {
-    asking.stdin.write("again\n");
-    asking.stdin.flush();
+  const lines = child.stdout.pipeThrough(new TextDecoderStream()).getReader();
+  const query = async () => {
+    child.stdin.write("again\n");
+    child.stdin.flush();
     let text = "";
     while (!text.endsWith("\n")) text += (await lines.read()).value ?? "\n";
     return JSON.parse(text) as string[];
   };
   try {
-    const before = await ask();
+    const before = await query();
     await machine.move(
       0,
       addresses.filter((_, i) => i !== leaving),
@@ -83,10 +83,10 @@ async function moved(machine: Machine, leaving: number): Promise<number> {
     );
     // A proxy may take as long as a second.
     await Bun.sleep(2000);
-    const after = await ask();
+    const after = await query();
     return (100 * before.filter((address, i) => address !== after[i]).length) / FLOWS;
   } finally {
-    asking.kill();
-    await asking.exited;
+    child.kill();
+    await child.exited;
   }
 }

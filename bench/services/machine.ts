@@ -1,5 +1,4 @@
-// A node in a network namespace, with an apiserver that it reaches, and proxies
-// as processes there.
+// A node in a network namespace, with an API server and proxy processes.
 
 import { endpointSlices, nodes, services } from "../../src/client/resources.ts";
 import type { ApiTransport } from "../../src/client/transport.ts";
@@ -7,9 +6,9 @@ import { sh, slice, TestNode } from "../../src/proxy/testing.ts";
 import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
 import { executable } from "../../src/testing/executable.ts";
 
-const [HERE, THERE] = ["169.254.218.1", "169.254.218.2"];
+const [HOST_IP, NODE_IP] = ["169.254.218.1", "169.254.218.2"];
 
-/** A proxy's command line up to the flags that all have. */
+/** A proxy's command, without the common flags. */
 export interface ProxyProgram {
   name: string;
   command: readonly string[];
@@ -17,14 +16,14 @@ export interface ProxyProgram {
 
 export const ours: ProxyProgram = { name: "ours", command: [executable, "proxy", "--nftables-table=bench"] };
 const upstream = process.env.KUBUN_KUBE_PROXY ?? Bun.which("kube-proxy");
-/** Limits of connections are the machine's, which a namespace can't set. */
+/** Conntrack limits are global, and cannot be set from a namespace. */
 const unlimited = [
   "--conntrack-max-per-core=0",
   "--conntrack-min=0",
   "--conntrack-tcp-timeout-established=0",
   "--conntrack-tcp-timeout-close-wait=0",
 ];
-/** Undefined where it is not to be had. */
+/** Undefined if kube-proxy is not installed. */
 export const kubeProxy: ProxyProgram | undefined = upstream
   ? { name: "kube-proxy", command: [upstream, "--proxy-mode=nftables", ...unlimited] }
   : undefined;
@@ -47,15 +46,15 @@ export class Machine implements AsyncDisposable {
     const node = await TestNode.make(pods);
     const link = node.name.replace("kbpx-", "kbapi-");
     await sh("ip", "link", "add", link, "type", "veth", "peer", "name", "api0", "netns", node.netns("node"));
-    await sh("ip", "addr", "add", `${HERE}/30`, "dev", link);
+    await sh("ip", "addr", "add", `${HOST_IP}/30`, "dev", link);
     await sh("ip", "link", "set", link, "up");
-    await node.in("node", "ip", "addr", "add", `${THERE}/30`, "dev", "api0");
+    await node.in("node", "ip", "addr", "add", `${NODE_IP}/30`, "dev", "api0");
     await node.in("node", "ip", "link", "set", "api0", "up");
-    const machine = new Machine(node, await startApiServer({ listen: [{ host: HERE, port: 0 }], certificateHosts: [HERE] }));
+    const machine = new Machine(node, await startApiServer({ listen: [{ host: HOST_IP, port: 0 }], certificateHosts: [HOST_IP] }));
     // Upstream's proxy waits for its node.
-    const made = await machine.api.create<object>(nodes, { metadata: { name: "n1" }, spec: {} });
+    const created = await machine.api.create<object>(nodes, { metadata: { name: "n1" }, spec: {} });
     const status = { addresses: [{ type: "InternalIP", address: node.ip }] };
-    await machine.api.update({ ...nodes, name: "n1", subresource: "status" }, { ...made, status });
+    await machine.api.update({ ...nodes, name: "n1", subresource: "status" }, { ...created, status });
     return machine;
   }
 
@@ -64,7 +63,7 @@ export class Machine implements AsyncDisposable {
     await this.node[Symbol.asyncDispose]();
   }
 
-  /** Of a Service. */
+  /** The ClusterIP of Service `i`. */
   addressOf(i: number): string {
     return `10.96.${(i >> 8) + 1}.${i & 255}`;
   }
@@ -75,7 +74,7 @@ export class Machine implements AsyncDisposable {
     return Bun.spawn([...enter, ...command], { stdin: "ignore", stdout: "pipe", stderr: process.env.KUBUN_DEBUG ? "inherit" : "ignore" });
   }
 
-  /** Services from one number to another, each with endpoints of these addresses. */
+  /** Creates the Services numbered [from, to), with their EndpointSlices. */
   async fill(from: number, to: number, endpoints: (i: number) => string[], protocol: Protocol = "TCP"): Promise<void> {
     for (let i = from; i < to; i++) {
       await this.api.create(
@@ -87,8 +86,8 @@ export class Machine implements AsyncDisposable {
   }
 
   move(i: number, endpoints: string[], protocol: Protocol = "TCP"): Promise<unknown> {
-    const made = this.#slice(i, endpoints, protocol);
-    return this.api.update({ ...endpointSlices, namespace: "default", name: made.metadata.name! }, made);
+    const created = this.#slice(i, endpoints, protocol);
+    return this.api.update({ ...endpointSlices, namespace: "default", name: created.metadata.name! }, created);
   }
 
   #slice(i: number, endpoints: string[], protocol: Protocol) {

@@ -1,4 +1,4 @@
-// What the one user does: requests past the limits, requests just within them, and pods.
+// The expensive operations: requests beyond the limits, requests just within them, and misbehaving pods.
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { times } from "../../src/apiserver/testing/dimensions.ts";

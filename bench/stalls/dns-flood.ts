@@ -1,4 +1,4 @@
-// `dns-flood.ts HOST PORT SECONDS`: queries for ever new names, from a source address of their own.
+// `dns-flood.ts HOST PORT SECONDS` queries unique names from a separate source address.
 import { encodeQuery, encodeQuestion, RecordType } from "../../src/dns/wire.ts";
 
 const [host, port, seconds] = process.argv.slice(2) as [string, string, string];

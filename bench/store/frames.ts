@@ -1,4 +1,4 @@
-// Requests as they stand on the wire, for load generators that send one body over and over.
+// Pre-encoded requests, for load generators that repeat one body.
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import {
   Compare_CompareResult,
@@ -28,7 +28,7 @@ const value = new Uint8Array(256).fill(0x78);
 export const put = framed(PutRequestSchema, { key: hotKey, value });
 export const get = framed(RangeRequestSchema, { key: hotKey });
 export const getSerializable = framed(RangeRequestSchema, { key: hotKey, serializable: true });
-/** What a Kubernetes update is: put if the comparison holds, which here it always does, else read. */
+/** A Kubernetes update: put if the comparison succeeds, as it always does here, and otherwise get. */
 export const txn = framed(TxnRequestSchema, {
   compare: [
     {

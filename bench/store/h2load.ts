@@ -1,5 +1,4 @@
-// Load from h2load, a program of its own: one prepared body, so many
-// connections and streams, and a line of its log for every request.
+// Generates load with h2load, and reads the latencies from its log.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,7 +17,7 @@ export interface Load {
   cpus: string;
 }
 
-export interface Loaded {
+export interface LoadResult {
   perSecond: number;
   /** Milliseconds. */
   p50: number;
@@ -34,8 +33,8 @@ export function shape(clients: number): { connections: number; streams: number }
   return { connections, streams: Math.ceil(clients / connections) };
 }
 
-/** Sends the requests; throws unless each got an answer. */
-export async function load(l: Load): Promise<Loaded> {
+/** Sends the requests. Throws unless all succeed. */
+export async function load(l: Load): Promise<LoadResult> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-h2load-"));
   try {
     const body = join(dir, "body");

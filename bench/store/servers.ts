@@ -59,23 +59,23 @@ export class Cluster implements AsyncDisposable {
     return `127.0.0.1:${this.#members[this.#leader]!.client}`;
   }
 
-  /** Starts what is down; resolves when the leader has answered a linearizable read. */
+  /** Starts all stopped members. Resolves when the leader has served a linearizable read. */
   async up(): Promise<void> {
     for (const m of this.#members) m.process ??= this.#spawn(m);
     const deadline = 60;
     await until(`${this.kind} does not serve`, deadline, async () => {
       for (const [i, m] of this.#members.entries()) {
         if (m.process?.exitCode !== null) throw new Error(`${this.kind} ended: ${readFileSync(join(this.#dir, `${m.name}.log`), "utf8")}`);
-        const status = await this.#ask(i, (c) => createClient(Maintenance, c).status({}, { timeout: 1000 }));
+        const status = await this.#tryCall(i, (c) => createClient(Maintenance, c).status({}, { timeout: 1000 }));
         if (!status || status.leader === 0n || status.leader !== status.header!.memberId) continue;
         this.#leader = i;
-        return this.#ask(i, (c) => createClient(KV, c).range({ key: Buffer.from("bench/ready") }, { timeout: 1000 }));
+        return this.#tryCall(i, (c) => createClient(KV, c).range({ key: Buffer.from("bench/ready") }, { timeout: 1000 }));
       }
       return undefined;
     });
   }
 
-  /** SIGTERM, and waits for the end. */
+  /** Stops all members with SIGTERM. */
   async down(): Promise<void> {
     for (const m of this.#members) {
       m.process?.kill("SIGTERM");
@@ -110,7 +110,7 @@ export class Cluster implements AsyncDisposable {
     return Bun.spawn(["taskset", "-c", this.#cpus.server, ...command], { stdout: log, stderr: log });
   }
 
-  async #ask<T>(member: number, run: (channel: ReturnType<typeof connect>) => Promise<T>): Promise<T | undefined> {
+  async #tryCall<T>(member: number, run: (channel: ReturnType<typeof connect>) => Promise<T>): Promise<T | undefined> {
     using channel = connect({ host: "127.0.0.1", port: this.#members[member]!.client });
     return await run(channel).catch(() => undefined);
   }

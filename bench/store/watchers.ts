@@ -1,17 +1,15 @@
-// Many watchers of one key in a process of its own, which only counts:
-// `bun watchers.ts HOST:PORT WATCHERS EVENTS` says "ready" when all watches
-// stand, and a line of JSON when each has had its events. It reads frames by
-// hand, so that it costs less than any server that sends them.
+// Counts the events of many watches on one key: `bun watchers.ts HOST:PORT WATCHERS EVENTS` prints "ready" when all are
+// open, and then the result as JSON. It parses frames itself, so that it costs less CPU than the server.
 import { watch } from "./frames.ts";
 
 const CONNECTIONS = 10;
 const WINDOW = 0x7fffffff;
 
-export interface Watched {
+export interface WatchResult {
   events: number;
   /** From the first event to the last. */
   seconds: number;
-  /** CPU time of this process in it. */
+  /** This process's CPU seconds in that time. */
   cpu: number;
 }
 
@@ -86,7 +84,7 @@ class Counter {
     if (this.#events < this.#expected) return;
     if (this.#events > this.#expected) throw new Error(`${this.#events} events instead of ${this.#expected}`);
     const { user, system } = process.cpuUsage(this.#cpu);
-    const done: Watched = { events: this.#events, seconds: (performance.now() - this.#first) / 1000, cpu: (user + system) / 1e6 };
+    const done: WatchResult = { events: this.#events, seconds: (performance.now() - this.#first) / 1000, cpu: (user + system) / 1e6 };
     console.log(JSON.stringify(done));
     process.exit(0);
   }

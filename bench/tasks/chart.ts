@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { mustRun } from "../../src/platform/process.ts";
 import { helm } from "../../test/e2e/support/tools.ts";
-import { connect, measure, PATIENCE, scratchDirectory, type Task } from "./task.ts";
+import { connect, measure, scratchDirectory, type Task, TIMEOUT } from "./task.ts";
 
 export const chart: Task = {
   name: "chart",
@@ -11,7 +11,7 @@ export const chart: Task = {
     const services = quick ? 5 : 50;
     const install = [helm(), "install", "shop", join(import.meta.dirname, "chart"), `--set=services=${services}`, "--wait"];
     // Helm's own rate limit would hide both servers.
-    const flags = [`--timeout=${PATIENCE}s`, "--qps=100000", "--burst-limit=100000"];
+    const flags = [`--timeout=${TIMEOUT}s`, "--qps=100000", "--burst-limit=100000"];
     return async (side, report) => {
       await using parts = new AsyncDisposableStack();
       const cluster = await side.simulated(parts, 10);

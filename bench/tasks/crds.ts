@@ -6,7 +6,7 @@ import { mustRun } from "../../src/platform/process.ts";
 import { kubectl135 } from "../../test/e2e/support/tools.ts";
 import { until } from "../processes.ts";
 import { moduleDirectory } from "./go-modules.ts";
-import { connect, measure, PATIENCE, scratchDirectory, type Task } from "./task.ts";
+import { connect, measure, scratchDirectory, type Task, TIMEOUT } from "./task.ts";
 
 /** Go modules, and the directory of their CRDs. */
 const sources = [
@@ -25,7 +25,7 @@ interface Definition {
   spec: { group: string; names: { plural: string } };
 }
 
-/** So many definitions. Once the published ones are used up, they come again in other API groups. */
+/** Returns `count` CRDs. If too few are published, they are repeated in other API groups. */
 async function definitions(count: number): Promise<Definition[]> {
   const published: Definition[] = [];
   for (const [module, path] of sources) {
@@ -57,14 +57,14 @@ export const crds: Task = {
       writeFileSync(file, items.map((item) => JSON.stringify(item)).join("\n"));
       const cluster = await side.simulated(parts, 1);
       await connect(parts, cluster.kubeconfig);
-      const ask = (...args: string[]) => mustRun([kubectl, `--kubeconfig=${cluster.kubeconfig}`, `--cache-dir=${dir}`, ...args]);
+      const runKubectl = (...args: string[]) => mustRun([kubectl, `--kubeconfig=${cluster.kubeconfig}`, `--cache-dir=${dir}`, ...args]);
       const listed = async () => {
-        const served = new Set((await ask("api-resources", "--output=name")).split("\n"));
+        const served = new Set((await runKubectl("api-resources", "--output=name")).split("\n"));
         return items.every(({ metadata }) => served.has(metadata.name)) || undefined;
       };
       await measure(cluster, report, `install ${items.length} CRDs`, async () => {
-        await ask("apply", "--server-side", "--filename", file);
-        await until("discovery lacks some CRDs", PATIENCE, listed, 100);
+        await runKubectl("apply", "--server-side", "--filename", file);
+        await until("discovery lacks some CRDs", TIMEOUT, listed, 100);
       });
     };
   },

@@ -3,7 +3,7 @@ import type * as discovery from "../../src/api/gen/discovery/v1.ts";
 import { deployments, endpointSlices, resource, services } from "../../src/client/resources.ts";
 import type { ApiTransport } from "../../src/client/transport.ts";
 import { until } from "../processes.ts";
-import { connect, measure, PATIENCE, type Task } from "./task.ts";
+import { connect, measure, type Task, TIMEOUT } from "./task.ts";
 
 const PODS_PER_NODE = 100;
 
@@ -15,14 +15,14 @@ async function rollOut(api: ApiTransport, name: string, replicas: number): Promi
   const all = resource(api, deployments, "default");
   await resource(api, services, "default").create({ metadata: { name }, spec: { selector: labels, ports: [{ port: 80 }] } });
   await all.create({ metadata: { name }, spec });
-  await until("pods are missing", PATIENCE, async () => (await all.get(name)).status?.readyReplicas === replicas || undefined, 50);
+  await until("pods are missing", TIMEOUT, async () => (await all.get(name)).status?.readyReplicas === replicas || undefined, 50);
   const labelSelector = `kubernetes.io/service-name=${name}`;
   const complete = async () => {
     const { items } = await api.list<discovery.EndpointSlice>({ ...endpointSlices, namespace: "default" }, { labelSelector });
     const ready = items.flatMap((slice) => slice.endpoints ?? []).filter((endpoint) => endpoint.conditions?.ready);
     return new Set(ready.map((endpoint) => endpoint.targetRef?.name)).size === replicas || undefined;
   };
-  await until("endpoints are missing", PATIENCE, complete, 100);
+  await until("endpoints are missing", TIMEOUT, complete, 100);
 }
 
 export const deployment: Task = {

@@ -1,4 +1,4 @@
-// From nothing to the first HTTP answer of a pod: start a cluster, import an image and create a Deployment.
+// The time to a pod's first HTTP response: start a cluster, import an image and create a Deployment.
 import type * as core from "../../src/api/gen/core/v1.ts";
 import { deployments, pods, resource } from "../../src/client/resources.ts";
 import { IMAGE } from "../../src/kubelet/testing/node.ts";
@@ -11,7 +11,7 @@ const containers: core.Container[] = [{ name: "c", image: IMAGE, imagePullPolicy
 // containerd would not see the token's volume, as upstream's kubelet has a mount namespace of its own here.
 const template = { metadata: { labels }, spec: { automountServiceAccountToken: false, terminationGracePeriodSeconds: 0, containers } };
 
-async function answers(address: string): Promise<true | undefined> {
+async function responds(address: string): Promise<true | undefined> {
   const response = await fetch(`http://${address}:8080/`, { keepalive: false, signal: AbortSignal.timeout(500) });
   return (await response.text()) === "hello\n" || undefined;
 }
@@ -28,7 +28,7 @@ export const firstAnswer: Task = {
       const podIP = async () => (await resource(api, pods, "default").list()).items[0]?.status?.podIP;
       const address = await until("the pod has no address", 120, podIP, 20);
       // Refused until the server listens.
-      await until("the pod does not answer", 120, () => answers(address).catch(() => undefined), 5);
+      await until("the pod does not answer", 120, () => responds(address).catch(() => undefined), 5);
     });
     report(seconds, "from nothing to the first HTTP answer of a pod", "s");
   },

@@ -1,4 +1,4 @@
-// What a task is, and what it can ask of either side.
+// The interface between a task and the two implementations that it runs on.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,11 +9,11 @@ import { cpuSecondsOf, memoryOf, until } from "../processes.ts";
 
 export interface Cluster {
   kubeconfig: string;
-  /** Of the control plane's processes. */
+  /** The control plane's processes. */
   pids: readonly number[];
 }
 
-/** kubun or upstream. What a method starts ends with `parts`. */
+/** kubun or upstream. Everything that a method starts is disposed with `parts`. */
 export interface Side {
   title: string;
   /** Fills a directory for KUBEBUILDER_ASSETS. */
@@ -35,7 +35,7 @@ export interface Task {
 }
 
 /** Seconds. */
-export const PATIENCE = 900;
+export const TIMEOUT = 900;
 
 export function scratchDirectory(parts: AsyncDisposableStack): string {
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-tasks-"));
@@ -53,9 +53,9 @@ export async function connect(parts: AsyncDisposableStack, kubeconfig: string): 
 }
 
 export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
-  const began = performance.now();
+  const startedAt = performance.now();
   await work();
-  return (performance.now() - began) / 1000;
+  return (performance.now() - startedAt) / 1000;
 }
 
 /** Reports how long some work takes, and what it costs the control plane. Returns the seconds. */

@@ -18,7 +18,7 @@ import { type Cluster, connect, type Side, scratchDirectory } from "./task.ts";
 const programs = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"] as const;
 type Peers = Record<(typeof programs)[number], Peer>;
 
-/** The kubelet writes there whatever its flags say, and deletes the sockets of the machine's device plugins. */
+/** The kubelet writes to /var/lib and /var/log regardless of its flags, and would delete the host's device plugin sockets. */
 const withOwnPaths = [
   "unshare",
   "--mount",
@@ -84,7 +84,7 @@ export class Upstream implements Side {
     parts.use(keepKernelParameters());
     const dir = scratchDirectory(parts);
     const starting = [this.#controlPlane(parts), startContainerd({ hostPorts: false }).then((runtime) => parts.use(runtime))] as const;
-    // If one fails, the other must be among the parts before they end.
+    // Wait for both, so that if one fails, the other is still disposed.
     await Promise.allSettled(starting);
     const [cluster, { socket, cgroupRoot }] = await Promise.all(starting);
     parts.defer(() => removePods(socket));

@@ -24,8 +24,8 @@ const plugin: PluginFactory = {
       score: (_, { node }) => Number(node.metadata.labels?.[PRICE] ?? otherwise),
       // The cheapest gets 100, the most expensive 0.
       normalize(_, prices) {
-        const [least, most] = [Math.min(...prices), Math.max(...prices)];
-        return prices.map((price) => (most === least ? 100 : (100 * (most - price)) / (most - least)));
+        const [least, max] = [Math.min(...prices), Math.max(...prices)];
+        return prices.map((price) => (max === least ? 100 : (100 * (max - price)) / (max - least)));
       },
     };
   },

@@ -15,12 +15,12 @@ export interface Outcome {
   seconds: number;
   cpuSeconds: number | undefined;
   files: FileResult[];
-  /** The path of what it printed, relative to the repository, and its text. */
+  /** The log's path, relative to the repository. */
   logFile: string;
   log: string;
 }
 
-/** Seconds for one test, and for a whole job. They only end what hangs. */
+/** Seconds per test and per job. They are only meant to catch hangs. */
 const timeouts: Readonly<Record<Tier, { test: number; job: number }>> = {
   unit: { test: 120, job: 900 },
   system: { test: 120, job: 900 },
@@ -28,7 +28,7 @@ const timeouts: Readonly<Record<Tier, { test: number; job: number }>> = {
   machine: { test: 3600, job: 7200 },
 };
 
-/** What root starts unit tests with, so that they behave as for any user. Empty where user namespaces are not allowed. */
+/** The command prefix with which root runs unit tests unprivileged. Empty if user namespaces are not allowed. */
 const unprivileged = ((): readonly string[] => {
   const command = ["unshare", "--user", "--map-user=65534", "--map-group=65534"];
   return process.getuid?.() === 0 && Bun.which("unshare") && Bun.spawnSync([...command, "true"]).success ? command : [];

@@ -11,9 +11,9 @@ const programs = [
   { command: "proxy", program: "kube-proxy" },
 ];
 
-export const programsAtHand = (): typeof programs => programs.filter(({ program }) => existsSync(upstream(program)));
+export const installedPrograms = (): typeof programs => programs.filter(({ program }) => existsSync(upstream(program)));
 
-/** Those that `--help` shows. */
+/** The flags that `--help` shows. */
 export function flagsOf(program: string): string[] {
   const help = Bun.spawnSync([upstream(program), "--help"]).stdout.toString();
   const names = [...help.matchAll(/^ {2}(?:-\w, | {4})--([\w-]+)/gm)].map(([, name]) => name!);

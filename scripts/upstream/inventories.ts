@@ -1,17 +1,17 @@
-// What an API server has, as lines of text that are the same for two servers that have the same.
+// Lists an API server's resources, fields, gates, roles and metrics as lines of text that can be diffed.
 import type * as rbac from "../../src/api/gen/rbac/v1.ts";
 import type { Client } from "../../test/differential/api/client.ts";
 import { discover } from "../../test/differential/api/discovery.ts";
 
 export const RBAC = "/apis/rbac.authorization.k8s.io/v1";
 
-/** Upstream leaves it to metrics-server. */
+/** Upstream leaves this API to metrics-server. */
 const METRICS_API = "metrics.k8s.io";
 
 interface Inventory {
   title: string;
   of(client: Client): Promise<string[]>;
-  /** What only kubun has is no work. */
+  /** Do not report lines that only kubun has. */
   ignoresExtras?: true;
 }
 

@@ -1,4 +1,4 @@
-// Rewrites the unit tests' data with what upstream says now. The questions stay those that the files have.
+// Re-records upstream's responses to the inputs in the unit tests' data files.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as authorization from "../../src/api/gen/authorization/v1.ts";
@@ -9,7 +9,7 @@ import { boundUsers, partsOf, recordedUser, recordedVerbs } from "../../src/apis
 import type { Client } from "../../test/differential/api/client.ts";
 import { RBAC } from "./inventories.ts";
 
-/** Those of the recorded objects. */
+/** The namespaces of the recorded objects. */
 const namespaces = ["a", "default", "t"];
 
 const pathOf = (file: string): string => join(import.meta.dirname, "../../src", file);
@@ -94,12 +94,12 @@ async function rulesOf(client: Client, name: string, namespace: string): Promise
 const has = (list: readonly string[] | undefined, ...wanted: string[]): boolean =>
   list?.some((one) => one === "*" || wanted.includes(one)) ?? false;
 
-function verbsOn(what: string, { resourceRules, nonResourceRules }: authorization.SubjectRulesReviewStatus): string[] {
-  if (what.startsWith("/")) {
-    const covers = (url: string): boolean => url === what || (url.endsWith("*") && what.startsWith(url.slice(0, -1)));
+function verbsOn(target: string, { resourceRules, nonResourceRules }: authorization.SubjectRulesReviewStatus): string[] {
+  if (target.startsWith("/")) {
+    const covers = (url: string): boolean => url === target || (url.endsWith("*") && target.startsWith(url.slice(0, -1)));
     return nonResourceRules?.some((rule) => has(rule.verbs, "get") && rule.nonResourceURLs?.some(covers)) ? ["get"] : [];
   }
-  const { group, resource, subresource } = partsOf(what);
+  const { group, resource, subresource } = partsOf(target);
   const names = subresource ? [`${resource}/${subresource}`, `*/${subresource}`] : [resource];
   const rules = (resourceRules ?? []).filter((rule) => !rule.resourceNames && has(rule.apiGroups, group) && has(rule.resources, ...names));
   return recordedVerbs.filter((verb) => rules.some((rule) => has(rule.verbs, verb)));
@@ -108,15 +108,15 @@ function verbsOn(what: string, { resourceRules, nonResourceRules }: authorizatio
 export async function recordPermissions(client: Client): Promise<void> {
   const file = pathOf("apiserver/auth/testdata/upstream-rbac.txt");
   const before = rowsOf(file);
-  const asked = [...new Set(before.flatMap((row) => row[3]!.split(" ")))];
+  const targets = [...new Set(before.flatMap((row) => row[3]!.split(" ")))];
   await bindUsers(client);
   // The anonymous user may not ask for its rules.
   const rows = before.filter(([user]) => user === "system:anonymous");
   for (const user of new Set(before.filter((row) => !rows.includes(row)).map(([name]) => name!)))
     for (const namespace of ["default", "kube-system", "", "-"]) {
       const rules = await rulesOf(client, user, namespace.length > 1 ? namespace : "without-bindings");
-      const relevant = asked.filter((what) => what.startsWith("/") === (namespace === "-"));
-      for (const [verbs, names] of Map.groupBy(relevant, (what) => verbsOn(what, rules).join()))
+      const relevant = targets.filter((target) => target.startsWith("/") === (namespace === "-"));
+      for (const [verbs, names] of Map.groupBy(relevant, (target) => verbsOn(target, rules).join()))
         if (verbs) rows.push([user, namespace, verbs, names.join(" ")]);
     }
   writeRows(file, rows);

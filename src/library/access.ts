@@ -1,4 +1,4 @@
-// The way into a cluster of this process for other programs.
+// Exposes an in-process cluster to other programs.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,13 +8,13 @@ import type { ControlPlane } from "./control-plane.ts";
 const DAY = 86_400_000;
 
 export interface Access {
-  /** Of a kubeconfig. */
+  /** The kubeconfig's path. */
   readonly path: string;
-  /** Removes it. */
+  /** Deletes the kubeconfig. */
   close(): void;
 }
 
-/** Opens a port of 127.0.0.1, and writes a kubeconfig by which an administrator gets there. */
+/** Opens a port on 127.0.0.1, and writes an admin kubeconfig for it. */
 export async function openAccess(plane: ControlPlane): Promise<Access> {
   const times = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + DAY) };
   const { ca } = plane;

@@ -6,12 +6,13 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Stage } from "../simulation/mod.ts";
 import type { SpecOptions } from "./spec.ts";
 
+/** The options of `Cluster.start`. */
 export interface ClusterOptions extends SpecOptions {
-  /** How many nodes there are: simulated-0, simulated-1 and so on; 0. */
+  /** The number of nodes, named simulated-0, simulated-1 and so on. Default 0. */
   nodes?: number;
-  /** Their containers are only said to run. Nodes that run containers come from `kubun up`. */
+  /** Required with `nodes`: pods only appear to run. For real containers, use `kubun up`. */
   simulated?: true;
-  /** How simulated objects get from one state to the next, by KWOK's stages; pods are ready at once without. */
+  /** KWOK Stages for the simulated objects. By default, pods are ready immediately. */
   stages?: readonly Stage[];
   /** The name or data directory of a running or stopped cluster of `kubun up`, whose objects and settings this one starts with. */
   from?: string;

@@ -22,7 +22,7 @@ export class Connection {
 
   constructor() {
     const host = libraryDirectory ? join(libraryDirectory, "library/child-host.js") : sourceFile("library/child-host.ts");
-    // In a session of its own, so that the parent decides what Ctrl-C does.
+    // Use a new session, so that the parent decides what Ctrl-C does.
     this.#child = spawn("/bin/sh", [sourceFile("../bin/bun"), ...noAutoloadFlags, host], {
       stdio: ["pipe", "pipe", "inherit"],
       detached: true,

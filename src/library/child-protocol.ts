@@ -3,7 +3,7 @@
 import { type Status, StatusError } from "../api/status.ts";
 import type { WatchEvent } from "../client/transport.ts";
 
-/** A method of a Backend, or with `as` one of its transport for that user and groups. */
+/** A call of a Backend method or, with `as`, of a method of that user's transport. */
 export interface Call {
   /** Absent for "start". */
   cluster?: number;
@@ -18,7 +18,7 @@ export interface Request {
   call?: Call;
 }
 
-/** A watch reports that it is open and its events before the result that ends every call. */
+/** A watch sends these before its final result. */
 export type Progress = { opened: true } | { event: WatchEvent };
 export type Reply = { id: number } & (Progress | { value: unknown } | { error: EncodedError });
 

@@ -22,7 +22,7 @@ test("a clone has the source's objects, nodes, version and time, its own CA, and
   expect(await clone.client.transport.raw("/version")).toMatchObject({ minor: "36" });
 });
 
-test("from refuses what is no cluster, and other settings", async () => {
+test("from rejects an invalid source, and other options beside it", async () => {
   await expect(Cluster.start({ from: "./nothing" })).rejects.toThrow("from must be the name or the data directory");
   await expect(Cluster.start({ from: "dev", podCidr: "10.1.0.0/16" })).rejects.toThrow("podCidr can't be used with from");
 });

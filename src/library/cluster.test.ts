@@ -1,4 +1,4 @@
-// The library as its users have it.
+// Tests the library through its public API.
 
 import { describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
@@ -41,7 +41,7 @@ test("many clusters run side by side, start quickly, and know nothing of each ot
   await Promise.all(clusters.map((c) => c.stop()));
 });
 
-test("nothing keeps a program from its end once its cluster has stopped", async () => {
+test("a stopped cluster does not keep the process alive", async () => {
   const program = `import { Cluster } from "kubun"; { await using cluster = await Cluster.start({ nodes: 1, simulated: true }); } console.log("ended");`;
   const child = Bun.spawn([process.execPath, "-e", program], { cwd: import.meta.dirname, stderr: "pipe" });
   const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
@@ -100,7 +100,7 @@ describe("apply", () => {
   });
 });
 
-test("waitFor waits for what is not there yet, and says at its end how it is", async () => {
+test("waitFor waits for a missing object, and reports its status on a timeout", async () => {
   await using cluster = await Cluster.start();
   const waiting = cluster.waitFor("v1/ConfigMap", "late", ({ data }) => data?.a === "1");
   await cluster.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "late" }, data: { a: "1" } });
@@ -112,7 +112,7 @@ test("waitFor waits for what is not there yet, and says at its end how it is", a
   expect(cluster.waitFor("v1/Pod", "none", "Ready", { timeout: 1 })).rejects.toThrow("Pod default/none, which does not exist");
 });
 
-test("time can be turned: a cron job makes its jobs, and a silent node loses its pods", async () => {
+test("advancing the clock runs a CronJob, and evicts the pods of an unresponsive node", async () => {
   await using cluster = await Cluster.start({ nodes: 2, simulated: true });
   await cluster.apply(web(2));
   await cluster.apply(`
@@ -125,8 +125,8 @@ test("time can be turned: a cron job makes its jobs, and a silent node loses its
   `);
   await cluster.waitFor("apps/v1/Deployment", "web", "Available");
   await cluster.clock.advance(3_600_000);
-  const made = await cluster.waitFor("batch/v1/CronJob", "hourly", ({ status }) => status?.lastSuccessfulTime !== undefined);
-  expect(made.status?.active ?? []).toEqual([]);
+  const created = await cluster.waitFor("batch/v1/CronJob", "hourly", ({ status }) => status?.lastSuccessfulTime !== undefined);
+  expect(created.status?.active ?? []).toEqual([]);
 
   await cluster.stopNode("simulated-1");
   await cluster.clock.advance(600_000);
@@ -141,7 +141,7 @@ test("time can be turned: a cron job makes its jobs, and a silent node loses its
   expect(cluster.stopNode("simulated-9")).rejects.toThrow('nodes "simulated-9" not found');
 });
 
-test("pods live by the stages that are given", async () => {
+test("pods follow the given stages", async () => {
   const stage: Stage = {
     apiVersion: "kwok.x-k8s.io/v1alpha1",
     kind: "Stage",
@@ -157,7 +157,7 @@ test("pods live by the stages that are given", async () => {
   await cluster.waitFor("v1/Pod", "p", ({ status }) => status?.phase === "Failed");
 });
 
-test("clients have the rights of their users, and requests fail where a test wants it", async () => {
+test("clients have their users' RBAC permissions, and injected faults fail requests", async () => {
   await using cluster = await Cluster.start();
   const jane = cluster.clientOf("jane");
   const refusal = await jane.transport.list({ group: "", version: "v1", resource: "pods" }).catch((e) => e);
@@ -179,7 +179,7 @@ test("clients have the rights of their users, and requests fail where a test wan
   ).toBe(true);
 });
 
-test.skipIf(lacks("kubectl"))("other programs get in by a kubeconfig, which goes with the cluster", async () => {
+test.skipIf(lacks("kubectl"))("other programs connect with a kubeconfig, which is deleted with the cluster", async () => {
   const cluster = await Cluster.start();
   const path = await cluster.kubeconfig();
   const kubectl = async (...args: string[]) => {
@@ -195,7 +195,7 @@ test.skipIf(lacks("kubectl"))("other programs get in by a kubeconfig, which goes
   expect(existsSync(path)).toBe(false);
 });
 
-test("options that make no sense are refused", () => {
+test("invalid options are rejected", () => {
   expect(Cluster.start({ nodes: 1 })).rejects.toThrow("simulated: true");
   expect(Cluster.start({ stages: [] })).rejects.toThrow("how many");
   expect(Cluster.start({ nodes: -1, simulated: true })).rejects.toThrow("a non-negative integer");

@@ -9,11 +9,12 @@ import { isBun, isDeno } from "../platform/runtime/runtime.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import { type Fault, type FaultRules, Faults, faultRules } from "./faults.ts";
 
-/** A kind that comes with Kubernetes, such as "apps/v1/Deployment", or the collection of another (`collection`). */
+/** A built-in kind such as "apps/v1/Deployment", or the result of `collection`. */
 export type KindOrCollection = keyof Kinds | Collection<KubeObject>;
+/** The object type of a kind or collection. */
 export type ObjectOf<K> = K extends keyof Kinds ? Kinds[K] : K extends Collection<infer T> ? T : never;
 
-/** Who this library writes as. */
+/** The field manager. */
 const NAME = "kubun";
 
 /**
@@ -46,9 +47,9 @@ const NAME = "kubun";
  * ```
  */
 export class Cluster implements AsyncDisposable {
-  /** As an administrator. What works with `kubun/client`, such as an operator, takes it. */
+  /** An admin client, for use with `kubun/client`, such as `operate`. */
   readonly client: Client;
-  /** The time of the cluster: `await cluster.clock.advance(3_600_000)` lets an hour pass. */
+  /** The cluster's clock: `await cluster.clock.advance(3_600_000)` skips an hour. */
   readonly clock: OffsetClock;
   /** Errors, conflicts, throttling, latency and broken watches, for this cluster's clients and for other programs. */
   readonly faults: FaultRules;
@@ -63,7 +64,7 @@ export class Cluster implements AsyncDisposable {
     this.client = this.clientOf("kubernetes-admin", "system:masters");
   }
 
-  /** Resolves when the cluster can be used. Throws a RangeError for options that make no sense. */
+  /** Resolves when the cluster is ready. Throws a RangeError for invalid options. */
   static async start(given: ClusterOptions | { from: Cluster } = {}): Promise<Cluster> {
     if (given.from instanceof Cluster) {
       const other = Object.keys(given).find((key) => key !== "from");
@@ -81,16 +82,16 @@ export class Cluster implements AsyncDisposable {
     return new Cluster(await this.#backend.clone());
   }
 
-  /** A client with the rights of a user, for what has to do with fewer. */
+  /** A client that acts as the given user, for testing RBAC permissions. */
   clientOf(user: string, ...groups: string[]): Client {
     return new Client(this.#faults.around(this.#backend.transport(user, ...groups)), NAME);
   }
 
   /**
-   * Makes objects of any kind as given, or changes what is given of them, as `kubectl apply --server-side` does.
-   * @param manifests YAML or JSON of one or more documents, or objects
-   * @param namespace of those that name none
-   * @throws StatusError when the server refuses, and TypeError for what is no manifest
+   * Creates or updates objects of any kind, like `kubectl apply --server-side`.
+   * @param manifests YAML or JSON with one or more documents, or objects
+   * @param namespace for objects that have none
+   * @throws StatusError if the server rejects an object, and TypeError for an invalid manifest
    */
   apply(manifests: Manifests, namespace?: string): Promise<KubeObject[]> {
     return applyManifests(this.client.transport, manifests, { fieldManager: NAME, namespace });
@@ -102,9 +103,9 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Resolves with an object once it is as it is wanted, and waits for one that is not there yet.
-   * @param condition a condition of its status that has to be true, such as "Available", or a function of the object
-   * @throws Error that says how the object is, when that takes more than 30 s or the timeout of the options
+   * Resolves with an object once it exists and meets a condition.
+   * @param condition a status condition that must be True, such as "Available", or a predicate
+   * @throws Error with the object's status after the timeout, by default 30 s
    */
   waitFor<K extends KindOrCollection>(
     kind: K,
@@ -116,28 +117,29 @@ export class Cluster implements AsyncDisposable {
     return waitFor(this.client.transport, collectionOf(kind), name, holds, options) as Promise<ObjectOf<K>>;
   }
 
-  /** Lets a node fall silent: its pods stay as they are, and its lease runs out. Throws StatusError where there is no such node. */
+  /** Stops a node's heartbeats, so that its lease expires. Throws StatusError if the node does not exist. */
   async stopNode(name: string): Promise<void> {
-    await this.#keep(name, null);
+    await this.#annotateNode(name, null);
   }
 
-  /** Lets it answer again. */
+  /** Resumes a node's heartbeats. */
   async startNode(name: string): Promise<void> {
-    await this.#keep(name, "fake");
+    await this.#annotateNode(name, "fake");
   }
 
-  /** The simulation has the nodes with this annotation. */
-  async #keep(name: string, value: string | null): Promise<void> {
+  /** The simulation manages only nodes with this annotation. */
+  async #annotateNode(name: string, value: string | null): Promise<void> {
     await this.in("v1/Node").patch(name, "merge", { metadata: { annotations: { "kwok.x-k8s.io/node": value } } });
   }
 
   /**
-   * Refuses requests of this cluster's clients, not those of its own parts: what
-   * the function returns is thrown in place of an answer. Ends with what it returns.
+   * Fails requests from this cluster's clients, but not from its components, with the error that `fault` returns.
+   * Dispose the result to remove it.
    *
    * ```ts
    * using _ = cluster.inject(({ verb }) => (verb === "patch" ? new Error("connection reset") : undefined));
-   * await cluster.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" } }).catch(({ message }) => console.log(message));
+   * const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: "team" } };
+   * await cluster.apply(namespace).catch(({ message }) => console.log(message));
    * ```
    */
   inject(fault: Fault): Disposable {
@@ -145,14 +147,14 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Opens a port for other programs, such as kubectl or an operator in another
-   * language, and resolves with the path of a kubeconfig for them. Both go with the cluster.
+   * Opens a port for other programs, such as kubectl, and resolves with the path of a kubeconfig. Both are removed when
+   * the cluster stops.
    */
   kubeconfig(): Promise<string> {
     return this.#backend.kubeconfig();
   }
 
-  /** Ends all of it. Idempotent. */
+  /** Stops the cluster. Idempotent. */
   stop(): Promise<void> {
     this.#stopped ??= this.#backend.stop();
     return this.#stopped;

@@ -1,5 +1,4 @@
-// The control plane of `kubun up` within this process: without files and other
-// processes, and without sockets until somebody asks for one.
+// The control plane of `kubun up`, in this process and in memory. It opens a socket only on request.
 import { FaultInjector } from "../apiserver/faults/injector.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
@@ -33,7 +32,7 @@ function newPki(): PlanePki {
   };
 }
 
-/** @param dataDir where the files are that the spec names; by default the working directory */
+/** @param dataDir the base of the spec's file paths; by default the working directory */
 export async function startControlPlane(
   spec: ClusterSpec,
   clock: OffsetClock,

@@ -1,4 +1,4 @@
-// The examples of the library's page and doc comments, run as they stand.
+// Runs the examples in the library's page and doc comments.
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,14 +6,14 @@ import { lacks } from "../testing/needs.ts";
 
 const root = join(import.meta.dirname, "../..");
 
-/** The TypeScript in a text, without the stars of a comment. */
+/** Extracts the TypeScript blocks from Markdown or a doc comment. */
 const examplesOf = (text: string): string[] =>
   Array.from(text.matchAll(/^( *\* )?```ts\n([\s\S]*?)^\1```/gm), ([, stars = "", code = ""]) =>
     stars ? code.replace(/^ *\* ?/gm, "") : code,
   );
 
-/** One that imports nothing goes on from a cluster that is there. */
-const whole = (code: string): string =>
+/** An example without imports is wrapped in a test that provides a cluster. */
+const runnable = (code: string): string =>
   code.includes("import ")
     ? code
     : `import { expect, test } from "bun:test";
@@ -26,19 +26,19 @@ ${code}});`;
 test.skipIf(lacks("kubectl"))(
   "every example does what it says",
   async () => {
-    // Below the package's own folder, "kubun" is the package.
+    // The import "kubun" resolves only within the package's directory.
     mkdirSync(join(root, ".cache"), { recursive: true });
     const dir = mkdtempSync(join(root, ".cache/examples-"));
     try {
       const examples = ["docs/library.md", "docs/clone.md", "src/library/cluster.ts", "src/client/informer.ts", "src/client/operator.ts"]
         .flatMap((file) => examplesOf(readFileSync(join(root, file), "utf8")))
-        // These need a kubeconfig of the reader's.
+        // These examples need the reader's own kubeconfig.
         .filter((code) => !code.includes("Client.connect("));
       expect(examples.length).toBeGreaterThan(6);
-      for (const [i, code] of examples.entries()) writeFileSync(join(dir, `example-${i}.test.ts`), whole(code));
+      for (const [i, code] of examples.entries()) writeFileSync(join(dir, `example-${i}.test.ts`), runnable(code));
       const child = Bun.spawn([process.execPath, "test", "--timeout=60000", dir], { cwd: root, stdout: "pipe", stderr: "pipe" });
-      const [said, code] = await Promise.all([new Response(child.stderr).text(), child.exited]);
-      expect(code, said).toBe(0);
+      const [output, code] = await Promise.all([new Response(child.stderr).text(), child.exited]);
+      expect(code, output).toBe(0);
     } finally {
       rmSync(dir, { recursive: true, force: true });
     }

@@ -1,23 +1,23 @@
-// Requests that fail because a test wants them to.
+// Fault injection for the library's clusters.
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
 import type { Backend } from "./backend.ts";
 import { intercept, type Verb } from "./intercept.ts";
 
-/** A request that a fault may meet. */
+/** The request that a Fault decides on. */
 export interface FaultyRequest {
   readonly verb: Verb;
   readonly target: Target;
 }
 
-/** What a request fails with; undefined lets it pass. */
+/** Returns the error for a request, or undefined to let it pass. */
 export type Fault = (request: FaultyRequest) => Error | undefined;
 
 /** The fault rules of a cluster. They apply to its own clients and to other programs. */
 export interface FaultRules {
   /** The rule applies until it is removed, or the result is disposed. Rejects with a RangeError for a rule that is not valid. */
   add(rule: FaultRule): Promise<InjectedFault & AsyncDisposable>;
-  /** With the number of requests that each has affected. */
+  /** Lists the faults, with the number of requests that each has affected. */
   list(): Promise<InjectedFault[]>;
   /** Does nothing for a fault that was removed already. */
   remove(id: number): Promise<void>;
@@ -44,7 +44,7 @@ export class Faults {
     return { [Symbol.dispose]: () => void this.#faults.delete(fault) };
   }
 
-  /** The transport, whose requests may fail. */
+  /** Wraps a transport so that the faults apply to it. */
   around(transport: ApiTransport): ApiTransport {
     return intercept(transport, {
       before: (verb, target) => {

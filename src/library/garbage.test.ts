@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { until } from "../testing/until.ts";
 import { Cluster, collection } from "./mod.ts";
 
-test("what an object of a new CRD owns is collected before the garbage collector's next periodic discovery", async () => {
+test("dependents of a new CRD's object are collected before the garbage collector's next periodic discovery", async () => {
   await using cluster = await Cluster.start();
   const schema = { openAPIV3Schema: { type: "object" } };
   const [, owner] = await cluster.apply([

@@ -75,7 +75,7 @@ class InProcess implements Backend {
   }
 
   async stop(): Promise<void> {
-    // Where it could not be opened, whoever asked has heard so.
+    // A failure to open the port was already reported to the caller of kubeconfig().
     const access = await this.#access?.catch(() => undefined);
     access?.close();
     await this.#nodes?.stop();
@@ -92,7 +92,7 @@ async function start(from: Start, clock: OffsetClock): Promise<Backend> {
   const nodes = hasNodes ? new Simulation({ transport: admin("kubun:simulation"), ...simulation }) : undefined;
   const backend = new InProcess(plane, nodes, clock, from);
   try {
-    // No pod can be made before its service account is there.
+    // Pods are not admitted until the default service account exists.
     await Promise.all([nodes?.start(), waitFor(admin("kubernetes-admin"), builtin("v1/ServiceAccount"), "default", () => true)]);
   } catch (error) {
     await backend.stop();
@@ -108,7 +108,7 @@ async function originOf(from: string | undefined, described: SpecOptions): Promi
   return (await import("./snapshot.ts")).readOrigin(from);
 }
 
-/** Resolves when the cluster can be used. Throws a RangeError for options that make no sense. */
+/** Resolves when the cluster is ready. Throws a RangeError for invalid options. */
 export async function startBackend({ nodes: count = 0, simulated, stages, from, ...described }: ClusterOptions): Promise<Backend> {
   if (!Number.isInteger(count) || count < 0) throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
   if (count > 0 && !simulated)

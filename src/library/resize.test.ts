@@ -10,7 +10,7 @@ const pod = (name: string, cpu: string, more = {}): object => ({
   spec: { containers: containers(cpu), tolerations: [{ operator: "Exists" }], ...more },
 });
 
-test("the scheduler counts a pod that is being resized as what it still holds", async () => {
+test("the scheduler counts the resources that a resizing pod still holds", async () => {
   await using cluster = await Cluster.start();
   const pods = cluster.in("v1/Pod", "default");
   await cluster

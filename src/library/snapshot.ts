@@ -1,4 +1,4 @@
-// What a cluster of the library starts from, if it is a clone.
+// Reads the initial state of a cloned cluster.
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -19,7 +19,7 @@ import { MemoryStore } from "../store/memory.ts";
 
 export interface Origin {
   spec: ClusterSpec;
-  /** Where the files are that the spec names. */
+  /** The base of the spec's file paths. */
   dataDir?: string | undefined;
   store: MemoryStore;
   simulatedNodes: number;
@@ -60,7 +60,7 @@ function withSimulatedNodes(snapshot: Snapshot): Snapshot {
   return { ...snapshot, objects };
 }
 
-/** Arguments about files of the source's that a store in memory has no use for. */
+/** Encryption and audit arguments refer to the source's files, which an in-memory clone does not use. */
 const isAboutFiles = (argument: string): boolean => argument.startsWith(ENCRYPTION_ARGUMENT) || argument.startsWith("audit-");
 
 /** @param source the name or the data directory of a running or stopped cluster of `kubun up` */

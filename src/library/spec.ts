@@ -10,11 +10,11 @@ import { specFrom } from "../cluster/model/spec-values.ts";
 const addons = ["load-balancers", "console"] as const;
 
 export interface SpecOptions {
-  /** As `--pod-cidr`; "10.244.0.0/16". Each of the first 256 nodes gets a /24 of that one. */
+  /** Like `--pod-cidr`. The default, "10.244.0.0/16", has a /24 for each of 256 nodes. */
   podCidr?: string;
-  /** As `--service-cidr`; "10.96.0.0/16". */
+  /** Like `--service-cidr`. Default "10.96.0.0/16". */
   serviceCidr?: string;
-  /** As `--kubernetes-version`: "1.36", "v1.36.2" or "latest"; "1.35". */
+  /** Like `--kubernetes-version`: "1.36", "v1.36.2" or "latest". Default "1.35". */
   kubernetesVersion?: string;
   /** For all components: `{ MutatingAdmissionPolicy: true }`. */
   featureGates?: Readonly<Record<string, boolean>>;

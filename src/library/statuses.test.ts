@@ -1,5 +1,5 @@
-// A status is right at every moment. Workloads are changed at random while every version of them and of their
-// pods is recorded; each status is then held against the pods as they were at its own revision.
+// A status must be accurate at every revision. This changes workloads at random, records every version of them and
+// their pods, and compares each status with the pods at its revision.
 import { expect, test } from "bun:test";
 import type * as apps from "../api/gen/apps/v1.ts";
 import type * as batch from "../api/gen/batch/v1.ts";

@@ -28,22 +28,25 @@ const definition = {
 };
 const widget = { apiVersion: "example.com/v1", kind: "Widget", metadata: { name: "w", namespace: "default" }, size: 3 };
 
-test("a view answers as the cluster would, of built-in kinds and others, and changes nothing", async () => {
-  const answer = await view([...objects.items, definition, widget] as unknown as KubeObject[]);
-  const ask = async (path: string, init?: RequestInit) => {
-    const response = await answer(new Request(`https://edge.example${path}`, init));
+test("a view serves built-in and custom kinds as a cluster would, and is read-only", async () => {
+  const handle = await view([...objects.items, definition, widget] as unknown as KubeObject[]);
+  const request = async (path: string, init?: RequestInit) => {
+    const response = await handle(new Request(`https://edge.example${path}`, init));
     return { code: response.status, body: await response.json() };
   };
-  const pods = await ask("/api/v1/namespaces/default/pods?labelSelector=app%3Dweb");
+  const pods = await request("/api/v1/namespaces/default/pods?labelSelector=app%3Dweb");
   expect(pods.body.items.map((p: KubeObject) => p.metadata.uid)).toEqual(objects.items.slice(2).map((p) => p.metadata.uid));
-  const table = await ask("/apis/apps/v1/deployments", { headers: { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" } });
+  const table = await request("/apis/apps/v1/deployments", { headers: { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" } });
   expect(table.body.rows[0].cells.slice(0, 2)).toEqual(["web", "2/2"]);
-  expect((await ask("/apis/example.com/v1/namespaces/default/widgets/w")).body).toMatchObject(widget);
-  expect(await ask("/api/v1/namespaces/default/pods/nope")).toMatchObject({ code: 404, body: { reason: "NotFound" } });
-  expect(await ask("/api/v1/namespaces/default/pods/web-0", { method: "DELETE" })).toMatchObject({ code: 405, body: { kind: "Status" } });
-  expect((await ask("/api/v1/namespaces/default/pods/web-0")).code).toBe(200);
+  expect((await request("/apis/example.com/v1/namespaces/default/widgets/w")).body).toMatchObject(widget);
+  expect(await request("/api/v1/namespaces/default/pods/nope")).toMatchObject({ code: 404, body: { reason: "NotFound" } });
+  expect(await request("/api/v1/namespaces/default/pods/web-0", { method: "DELETE" })).toMatchObject({
+    code: 405,
+    body: { kind: "Status" },
+  });
+  expect((await request("/api/v1/namespaces/default/pods/web-0")).code).toBe(200);
 });
 
-test("an object whose kind nobody defines is refused by name", async () => {
+test("an object of an undefined kind is rejected by name", async () => {
   expect(view([widget])).rejects.toThrow("Widget w of example.com/v1: no such kind");
 });

@@ -7,7 +7,7 @@ import { MemoryStore } from "../store/memory.ts";
 
 const viewer = { name: "viewer", groups: ["system:masters", "system:authenticated"] };
 
-const refusal = (method: string): StatusError =>
+const readOnlyError = (method: string): StatusError =>
   new StatusError({
     ...{ kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", reason: "MethodNotAllowed", code: 405 },
     message: `${method} is not possible: this view of a cluster is read-only`,
@@ -19,7 +19,7 @@ interface Definition extends KubeObject {
 
 const isDefinition = (o: KubeObject): o is Definition => o.kind === "CustomResourceDefinition";
 
-/** Where the apiserver keeps an object. */
+/** Returns an object's storage key. */
 function keyOf({ apiVersion = "", kind = "", metadata }: KubeObject, definitions: readonly Definition[]): string {
   const { group, version } = parseApiVersion(apiVersion);
   const defined = definitions.find(({ spec }) => spec.group === group && spec.names.kind === kind);
@@ -44,7 +44,7 @@ async function start(objects: ReadonlyMap<string, Buffer>): Promise<ApiServer> {
       publicKeysPem: [publicPem(keys.publicKey)],
     },
     serviceCidr: "10.96.0.0/16",
-    // It keeps no lease of its own among the objects, and an edge function may not ask for its host's name.
+    // The view must not add a Lease to the objects, and an edge function may not read its host name.
     featureGates: { APIServerIdentity: false },
   });
   await api.start();
@@ -57,10 +57,9 @@ function encode(object: KubeObject): Buffer {
 }
 
 /**
- * Answers requests as the apiserver of a cluster with these objects would, to
- * whoever asks: `kubectl get`, lists, tables, watches, discovery. Nothing can be
- * changed. It needs no sockets and no files, so an edge function can serve it.
- * @param objects as `kubectl get KINDS -A -o json` prints them in `items`
+ * Returns an unauthenticated, read-only API server for these objects: get, list, tables, watch and discovery. It needs
+ * no sockets or files, so an edge function can serve it.
+ * @param objects the `items` of `kubectl get KINDS -A -o json`
  */
 export async function view(objects: readonly KubeObject[]): Promise<(request: Request) => Promise<Response>> {
   const definitions = objects.filter(isDefinition);
@@ -68,7 +67,7 @@ export async function view(objects: readonly KubeObject[]): Promise<(request: Re
   let started: Promise<ApiServer> | undefined;
   return async ({ method, url, headers, signal }) => {
     try {
-      if (method !== "GET" && method !== "HEAD") throw refusal(method);
+      if (method !== "GET" && method !== "HEAD") throw readOnlyError(method);
       const { pathname, search } = new URL(url);
       // workerd allows no timers and no random numbers before the first request.
       started ??= start(stored);

@@ -9,11 +9,11 @@ import { testPki } from "../../src/testing/certificates.ts";
 import type { RealEtcd } from "../../src/testing/etcd.ts";
 import { freePort } from "../../src/testing/ports.ts";
 import { upstream } from "../e2e/support/upstream.ts";
-import { Scene, settles } from "./cases.ts";
+import { Fixture, settles } from "./cases.ts";
 
 export interface Server extends AsyncDisposable {
   send(request: RawRequest): Promise<RawResponse>;
-  /** Lets milliseconds pass at once, where the test controls the clock. */
+  /** Advances the server's clock, if the test controls it. */
   skip(ms: number): Promise<void>;
 }
 
@@ -30,7 +30,7 @@ export const serveKubun: Serve = async (etcd, { encryption, authentication }) =>
 };
 
 export const serveUpstream: Serve = async (etcd, { encryption, authentication }) => {
-  await using scene = new Scene();
+  await using fixture = new Fixture();
   const [pki, port] = [testPki(), freePort()];
   const admin = pki.issue("admin", "system:masters");
   const signingKey = generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({ type: "sec1", format: "pem" });
@@ -39,21 +39,21 @@ export const serveUpstream: Serve = async (etcd, { encryption, authentication })
     "bind-address": "127.0.0.1",
     "advertise-address": "192.0.2.1",
     "secure-port": port,
-    "tls-cert-file": scene.file("tls.crt", admin.cert),
-    "tls-private-key-file": scene.file("tls.key", admin.key),
-    "client-ca-file": scene.file("ca.crt", pki.ca),
+    "tls-cert-file": fixture.file("tls.crt", admin.cert),
+    "tls-private-key-file": fixture.file("tls.key", admin.key),
+    "client-ca-file": fixture.file("ca.crt", pki.ca),
     "service-account-issuer": "https://kubernetes.default.svc",
-    "service-account-signing-key-file": scene.file("sa.key", signingKey),
-    "service-account-key-file": scene.file("sa.key", signingKey),
+    "service-account-signing-key-file": fixture.file("sa.key", signingKey),
+    "service-account-key-file": fixture.file("sa.key", signingKey),
     "service-cluster-ip-range": "10.96.0.0/16",
     "encryption-provider-config": encryption ?? "",
     "encryption-provider-config-automatic-reload": encryption !== undefined,
     "authentication-config": authentication ?? "",
   };
-  const log = Bun.file(scene.file("log", ""));
+  const log = Bun.file(fixture.file("log", ""));
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
   const child = Bun.spawn([upstream("kube-apiserver"), ...args], { stdout: "ignore", stderr: log, env: { GOGC: "400" } });
-  scene.defer(async () => {
+  fixture.defer(async () => {
     child.kill("SIGKILL");
     await child.exited;
   });
@@ -62,7 +62,7 @@ export const serveUpstream: Serve = async (etcd, { encryption, authentication })
     return send({ server: `https://127.0.0.1:${port}`, ca: pki.ca, admin }, raw).catch(() => ({ code: 0, text: "", warnings: "" }));
   };
   await settles("start", async () => String((await request({ method: "GET", path: "/api/v1/namespaces/default" })).code), "200");
-  const owned = scene.move();
+  const owned = fixture.move();
   return { send: request, skip: async () => {}, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 };
 

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { State } from "./link.ts";
 
-/** What a test owns: a directory, and whatever is added. */
-export class Scene extends AsyncDisposableStack {
+/** A test's temporary directory and resources. */
+export class Fixture extends AsyncDisposableStack {
   readonly dir: string = mkdtempSync(join(tmpdir(), "kubun-dependency-"));
 
   constructor() {
@@ -21,7 +21,7 @@ export class Scene extends AsyncDisposableStack {
   }
 }
 
-/** A dependency that is down, and its user, which has just started. */
+/** A dependency, initially down, and the component that uses it. */
 export interface Dependency {
   set(state: State): Promise<void>;
   /** Replaces its keys or credentials, and does what the operator would then do, short of a restart. */
@@ -33,13 +33,13 @@ export interface Dependency {
 type Result = string | RegExp;
 
 export interface Row {
-  start(scene: Scene): Promise<Dependency>;
+  start(fixture: Fixture): Promise<Dependency>;
   works: Result;
   down: Result;
-  /** By default as `down`. */
+  /** Defaults to `down`. */
   absent?: Result;
   hanging?: Result;
-  /** By default as `works`. */
+  /** Defaults to `works`. */
   rotated?: Result;
   /** The timeouts, in milliseconds, that must end a hang. The test shortens them. */
   timeouts?: readonly number[];
@@ -68,8 +68,8 @@ export async function settles(name: string, probe: () => Promise<string>, expect
 }
 
 export async function runCases({ start, works, down, absent = down, hanging = down, rotated = works, timeouts }: Row): Promise<void> {
-  await using scene = new Scene();
-  const { set, rotate, probe } = await start(scene);
+  await using fixture = new Fixture();
+  const { set, rotate, probe } = await start(fixture);
   const cases: [name: string, state: State, expected: Result][] = [
     ["absent at the start", "down", absent],
     ["arrived late", "up", works],

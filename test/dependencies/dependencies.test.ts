@@ -3,7 +3,7 @@ import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { startEtcd } from "../../src/testing/etcd.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { serveKubun } from "./api-servers.ts";
-import { type Row, runCases, Scene, settles } from "./cases.ts";
+import { Fixture, type Row, runCases, settles } from "./cases.ts";
 import { checkIssuerRules, Issuer, issuerRow, serveWith, whoIs } from "./issuer.ts";
 import { checkKmsRules, codeOf, createSecret, encryptionConfig, kmsRow, SECRETS, startPlugin } from "./kms.ts";
 import { cni, csiController, csiNode, registry } from "./node.ts";
@@ -59,10 +59,10 @@ describe.skipIf(lacks("root", "etcd"))("dependencies", () => {
   test("ID tokens and their issuer are checked as upstream", () => checkIssuerRules(serveKubun));
 
   test("a key that its issuer withdraws stops working after ten minutes", async () => {
-    await using scene = new Scene();
-    const issuer = new Issuer(scene);
+    await using fixture = new Fixture();
+    const issuer = new Issuer(fixture);
     await issuer.link.set("up");
-    const server = await serveWith(scene, serveKubun, issuer);
+    const server = await serveWith(fixture, serveKubun, issuer);
     await settles("published", () => whoIs(server, issuer.sign()), "jane");
     issuer.published = [];
     await server.skip(600_000);
@@ -70,12 +70,12 @@ describe.skipIf(lacks("root", "etcd"))("dependencies", () => {
   });
 
   test("a change that cannot be decrypted fails reads, watches and admission until the plugin is back", async () => {
-    await using scene = new Scene();
-    const etcd = scene.use(await startEtcd(["--unsafe-no-fsync"]));
+    await using fixture = new Fixture();
+    const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
     const serve = async (file: string) => {
-      const { provider, link } = await startPlugin(scene, "vault");
-      const encryption = scene.file(file, encryptionConfig([provider], ["secrets", "limitranges"]));
-      return { ...scene.use(await serveKubun(etcd, { encryption })), link };
+      const { provider, link } = await startPlugin(fixture, "vault");
+      const encryption = fixture.file(file, encryptionConfig([provider], ["secrets", "limitranges"]));
+      return { ...fixture.use(await serveKubun(etcd, { encryption })), link };
     };
     const [writer, reader] = [await serve("writer"), await serve("reader")];
     const read = async (path: string): Promise<string> => (await reader.send({ method: "GET", path })).text;
@@ -105,13 +105,13 @@ describe.skipIf(lacks("root", "etcd"))("dependencies", () => {
   });
 
   test("the start waits for a plugin that encrypts everything", async () => {
-    await using scene = new Scene();
-    const etcd = scene.use(await startEtcd(["--unsafe-no-fsync"]));
+    await using fixture = new Fixture();
+    const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
     const status = { keyId: "" };
-    const { provider } = await startPlugin(scene, "vault", { status });
-    const started = serveKubun(etcd, { encryption: scene.file("config", encryptionConfig([provider], ["*.*"])) });
+    const { provider } = await startPlugin(fixture, "vault", { status });
+    const started = serveKubun(etcd, { encryption: fixture.file("config", encryptionConfig([provider], ["*.*"])) });
     expect(await Promise.race([started, Bun.sleep(1000)])).toBeUndefined();
     status.keyId = "key-1";
-    expect(await createSecret(scene.use(await started), "a")).toBe(201);
+    expect(await createSecret(fixture.use(await started), "a")).toBe(201);
   });
 });

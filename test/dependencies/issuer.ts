@@ -5,7 +5,7 @@ import { CompactSign } from "jose";
 import { testPki } from "../../src/testing/certificates.ts";
 import { startEtcd } from "../../src/testing/etcd.ts";
 import { reloadEnds, type Serve, type Server } from "./api-servers.ts";
-import { type Row, Scene, settles } from "./cases.ts";
+import { Fixture, type Row, settles } from "./cases.ts";
 import { Link } from "./link.ts";
 
 const pki = testPki();
@@ -19,7 +19,7 @@ export class Issuer {
   cacheControl = "no-cache";
   readonly #keys = new Map<string, KeyPairKeyObjectResult>();
 
-  constructor(scene: Scene) {
+  constructor(fixture: Fixture) {
     const jwk = (kid: string): object => ({ ...this.#key(kid).publicKey.export({ format: "jwk" }), kid });
     const server = Bun.serve({
       hostname: "127.0.0.1",
@@ -34,8 +34,8 @@ export class Issuer {
             : new Response(null, { status: 401 }),
       },
     });
-    scene.defer(() => server.stop(true));
-    this.link = scene.use(new Link(server.port!));
+    fixture.defer(() => server.stop(true));
+    this.link = fixture.use(new Link(server.port!));
     this.url = `https://127.0.0.1:${this.link.address}`;
   }
 
@@ -75,9 +75,9 @@ export async function whoIs(server: Pick<Server, "send">, token: string | Promis
   return [username, ...groups.filter((group) => group !== "system:authenticated")].join(" ");
 }
 
-export async function serveWith(scene: Scene, serve: Serve, issuer: Issuer): Promise<Server> {
-  const etcd = scene.use(await startEtcd(["--unsafe-no-fsync"]));
-  return scene.use(await serve(etcd, { authentication: scene.file("authentication.json", issuer.config()) }));
+export async function serveWith(fixture: Fixture, serve: Serve, issuer: Issuer): Promise<Server> {
+  const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
+  return fixture.use(await serve(etcd, { authentication: fixture.file("authentication.json", issuer.config()) }));
 }
 
 export const issuerRow = (serve: Serve): Row => ({
@@ -85,9 +85,9 @@ export const issuerRow = (serve: Serve): Row => ({
   works: "old key: jane, new key: 401",
   down: "old key: jane, new key: 401",
   rotated: "old key: 401, new key: jane",
-  async start(scene) {
-    const issuer = new Issuer(scene);
-    const server = await serveWith(scene, serve, issuer);
+  async start(fixture) {
+    const issuer = new Issuer(fixture);
+    const server = await serveWith(fixture, serve, issuer);
     return {
       set: (state) => issuer.link.set(state).then(() => server.skip(3_600_000)),
       rotate: async () => issuer.published.fill("two"),
@@ -98,10 +98,10 @@ export const issuerRow = (serve: Serve): Row => ({
 
 /** Which tokens are accepted, when keys are fetched, and which reloads apply. */
 export async function checkIssuerRules(serve: Serve): Promise<void> {
-  await using scene = new Scene();
-  const [issuer, other] = [new Issuer(scene), new Issuer(scene)];
+  await using fixture = new Fixture();
+  const [issuer, other] = [new Issuer(fixture), new Issuer(fixture)];
   await Promise.all([issuer.link.set("up"), other.link.set("up")]);
-  const server = await serveWith(scene, serve, issuer);
+  const server = await serveWith(fixture, serve, issuer);
   const distributed = (endpoint: string, token = "access"): object => ({
     _claim_names: { groups: "a" },
     _claim_sources: { a: { endpoint, access_token: token } },
@@ -129,7 +129,7 @@ export async function checkIssuerRules(serve: Serve): Promise<void> {
     [{ ...distributed(`${issuer.url}/groups/one`), groups: ["near"] }, "jane near"],
     [distributed(`${issuer.url}/groups/one`, "wrong"), "401"],
     [distributed(`${issuer.url}/groups/unpublished`), "401"],
-    [distributed(`file://${scene.file("groups", await issuer.sign({ groups: ["file"] }))}`), "401"],
+    [distributed(`file://${fixture.file("groups", await issuer.sign({ groups: ["file"] }))}`), "401"],
     [distributed(""), "jane"],
     [{ _claim_names: { groups: "a" } }, "401"],
   ];
@@ -144,7 +144,7 @@ export async function checkIssuerRules(serve: Serve): Promise<void> {
   expect(await whoIs(server, issuer.sign({}, "three"))).toBe("401");
 
   await issuer.link.set("down");
-  scene.file("authentication.json", issuer.config("oidc:"));
+  fixture.file("authentication.json", issuer.config("oidc:"));
   await reloadEnds(server, "authentication", "failure");
   expect(await whoIs(server, issuer.sign())).toBe("jane");
   await issuer.link.set("up");

@@ -6,7 +6,7 @@ import { KeyManagementService } from "../../src/rpc/gen/kms/v2_pb.ts";
 import { createRpcServer, service } from "../../src/rpc/server.ts";
 import { startEtcd } from "../../src/testing/etcd.ts";
 import { reloadEnds, type Serve, type Server } from "./api-servers.ts";
-import { type Row, Scene, settles } from "./cases.ts";
+import { Fixture, type Row, settles } from "./cases.ts";
 import { Link } from "./link.ts";
 
 export const SECRETS = "/api/v1/namespaces/default/secrets";
@@ -22,9 +22,9 @@ export interface Plugin {
   readonly provider: object;
 }
 
-/** @param responses replace fields of the right ones */
-export async function startPlugin(scene: Scene, name: string, responses: Responses = {}): Promise<Plugin> {
-  const socket = join(scene.dir, crypto.randomUUID().slice(0, 8));
+/** @param responses overrides fields of the valid responses */
+export async function startPlugin(fixture: Fixture, name: string, responses: Responses = {}): Promise<Plugin> {
+  const socket = join(fixture.dir, crypto.randomUUID().slice(0, 8));
   const link = new Link(socket, `${socket}.sock`);
   const plugin = { keyId: "key-1", link, provider: { kms: { apiVersion: "v2", name, endpoint: `unix://${link.address}`, timeout: "1s" } } };
   const cipher = (keyId: string): Cipher => aesGcm(Buffer.alloc(32, keyId));
@@ -34,8 +34,8 @@ export async function startPlugin(scene: Scene, name: string, responses: Respons
     encrypt: ({ plaintext }) => ({ ciphertext: cipher(plugin.keyId).seal(context, plaintext), keyId: plugin.keyId, ...responses.encrypt }),
     decrypt: ({ ciphertext, keyId }) => ({ plaintext: cipher(keyId).open(context, ciphertext) }),
   });
-  scene.adopt(await createRpcServer({ services: [kms] }).listen({ unix: socket }), (listener) => listener.close());
-  await scene.use(link).set("up");
+  fixture.adopt(await createRpcServer({ services: [kms] }).listen({ unix: socket }), (listener) => listener.close());
+  await fixture.use(link).set("up");
   return plugin;
 }
 
@@ -55,17 +55,17 @@ export const kmsRow = (serve: Serve): Row => ({
   works: "health 200, get 200, list 200, create key-1",
   down: "health 500, get 200, list 200, create key-1",
   rotated: "health 200, get 200, list 200, create key-2",
-  async start(scene) {
-    const etcd = scene.use(await startEtcd(["--unsafe-no-fsync"]));
+  async start(fixture) {
+    const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
     const store = etcd.client();
-    const plugin = await startPlugin(scene, "vault");
-    const encryption = scene.file("encryption.json", encryptionConfig([plugin.provider]));
+    const plugin = await startPlugin(fixture, "vault");
+    const encryption = fixture.file("encryption.json", encryptionConfig([plugin.provider]));
     {
       await using earlier = await serve(etcd, { encryption });
       await settles("an earlier Secret", async () => String(await createSecret(earlier, "earlier")), "201");
     }
     await plugin.link.set("down");
-    const server = scene.use(await serve(etcd, { encryption }));
+    const server = fixture.use(await serve(etcd, { encryption }));
     return {
       set: (state) => plugin.link.set(state).then(() => server.skip(20_000)),
       rotate() {
@@ -101,17 +101,17 @@ const faulty: Readonly<Record<string, Responses>> = {
 
 /** Faulty plugins are unhealthy, unencrypted data needs `identity`, and a reload needs healthy plugins. */
 export async function checkKmsRules(serve: Serve): Promise<void> {
-  await using scene = new Scene();
-  const etcd = scene.use(await startEtcd(["--unsafe-no-fsync"]));
-  const good = await startPlugin(scene, "good", { status: { version: "v2beta1" } });
-  const others = await Promise.all(Object.entries(faulty).map(([name, responses]) => startPlugin(scene, name, responses)));
-  const configure = (...providers: object[]): string => scene.file("encryption.json", encryptionConfig(providers));
-  const server = scene.use(await serve(etcd, { encryption: configure(good.provider, ...others.map(({ provider }) => provider)) }));
+  await using fixture = new Fixture();
+  const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
+  const good = await startPlugin(fixture, "good", { status: { version: "v2beta1" } });
+  const others = await Promise.all(Object.entries(faulty).map(([name, responses]) => startPlugin(fixture, name, responses)));
+  const configure = (...providers: object[]): string => fixture.file("encryption.json", encryptionConfig(providers));
+  const server = fixture.use(await serve(etcd, { encryption: configure(good.provider, ...others.map(({ provider }) => provider)) }));
   const unhealthy = async (): Promise<string> =>
     String((await server.send({ method: "GET", path: "/healthz/kms-providers" })).text.match(/(?<=Provider )[\w-]+/g));
   await settles("health", unhealthy, Object.keys(faulty).join());
 
-  const late = await startPlugin(scene, "late");
+  const late = await startPlugin(fixture, "late");
   await late.link.set("down");
   configure(late.provider, good.provider, { identity: {} });
   await reloadEnds(server, "encryption", "failure");

@@ -10,7 +10,7 @@ type Address = number | string;
 
 const optionsOf = (address: Address) => (typeof address === "number" ? { host: "127.0.0.1", port: address } : { path: address });
 
-/** It begins down. */
+/** Starts in the "down" state. */
 export class Link implements AsyncDisposable {
   readonly address: Address;
   target: Address;

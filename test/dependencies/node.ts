@@ -20,15 +20,17 @@ import { MockRegistry } from "../../src/runtime/testing/registry.ts";
 import { startApiServer } from "../../src/testing/api-server.ts";
 import { testPki } from "../../src/testing/certificates.ts";
 import { TestCsiDriver } from "../../src/testing/csi-driver.ts";
-import { outcome, type Row, type Scene } from "./cases.ts";
+import { type Fixture, outcome, type Row } from "./cases.ts";
 import { Link } from "./link.ts";
 
 const NAMESPACE = "default";
 
-async function startDriver(scene: Scene): Promise<{ api: ApiTransport; driver: TestCsiDriver; link: Link; rotate(): Promise<unknown> }> {
-  const api = scene.use(await startApiServer()).api.transport({ name: "admin", groups: ["system:masters"] });
-  const driver = scene.use(await TestCsiDriver.start(join(scene.dir, "driver")));
-  const link = scene.use(new Link(driver.socket, join(scene.dir, "csi.sock")));
+async function startDriver(
+  fixture: Fixture,
+): Promise<{ api: ApiTransport; driver: TestCsiDriver; link: Link; rotate(): Promise<unknown> }> {
+  const api = fixture.use(await startApiServer()).api.transport({ name: "admin", groups: ["system:masters"] });
+  const driver = fixture.use(await TestCsiDriver.start(join(fixture.dir, "driver")));
+  const link = fixture.use(new Link(driver.socket, join(fixture.dir, "csi.sock")));
   await api.create({ ...secrets, namespace: NAMESPACE }, { metadata: { name: "login" } });
   const rotate = (): Promise<unknown> => {
     driver.password = crypto.randomUUID();
@@ -38,17 +40,17 @@ async function startDriver(scene: Scene): Promise<{ api: ApiTransport; driver: T
   return { api, driver, link, rotate };
 }
 
-export const csiNode: Row["start"] = async (scene) => {
-  const { api: transport, driver, link, rotate } = await startDriver(scene);
+export const csiNode: Row["start"] = async (fixture) => {
+  const { api: transport, driver, link, rotate } = await startDriver(fixture);
   await transport.create(nodes, { metadata: { name: "one" } });
   await transport.create(csiDrivers, {
     metadata: { name: driver.name },
     spec: { podInfoOnMount: true, volumeLifecycleModes: ["Ephemeral"] },
   });
-  const rootDir = join(scene.dir, "k");
-  const drivers = scene.adopt(new CsiDrivers(transport, "one"), (opened) => opened.close());
+  const rootDir = join(fixture.dir, "k");
+  const drivers = fixture.adopt(new CsiDrivers(transport, "one"), (opened) => opened.close());
   const tokens = new TokenManager(transport);
-  const plugins = scene.adopt(new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("test") }), (opened) =>
+  const plugins = fixture.adopt(new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("test") }), (opened) =>
     opened.stop(),
   );
   const volumes = new VolumeManager({
@@ -71,14 +73,14 @@ export const csiNode: Row["start"] = async (scene) => {
   return { set: link.set, rotate, probe: () => outcome(volumes.setUp(pod(), volume)) };
 };
 
-export const csiController: Row["start"] = async (scene) => {
-  const { api, driver, link, rotate } = await startDriver(scene);
+export const csiController: Row["start"] = async (fixture) => {
+  const { api, driver, link, rotate } = await startDriver(fixture);
   const parameters = {
     "csi.storage.k8s.io/provisioner-secret-name": "login",
     "csi.storage.k8s.io/provisioner-secret-namespace": NAMESPACE,
   };
   await api.create(storageClasses, { metadata: { name: "disk" }, provisioner: driver.name, parameters });
-  const controller = scene.adopt(new CsiController({ transport: api, endpoint: String(link.address) }), (opened) => opened.stop());
+  const controller = fixture.adopt(new CsiController({ transport: api, endpoint: String(link.address) }), (opened) => opened.stop());
   await controller.start();
   const claims: string[] = [];
   let needsClaim = true;
@@ -105,51 +107,51 @@ export const csiController: Row["start"] = async (scene) => {
   };
 };
 
-export const cni: Row["start"] = async (scene) => {
+export const cni: Row["start"] = async (fixture) => {
   let token = "";
-  const install = (script: string): void => chmodSync(scene.file("plugin", `#!/bin/sh\n${script}\n`), 0o755);
+  const install = (script: string): void => chmodSync(fixture.file("plugin", `#!/bin/sh\n${script}\n`), 0o755);
   const work = (): void => install(`grep -q ${token} && echo '{"cniVersion": "1.0.0"}'`);
   const configure = (): void => {
     token = crypto.randomUUID();
-    scene.file("net.conflist", { cniVersion: "1.0.0", name: "net", plugins: [{ type: "plugin", token }] });
+    fixture.file("net.conflist", { cniVersion: "1.0.0", name: "net", plugins: [{ type: "plugin", token }] });
   };
   configure();
   const target = { containerId: "a", netns: "", ifName: "eth0", args: {}, portMappings: [] };
   return {
     async set(state) {
-      rmSync(join(scene.dir, "plugin"), { force: true });
+      rmSync(join(fixture.dir, "plugin"), { force: true });
       if (state === "up") work();
-      // In a child, like an IPAM plugin. It outlives its parent until the test ends.
-      if (state === "hanging") install(`(while [ -d '${scene.dir}' ]; do sleep 0.2; done) & wait`);
+      // Hang in a child process, as an IPAM plugin might. It outlives its parent until the test ends.
+      if (state === "hanging") install(`(while [ -d '${fixture.dir}' ]; do sleep 0.2; done) & wait`);
     },
     async rotate() {
       configure();
       work();
     },
-    probe: () => outcome(addNetwork(loadConfig(scene.dir), target, [scene.dir])),
+    probe: () => outcome(addNetwork(loadConfig(fixture.dir), target, [fixture.dir])),
   };
 };
 
-export const registry: Row["start"] = async (scene) => {
-  const link = scene.use(new Link(0));
+export const registry: Row["start"] = async (fixture) => {
+  const link = fixture.use(new Link(0));
   const host = `127.0.0.1:${link.address}`;
-  mkdirSync(join(scene.dir, host));
-  scene.file(`${host}/hosts.toml`, `server = "https://${host}"\nca = "ca.crt"\n`);
+  mkdirSync(join(fixture.dir, host));
+  fixture.file(`${host}/hosts.toml`, `server = "https://${host}"\nca = "ca.crt"\n`);
   const login = { username: "jane", password: "", auth: "", identityToken: "", registryToken: "" };
   const serve = async (): Promise<void> => {
     const pki = testPki();
-    const server = scene.use(new MockRegistry(pki.issue("registry")));
+    const server = fixture.use(new MockRegistry(pki.issue("registry")));
     login.password = crypto.randomUUID();
     server.intercept = ({ headers }) =>
       headers.get("authorization") === `Basic ${btoa(`jane:${login.password}`)}`
         ? undefined
         : new Response(null, { status: 401, headers: { "www-authenticate": 'Basic realm="registry"' } });
     await server.putImage(login.password, "v1");
-    scene.file(`${host}/ca.crt`, pki.ca);
+    fixture.file(`${host}/ca.crt`, pki.ca);
     link.target = Number(new URL(server.origin).port);
   };
   await serve();
-  const puller = new Puller(new ImageStore(join(scene.dir, "images")), (domain) => hostsOf(domain, [scene.dir]));
+  const puller = new Puller(new ImageStore(join(fixture.dir, "images")), (domain) => hostsOf(domain, [fixture.dir]));
   return {
     set: link.set,
     rotate: () => serve().then(() => link.set("up")),

@@ -12,24 +12,24 @@ import { outcome, type Row } from "./cases.ts";
 import { SECRETS } from "./kms.ts";
 import { Link } from "./link.ts";
 
-export const externalEtcd: Row["start"] = async (scene) => {
+export const externalEtcd: Row["start"] = async (fixture) => {
   const [first, second] = [testPki(), testPki()];
   // etcd reads its own certificate again for each connection.
   const install = (pki: typeof first) => {
     const { cert, key } = pki.issue("etcd");
-    return { caFile: scene.file("ca.crt", pki.ca), certFile: scene.file("tls.crt", cert), keyFile: scene.file("tls.key", key) };
+    return { caFile: fixture.file("ca.crt", pki.ca), certFile: fixture.file("tls.crt", cert), keyFile: fixture.file("tls.key", key) };
   };
   const files = install(first);
-  const trusted = scene.file("trusted.crt", `${first.ca}\n${second.ca}`);
+  const trusted = fixture.file("trusted.crt", `${first.ca}\n${second.ca}`);
   const flags = [`--cert-file=${files.certFile}`, `--key-file=${files.keyFile}`, `--trusted-ca-file=${trusted}`, "--client-cert-auth"];
-  const etcd = scene.use(await startEtcd(flags, "https"));
-  const link = scene.use(new Link(Number(etcd.endpoint.split(":")[1])));
+  const etcd = fixture.use(await startEtcd(flags, "https"));
+  const link = fixture.use(new Link(Number(etcd.endpoint.split(":")[1])));
   const store = new EtcdClient({ endpoints: [`https://localhost:${link.address}`], tls: etcdTls(files), requestTimeout: 3000 });
-  scene.defer(() => store.close());
-  const ended = scene.adopt(Promise.withResolvers<void>(), ({ resolve }) => resolve());
+  fixture.defer(() => store.close());
+  const ended = fixture.adopt(Promise.withResolvers<void>(), ({ resolve }) => resolve());
   let api: TestApiServer | undefined;
-  const started = waitForStore(store, ended.promise).then(async (isThere) => {
-    if (isThere) api = scene.use(await startApiServer({ store }));
+  const started = waitForStore(store, ended.promise).then(async (isReachable) => {
+    if (isReachable) api = fixture.use(await startApiServer({ store }));
   });
   const acknowledged: string[] = [];
   return {
@@ -49,7 +49,7 @@ export const externalEtcd: Row["start"] = async (scene) => {
   };
 };
 
-export const s3: Row["start"] = async (scene) => {
+export const s3: Row["start"] = async (fixture) => {
   let [accessKey, stored] = ["", ""];
   const server = Bun.serve({
     hostname: "127.0.0.1",
@@ -60,8 +60,8 @@ export const s3: Row["start"] = async (scene) => {
       return new Response(request.url.includes("list-type") ? "<ListBucketResult></ListBucketResult>" : stored);
     },
   });
-  scene.defer(() => server.stop(true));
-  const link = scene.use(new Link(server.port!));
+  fixture.defer(() => server.stop(true));
+  const link = fixture.use(new Link(server.port!));
   const rotate = async (): Promise<string> => {
     accessKey = crypto.randomUUID();
     const variables = [
@@ -70,7 +70,7 @@ export const s3: Row["start"] = async (scene) => {
       "AWS_SECRET_ACCESS_KEY=a",
       "AWS_SESSION_TOKEN=",
     ];
-    return scene.file("s3.env", variables.join("\n"));
+    return fixture.file("s3.env", variables.join("\n"));
   };
   const config = await rotate();
   return {

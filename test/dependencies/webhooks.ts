@@ -4,7 +4,7 @@ import { type RawRequest, send, types } from "../../src/apiserver/testing/raw-re
 import { configureApiServer } from "../../src/cluster/components/apiserver/configure.ts";
 import { issue } from "../../src/platform/crypto/certificate.ts";
 import { startApiServer } from "../../src/testing/api-server.ts";
-import type { Row, Scene } from "./cases.ts";
+import type { Fixture, Row } from "./cases.ts";
 import { Link } from "./link.ts";
 
 interface Review {
@@ -12,20 +12,20 @@ interface Review {
 }
 
 interface Webhook {
-  /** What it adds to the review that it was sent. */
+  /** Returns the fields that the webhook adds to the review. */
   respond(review: Review): object;
-  /** For one that the API server's flags name. */
-  flags?(kubeconfig: string, scene: Scene): string[];
-  /** For one that objects name: the objects by their paths. */
+  /** The API server flags that configure the webhook. */
+  flags?(kubeconfig: string, fixture: Fixture): string[];
+  /** The API objects that configure the webhook, by path. */
   objects?(clientConfig: { url: string; caBundle: string }): Record<string, object>;
-  /** The last of them depends on the webhook. @param name is new each time, to avoid caches */
+  /** Requests of which the last depends on the webhook. @param name is new each time, to avoid caches */
   requests(name: string): RawRequest[];
 }
 
-const starting =
+const webhookStarter =
   (webhook: Webhook): Row["start"] =>
-  async (scene) => {
-    const link = scene.use(new Link(0));
+  async (fixture) => {
+    const link = fixture.use(new Link(0));
     const url = `https://127.0.0.1:${link.address}`;
     /** Serves with a new CA, and a new token for clients that have a kubeconfig. */
     const serve = (): string => {
@@ -42,20 +42,24 @@ const starting =
           return Response.json({ ...review, ...webhook.respond(review) });
         },
       });
-      scene.defer(() => server.stop(true));
+      fixture.defer(() => server.stop(true));
       link.target = server.port!;
-      scene.file("ca.crt", ca.cert);
-      scene.file("token", token);
+      fixture.file("ca.crt", ca.cert);
+      fixture.file("token", token);
       return btoa(ca.cert);
     };
     const firstCa = serve();
-    const kubeconfig = scene.file("kubeconfig", {
+    const kubeconfig = fixture.file("kubeconfig", {
       clusters: [{ name: "a", cluster: { server: url, "certificate-authority": "ca.crt" } }],
       users: [{ name: "a", user: { tokenFile: "token" } }],
     });
     const base = { serviceAccount: { issuer: "https://kubernetes.default.svc", publicKeysPem: [] } };
-    const { serviceAccount: _, ...options } = await configureApiServer(base, webhook.flags?.(kubeconfig, scene) ?? [], expect.unreachable);
-    const api = scene.use(await startApiServer(options));
+    const { serviceAccount: _, ...options } = await configureApiServer(
+      base,
+      webhook.flags?.(kubeconfig, fixture) ?? [],
+      expect.unreachable,
+    );
+    const api = fixture.use(await startApiServer(options));
     const apply = async (caBundle: string): Promise<void> => {
       for (const [path, body] of Object.entries(webhook.objects?.({ url, caBundle }) ?? {})) {
         const { code, text } = await send(api, { method: "PATCH", path: `${path}?fieldManager=test`, type: types.apply, body });
@@ -78,7 +82,7 @@ const CORE = "/api/v1/namespaces/default";
 const create = (path: string, name: string, more?: object): RawRequest => ({ method: "POST", path, body: { metadata: { name }, ...more } });
 
 export const admission = (kind: "Mutating" | "Validating", failurePolicy: "Fail" | "Ignore"): Row["start"] =>
-  starting({
+  webhookStarter({
     respond: ({ request: { uid } }) => ({ response: { uid, allowed: failurePolicy === "Fail" } }),
     objects: (clientConfig) => ({
       [`/apis/admissionregistration.k8s.io/v1/${kind.toLowerCase()}webhookconfigurations/a`]: {
@@ -100,7 +104,7 @@ export const admission = (kind: "Mutating" | "Validating", failurePolicy: "Fail"
     requests: (name) => [create(`${CORE}/secrets`, name)],
   });
 
-export const conversion: Row["start"] = starting({
+export const conversion: Row["start"] = webhookStarter({
   respond: ({ request: { uid, objects, desiredAPIVersion: apiVersion } }) => ({
     response: { uid, result: { status: "Success" }, convertedObjects: objects.map((object) => ({ ...object, apiVersion })) },
   }),
@@ -129,22 +133,22 @@ export const conversion: Row["start"] = starting({
   ],
 });
 
-export const authentication: Row["start"] = starting({
+export const authentication: Row["start"] = webhookStarter({
   respond: () => ({ status: { authenticated: true, user: { username: "jane" } } }),
   flags: (kubeconfig) => [`authentication-token-webhook-config-file=${kubeconfig}`],
   requests: (name) => [{ method: "GET", path: "/api", anonymous: true, headers: { authorization: `Bearer ${name}` } }],
 });
 
-export const authorization: Row["start"] = starting({
+export const authorization: Row["start"] = webhookStarter({
   respond: () => ({ status: { allowed: true } }),
   flags: (kubeconfig) => ["authorization-mode=Node,Webhook,RBAC", `authorization-webhook-config-file=${kubeconfig}`],
   requests: (name) => [{ method: "GET", path: `${CORE}/secrets`, headers: { "impersonate-user": name } }],
 });
 
-export const audit: Row["start"] = starting({
+export const audit: Row["start"] = webhookStarter({
   respond: () => ({}),
-  flags: (kubeconfig, scene) => [
-    `audit-policy-file=${scene.file("policy", { apiVersion: "audit.k8s.io/v1", kind: "Policy", rules: [{ level: "Metadata" }] })}`,
+  flags: (kubeconfig, fixture) => [
+    `audit-policy-file=${fixture.file("policy", { apiVersion: "audit.k8s.io/v1", kind: "Policy", rules: [{ level: "Metadata" }] })}`,
     `audit-webhook-config-file=${kubeconfig}`,
     "audit-webhook-mode=blocking-strict",
     "audit-webhook-initial-backoff=1ms",
@@ -152,11 +156,11 @@ export const audit: Row["start"] = starting({
   requests: () => [{ method: "GET", path: `${CORE}/secrets` }],
 });
 
-export const imagePolicy: Row["start"] = starting({
+export const imagePolicy: Row["start"] = webhookStarter({
   respond: () => ({ status: { allowed: true } }),
-  flags(kubeConfigFile, scene) {
+  flags(kubeConfigFile, fixture) {
     const plugins = [{ name: "ImagePolicyWebhook", configuration: { imagePolicy: { kubeConfigFile } } }];
-    const file = scene.file("admission", { apiVersion: "apiserver.config.k8s.io/v1", kind: "AdmissionConfiguration", plugins });
+    const file = fixture.file("admission", { apiVersion: "apiserver.config.k8s.io/v1", kind: "AdmissionConfiguration", plugins });
     return [
       "enable-admission-plugins=ImagePolicyWebhook",
       "disable-admission-plugins=ServiceAccount",
@@ -166,7 +170,7 @@ export const imagePolicy: Row["start"] = starting({
   requests: (name) => [create(`${CORE}/pods`, name, { spec: { containers: [{ name, image: name }] } })],
 });
 
-export const aggregated: Row["start"] = starting({
+export const aggregated: Row["start"] = webhookStarter({
   respond: () => ({ kind: "APIResourceList", resources: [] }),
   objects: ({ url, caBundle }) => ({
     [`${CORE}/services/webhook`]: {

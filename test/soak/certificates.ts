@@ -1,4 +1,4 @@
-// Makes the certificates of a cluster that is down what they are after a year.
+// Expires the certificates of a stopped cluster.
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,24 +8,24 @@ const DAY = 86_400_000;
 const SERVER = "1.3.6.1.5.5.7.3.1";
 const CLIENT = "1.3.6.1.5.5.7.3.2";
 
-/** Replaces all that authorities of these folders signed by others of the same names that ended yesterday; tells how many. */
+/** Recursively reissues every leaf certificate so that it expired yesterday. Returns their number. */
 export function expireCertificates(dir: string): number {
-  const authority = ["ca.crt", "ca.key"].map((file) => join(dir, file));
-  if (!authority.every(existsSync)) return 0;
-  const [cert, key] = authority.map((file) => readFileSync(file, "utf8")) as [string, string];
+  const caFiles = ["ca.crt", "ca.key"].map((file) => join(dir, file));
+  if (!caFiles.every(existsSync)) return 0;
+  const [cert, key] = caFiles.map((file) => readFileSync(file, "utf8")) as [string, string];
   let count = 0;
   for (const entry of readdirSync(dir, { withFileTypes: true })) {
     const file = join(dir, entry.name);
     if (entry.isDirectory()) count += expireCertificates(file);
     if (!entry.name.endsWith(".crt") || entry.name === "ca.crt") continue;
     const old = new X509Certificate(readFileSync(file));
-    const named = (what: string) =>
-      old.subject.split("\n").flatMap((part) => (part.startsWith(`${what}=`) ? [part.slice(what.length + 1)] : []));
+    const subjectValues = (attribute: string) =>
+      old.subject.split("\n").flatMap((part) => (part.startsWith(`${attribute}=`) ? [part.slice(attribute.length + 1)] : []));
     const usages = old.keyUsage ?? [];
     const pair = issue(
       {
-        commonName: named("CN")[0]!,
-        organizations: named("O"),
+        commonName: subjectValues("CN")[0]!,
+        organizations: subjectValues("O"),
         hosts: old.subjectAltName?.split(", ").map((name) => name.replace(/^(DNS|IP Address):/, "")),
         usages: [
           ...(usages.includes(SERVER) ? (["serverAuth"] as const) : []),

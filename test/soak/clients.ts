@@ -1,6 +1,5 @@
-// Clients that read and write a few objects through every apiserver, and watch
-// them. They write down what they asked and what they were told, and in which
-// order: all are in one process, so a counter is an exact clock.
+// Clients that read, write and watch a few objects through every API server, and record the history for a
+// linearizability check. All run in one process, so a counter is an exact clock.
 import type { KubeObject } from "../../src/api/object.ts";
 import { StatusError } from "../../src/api/status.ts";
 import type { StoreClient } from "../../src/client/etcd.ts";
@@ -19,30 +18,29 @@ import {
   type Write,
 } from "../../src/store/testing/revisions.ts";
 import { until } from "../e2e/support/cluster.ts";
-import { type Present, StoreHistory } from "./store-history.ts";
+import { type Snapshot, StoreHistory } from "./store-history.ts";
 
 /** What the clients write: objects of one resource, each with one value. */
 export interface Registers {
   target: Target & { namespace: string };
   apiVersion: string;
   kind: string;
-  /** The field that has the value, below the object's own: "data" of a ConfigMap, "spec" of most others. */
+  /** The top-level field that holds the value. */
   field: "data" | "spec";
 }
 
-/** Others write objects of the same kinds. */
-const ours = { labelSelector: "soak=register" };
+/** Excludes other objects of the same kind. */
+const registerSelector = { labelSelector: "soak=register" };
 
 type Register = KubeObject & { data?: { value: string }; spec?: { value: string } };
 
-/** Milliseconds that a client waits for an answer. */
+/** Milliseconds. */
 const TIMEOUT = 5000;
-/** Milliseconds that it rests between two calls. */
-const REST = 30;
+/** Milliseconds between two calls. */
+const CALL_INTERVAL = 30;
 const KEYS = 4;
-/** How the objects' names begin. */
-const NAMES = "register-";
-/** What a client does next, the frequent ones several times. */
+const NAME_PREFIX = "register-";
+/** Actions to choose from at random. Repeats give more weight. */
 const actions = ["get", "get", "create", "patch", "patch", "replace", "replace", "delete", "list"] as const;
 
 const show = (values: ReadonlyMap<string, string>) =>
@@ -51,8 +49,8 @@ const show = (values: ReadonlyMap<string, string>) =>
     .sort()
     .join(" ");
 
-/** A server's "try again" is an answer like any other: what became of the first try is what we want to know. */
-async function once(url: string, init: RequestInit): Promise<Response> {
+/** Fetches without Retry-After, so that the client does not retry and hide the outcome of the first attempt. */
+async function fetchWithoutRetry(url: string, init: RequestInit): Promise<Response> {
   const response = await fetchWith(url, init);
   if (!response.headers.has("retry-after")) return response;
   const headers = new Headers(response.headers);
@@ -67,26 +65,26 @@ export class Clients implements AsyncDisposable {
   readonly #reads: Read[] = [];
   readonly #pick: (n: number) => number;
   readonly #transports: HttpTransport[];
-  readonly #watches: Follower[];
-  readonly #truth: StoreHistory<Register>;
+  readonly #watches: ResumingWatch[];
+  readonly #history: StoreHistory<Register>;
   readonly #running: Promise<void>[];
   #clock = 0;
   #values = 0;
   #stopped = false;
-  /** An answer that no server may give. */
+  /** The first invalid response. */
   #failure: unknown;
-  /** Calls that nobody knows the outcome of. */
+  /** The number of calls with an unknown outcome. */
   unanswered = 0;
 
-  /** One client and one watch at each of these servers. The resource must have no objects of theirs. */
+  /** Starts one client and one watch per server. No registers may exist yet. */
   constructor(servers: readonly RestConfig[], store: StoreClient, registers: Registers, pick: (n: number) => number) {
     this.#registers = registers;
     const { group, resource, namespace } = registers.target;
-    const folder = ["/registry", ...(group ? [group] : []), resource, namespace].join("/");
-    this.#truth = new StoreHistory<Register>(store, folder, NAMES, (object) => this.#valueOf(object));
+    const directory = ["/registry", ...(group ? [group] : []), resource, namespace].join("/");
+    this.#history = new StoreHistory<Register>(store, directory, NAME_PREFIX, (object) => this.#valueOf(object));
     this.#pick = pick;
-    this.#transports = servers.map((s) => new HttpTransport(s, { timeout: TIMEOUT, fetch: once }));
-    this.#watches = this.#transports.map((t) => new Follower(t, registers));
+    this.#transports = servers.map((s) => new HttpTransport(s, { timeout: TIMEOUT, fetch: fetchWithoutRetry }));
+    this.#watches = this.#transports.map((t) => new ResumingWatch(t, registers));
     this.#running = this.#transports.map((t, i) =>
       this.#run(i, t).catch((error) => {
         this.#failure ??= error;
@@ -99,7 +97,7 @@ export class Clients implements AsyncDisposable {
     return this.#writes.filter((w) => w.return !== Number.POSITIVE_INFINITY).length;
   }
 
-  /** Resolves once this many more were. */
+  /** Waits for this many more acknowledged writes. */
   async progress(writes: number, milliseconds = 60_000): Promise<void> {
     const goal = this.acknowledged + writes;
     const done = () => this.#failure !== undefined || this.acknowledged >= goal;
@@ -108,29 +106,29 @@ export class Clients implements AsyncDisposable {
   }
 
   /**
-   * Ends the clients. Throws an Error unless all that they were told is one history,
-   * every watch saw it whole, and every server and member has what came of it.
+   * Stops the clients. Throws unless the history is linearizable, every watch saw all of it, and every server and store
+   * member has the final state.
    */
-  async judge(members: readonly StoreClient[]): Promise<void> {
+  async verify(members: readonly StoreClient[]): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#running);
     if (this.#failure) throw this.#failure;
-    const last = await until("a last write", () => this.create(-1, this.#transports[0]!, `${NAMES}end`), 60_000);
-    await Promise.all([this.#truth, ...this.#watches].map((w) => w.reached(last)));
-    const history = this.#truth.changes;
+    const last = await until("a last write", () => this.create(-1, this.#transports[0]!, `${NAME_PREFIX}end`), 60_000);
+    await Promise.all([this.#history, ...this.#watches].map((w) => w.reached(last)));
+    const history = this.#history.changes;
     const { kind } = this.#registers;
     for (const [i, w] of this.#watches.entries())
       for (const span of w.spans(last)) assertNone(`watch ${i} of ${kind}`, checkWatch(history, span));
     assertNone(`what clients were told of ${kind}`, checkRevisions(history, this.#writes, this.#reads));
-    assertLinearizable(settled(this.#operations, history, this.#writes));
+    assertLinearizable(resolveUnknownWrites(this.#operations, history, this.#writes));
     const written = new Map<string, string>();
     for (const { key, value } of history) {
       if (value === null) written.delete(key);
       else written.set(key, value);
     }
-    const readers: [who: string, read: () => Promise<Present>][] = [
-      ...this.#transports.map((api, i) => [`server ${i}`, () => this.#listed(api)] as [string, () => Promise<Present>]),
-      ...members.map((m, i) => [`member ${i} of the store`, () => this.#truth.at(m)] as [string, () => Promise<Present>]),
+    const readers: [who: string, read: () => Promise<Snapshot>][] = [
+      ...this.#transports.map((api, i) => [`server ${i}`, () => this.#listValues(api)] as [string, () => Promise<Snapshot>]),
+      ...members.map((m, i) => [`member ${i} of the store`, () => this.#history.at(m)] as [string, () => Promise<Snapshot>]),
     ];
     for (const [who, read] of readers) {
       const { values } = await until(`${who} to reach ${last}`, async () => {
@@ -141,26 +139,26 @@ export class Clients implements AsyncDisposable {
     }
   }
 
-  async #listed(api: HttpTransport): Promise<Present> {
-    const { metadata, items } = await api.list<Register>(this.#registers.target, ours);
+  async #listValues(api: HttpTransport): Promise<Snapshot> {
+    const { metadata, items } = await api.list<Register>(this.#registers.target, registerSelector);
     return { revision: Number(metadata.resourceVersion), values: new Map(items.map((o) => [o.metadata.name!, this.#valueOf(o)])) };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopped = true;
     for (const t of this.#transports) t.close();
-    await Promise.all([...this.#running, ...this.#watches.map((w) => w.stop()), this.#truth.close()]);
+    await Promise.all([...this.#running, ...this.#watches.map((w) => w.stop()), this.#history.close()]);
   }
 
   async #run(client: number, api: HttpTransport): Promise<void> {
-    /** What it last knew of each object. */
+    /** The last seen version of each object. */
     const known = new Map<string, Register>();
-    await Promise.all(this.#watches.map((w) => w.begun));
+    await Promise.all(this.#watches.map((w) => w.started));
     while (!this.#stopped) {
-      const key = `${NAMES}${this.#pick(KEYS)}`;
+      const key = `${NAME_PREFIX}${this.#pick(KEYS)}`;
       const act = actions[this.#pick(actions.length)]!;
       await this[act](client, api, key, known);
-      await Bun.sleep(REST);
+      await Bun.sleep(CALL_INTERVAL);
     }
   }
 
@@ -177,71 +175,70 @@ export class Clients implements AsyncDisposable {
     return object[this.#registers.field]!.value;
   }
 
-  /** A value that no other write has. */
-  #value(): string {
+  #uniqueValue(): string {
     return `v${++this.#values}`;
   }
 
-  /** Makes a call. The answer is a refusal's code where the server refused, and undefined where nobody knows what became of it. */
-  async #call<T>(make: () => Promise<T>): Promise<{ answer: T | number | undefined; call: number; return: number }> {
+  /** Makes a call. The response is the status code for a 4xx error, and undefined if the outcome is unknown. */
+  async #call<T>(send: () => Promise<T>): Promise<{ response: T | number | undefined; call: number; return: number }> {
     const call = ++this.#clock;
     try {
-      const answer = await make();
-      return { answer, call, return: ++this.#clock };
+      const response = await send();
+      return { response, call, return: ++this.#clock };
     } catch (error) {
       const code = error instanceof StatusError ? error.code : 500;
-      if (code < 500) return { answer: code, call, return: ++this.#clock };
+      if (code < 500) return { response: code, call, return: ++this.#clock };
       this.unanswered++;
-      return { answer: undefined, call, return: Number.POSITIVE_INFINITY };
+      return { response: undefined, call, return: Number.POSITIVE_INFINITY };
     }
   }
 
   private async get(client: number, api: HttpTransport, key: string, known: Map<string, Register>): Promise<void> {
-    const { answer, ...span } = await this.#call(() => api.get<Register>(this.#target(key)));
+    const { response: answer, ...span } = await this.#call(() => api.get<Register>(this.#target(key)));
     if (answer === undefined || answer === 429) return;
     if (typeof answer === "object") known.set(key, answer);
     else known.delete(key);
-    this.#operations.push({ client, key, ...span, type: "get", value: this.#found(answer) });
+    this.#operations.push({ client, key, ...span, type: "get", value: this.#readValue(answer) });
   }
 
-  /** What a read found: nothing where it was refused with 404. */
-  #found(answer: Register | number): Value {
-    if (typeof answer === "object") return this.#valueOf(answer);
-    if (answer === 404) return null;
-    throw new Error(`a read was refused with ${answer}`);
+  /** Returns the value that was read, or null for a 404. */
+  #readValue(response: Register | number): Value {
+    if (typeof response === "object") return this.#valueOf(response);
+    if (response === 404) return null;
+    throw new Error(`a read was refused with ${response}`);
   }
 
-  /** Tells the revision, if it was created. */
+  /** Returns the revision, if the object was created. */
   private async create(client: number, api: HttpTransport, key: string, known?: Map<string, Register>): Promise<number | undefined> {
-    const value = this.#value();
+    const value = this.#uniqueValue();
     const { target } = this.#registers;
-    const { answer, ...span } = await this.#call(() => api.create<Register>(target, this.#object(key, value)));
+    const { response: answer, ...span } = await this.#call(() => api.create<Register>(target, this.#object(key, value)));
     if (answer === 429) return undefined;
     if (typeof answer === "number" && answer !== 409) throw new Error(`a creation was refused with ${answer}`);
     const succeeded = answer === undefined ? undefined : typeof answer === "object";
     this.#operations.push({ client, key, ...span, type: "cas", expect: null, value, succeeded });
-    return this.#wrote(client, key, value, answer, span, known);
+    return this.#recordWrite(client, key, value, answer, span, known);
   }
 
-  /** Tries again within the apiserver until nobody else wrote meanwhile, so it always happens. */
+  /** An unconditional write: the API server retries patches on conflict. */
   private async patch(client: number, api: HttpTransport, key: string, known: Map<string, Register>): Promise<void> {
-    const value = this.#value();
+    const value = this.#uniqueValue();
     const patch = { [this.#registers.field]: { value } };
-    const { answer, ...span } = await this.#call(() => api.patch<Register>(this.#target(key), "merge", patch));
-    // Many others wrote meanwhile.
+    const { response: answer, ...span } = await this.#call(() => api.patch<Register>(this.#target(key), "merge", patch));
+    // Throttled, or too many conflicts.
     if (answer === 429 || answer === 409) return;
-    if (typeof answer === "number") this.#operations.push({ client, key, ...span, type: "get", value: this.#found(answer) });
+    if (typeof answer === "number") this.#operations.push({ client, key, ...span, type: "get", value: this.#readValue(answer) });
     else this.#operations.push({ client, key, ...span, type: "put", value });
-    this.#wrote(client, key, value, answer, span, known);
+    this.#recordWrite(client, key, value, answer, span, known);
   }
 
-  /** Writes if the object is still as this client knows it. */
+  /** A compare-and-swap against the last seen version. */
   private async replace(client: number, api: HttpTransport, key: string, known: Map<string, Register>): Promise<void> {
     const before = known.get(key);
     if (!before) return;
-    const value = this.#value();
+    const value = this.#uniqueValue();
     const object = this.#object(key, value, before.metadata.resourceVersion);
-    const { answer, ...span } = await this.#call(() => api.update<Register>(this.#target(key), object));
+    const { response: answer, ...span } = await this.#call(() => api.update<Register>(this.#target(key), object));
     if (answer === 429) return;
     if (typeof answer === "number" && answer !== 409 && answer !== 404) throw new Error(`an update was refused with ${answer}`);
     if (answer === 404) this.#operations.push({ client, key, ...span, type: "get", value: null });
@@ -249,38 +246,38 @@ export class Clients implements AsyncDisposable {
       const succeeded = answer === undefined ? undefined : typeof answer === "object";
       this.#operations.push({ client, key, ...span, type: "cas", expect: this.#valueOf(before), value, succeeded });
     }
-    this.#wrote(client, key, value, answer, span, known);
+    this.#recordWrite(client, key, value, answer, span, known);
   }
 
-  #wrote(
+  #recordWrite(
     client: number,
     key: string,
     value: string,
-    answer: Register | number | undefined,
+    response: Register | number | undefined,
     span: { call: number; return: number },
     known?: Map<string, Register>,
   ): number | undefined {
-    if (typeof answer === "number") {
+    if (typeof response === "number") {
       known?.delete(key);
       return undefined;
     }
-    if (answer) known?.set(key, answer);
-    const revision = answer && Number(answer.metadata.resourceVersion);
+    if (response) known?.set(key, response);
+    const revision = response && Number(response.metadata.resourceVersion);
     this.#writes.push({ client, ...span, changes: [{ key, value }], revision });
     return revision;
   }
 
   private async delete(client: number, api: HttpTransport, key: string): Promise<void> {
-    const { answer, ...span } = await this.#call(() => api.delete(this.#target(key)));
+    const { response: answer, ...span } = await this.#call(() => api.delete(this.#target(key)));
     if (answer === 429 || answer === 409) return;
     if (typeof answer === "number" && answer !== 404) throw new Error(`a deletion was refused with ${answer}`);
     this.#operations.push({ client, key, ...span, type: "delete", deleted: answer === undefined ? undefined : answer !== 404 });
-    // No answer tells a deletion's revision, so it is any that nobody else made.
+    // A delete response has no revision, so it may match any deletion in the history.
     if (answer !== 404) this.#writes.push({ client, call: 0, return: Number.POSITIVE_INFINITY, changes: [{ key, value: null }] });
   }
 
   private async list(client: number, api: HttpTransport): Promise<void> {
-    const { answer, ...span } = await this.#call(() => api.list<Register>(this.#registers.target, ours));
+    const { response: answer, ...span } = await this.#call(() => api.list<Register>(this.#registers.target, registerSelector));
     if (answer === undefined || answer === 429) return;
     if (typeof answer === "number") throw new Error(`a list was refused with ${answer}`);
     const found = answer.items.map((o) => ({
@@ -293,10 +290,10 @@ export class Clients implements AsyncDisposable {
 }
 
 /**
- * The operations, with what the history tells of puts that got no answer. Left open, an hour's worth of them makes the search too large.
- * One that is not in the history never happened. One that is, happened before the answer to any later write.
+ * Resolves writes with an unknown outcome from the store's history, because an hour's worth of them makes the search
+ * too large. A write that is not in the history never happened. Any other finished before every later write returned.
  */
-function settled(operations: readonly Operation[], history: readonly Change[], writes: readonly Write[]): Operation[] {
+function resolveUnknownWrites(operations: readonly Operation[], history: readonly Change[], writes: readonly Write[]): Operation[] {
   const revisions = new Map(history.map(({ value, revision }) => [value, revision]));
   return operations.flatMap((o): Operation[] => {
     if (o.return !== Number.POSITIVE_INFINITY || o.type === "delete") return [o];
@@ -307,18 +304,18 @@ function settled(operations: readonly Operation[], history: readonly Change[], w
   });
 }
 
-/** A watch that goes on after every end, at the revision it came to. */
-class Follower {
-  /** What came, from each revision that it had to begin at. */
+/** A watch that reconnects and resumes from its last revision. */
+class ResumingWatch {
+  /** The events received after each list. */
   readonly #spans: { start: number; deliveries: Delivery[] }[] = [];
   readonly #api: HttpTransport;
   readonly #registers: Registers;
   readonly #stop = new AbortController();
-  readonly #begun = Promise.withResolvers<void>();
+  readonly #started = Promise.withResolvers<void>();
   readonly #run: Promise<void>;
   #last = 0;
-  /** What it wanted next is compacted. */
-  #lost = true;
+  /** Set initially, and when the next revision was compacted. */
+  #needsList = true;
 
   constructor(api: HttpTransport, registers: Registers) {
     this.#api = api;
@@ -326,12 +323,12 @@ class Follower {
     this.#run = this.#watch();
   }
 
-  /** Settles once it knows from where on it watches. */
-  get begun(): Promise<void> {
-    return this.#begun.promise;
+  /** Resolves after the initial list. */
+  get started(): Promise<void> {
+    return this.#started.promise;
   }
 
-  /** What it has to have seen: all from where it began to the end, but for what was compacted before it came there. */
+  /** Returns the revision ranges that the watch must have seen completely. Compaction leaves gaps between them. */
   spans(through: number) {
     return this.#spans.map(({ start, deliveries }, i) => {
       const end = i === this.#spans.length - 1 ? through : (deliveries.at(-1)?.revision ?? start - 1);
@@ -351,29 +348,29 @@ class Follower {
   async #watch(): Promise<void> {
     while (!this.#stop.signal.aborted) {
       try {
-        if (this.#lost) await this.#begin();
+        if (this.#needsList) await this.#relist();
         await this.#follow();
       } catch (error) {
-        this.#lost ||= error instanceof StatusError && error.code === 410;
+        this.#needsList ||= error instanceof StatusError && error.code === 410;
         await Bun.sleep(50);
       }
     }
-    this.#begun.resolve();
+    this.#started.resolve();
   }
 
-  async #begin(): Promise<void> {
-    const { metadata } = await this.#api.list(this.#registers.target, ours);
+  async #relist(): Promise<void> {
+    const { metadata } = await this.#api.list(this.#registers.target, registerSelector);
     this.#last = Number(metadata.resourceVersion);
     this.#spans.push({ start: this.#last + 1, deliveries: [] });
-    this.#lost = false;
-    this.#begun.resolve();
+    this.#needsList = false;
+    this.#started.resolve();
   }
 
   async #follow(): Promise<void> {
     const { target, field } = this.#registers;
     for await (const { type, object } of this.#api.watch<Register>(
       target,
-      { ...ours, resourceVersion: `${this.#last}` },
+      { ...registerSelector, resourceVersion: `${this.#last}` },
       this.#stop.signal,
     )) {
       const revision = Number(object.metadata.resourceVersion);

@@ -1,5 +1,4 @@
-// The machine's clock as everything sees it that is started from now on, but for
-// programs in Go and containers: libfaketime reads it from a file.
+// A fake wall clock (libfaketime) for processes started from now on. It does not affect Go programs or containers.
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,13 +9,13 @@ const library = fakeClocks.find(existsSync);
 export class Clock implements Disposable {
   readonly #dir = mkdtempSync(join(tmpdir(), "kubun-clock-"));
   readonly #file = join(this.#dir, "offset");
-  /** Whether it can be set. */
-  readonly works = library !== undefined;
+  /** Whether libfaketime is installed. */
+  readonly isAvailable = library !== undefined;
 
   constructor() {
     this.jump(0);
-    // What measures time has a clock that never jumps.
-    if (this.works)
+    // The monotonic clock stays real.
+    if (this.isAvailable)
       Object.assign(process.env, {
         LD_PRELOAD: library,
         FAKETIME_TIMESTAMP_FILE: this.#file,
@@ -27,7 +26,7 @@ export class Clock implements Disposable {
       });
   }
 
-  /** To so many seconds after the real time. */
+  /** Sets the offset from the real time. */
   jump(seconds: number): void {
     writeFileSync(this.#file, `${seconds < 0 ? "" : "+"}${seconds}`);
   }

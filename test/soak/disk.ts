@@ -10,7 +10,7 @@ export class SoakDisk implements Disposable {
   readonly #dir = mkdtempSync(join(tmpdir(), "kubun-soak-"));
   readonly #disk = new LoopDisk(this.#dir);
 
-  /** Takes over what a cluster has there that is down. */
+  /** Moves a stopped control plane's data to this disk. */
   takeOver(dataDir: string): void {
     const data = join(dataDir, "control-plane2");
     cpSync(data, this.#dir, { recursive: true, preserveTimestamps: true });
@@ -31,12 +31,12 @@ export class SoakDisk implements Disposable {
     rmSync(this.#ballast, { force: true });
   }
 
-  /** Writes wait from now on. */
+  /** Blocks writes until resume(). */
   hang(): void {
     must("fsfreeze", "--freeze", this.#dir);
   }
 
-  goOn(): void {
+  resume(): void {
     must("fsfreeze", "--unfreeze", this.#dir);
   }
 
@@ -47,7 +47,7 @@ export class SoakDisk implements Disposable {
       while (slow) {
         this.hang();
         await Bun.sleep(200);
-        this.goOn();
+        this.resume();
         await Bun.sleep(5);
       }
     })();
@@ -58,7 +58,7 @@ export class SoakDisk implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    // One that was left frozen lets nobody end.
+    // Processes cannot exit while the file system is frozen.
     if (existsSync(this.#dir)) run("fsfreeze", "--unfreeze", this.#dir);
     this.#disk[Symbol.dispose]();
     rmSync(this.#dir, { recursive: true, force: true });

@@ -1,4 +1,4 @@
-// What is done to a cluster while it works, and how it is undone.
+// The faults of the soak test, and how each is undone.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -11,7 +11,7 @@ import type { SoakDisk } from "./disk.ts";
 
 export type Choose = <T>(from: readonly T[]) => T;
 
-export interface Scene {
+export interface FaultContext {
   cluster: TestCluster;
   pick: Choose;
   disk: SoakDisk;
@@ -23,7 +23,6 @@ interface ClusterProcess extends ProcessId {
   name: string;
 }
 
-/** The machine's processes. */
 function commandLines(): { id: ProcessId; args: string[] }[] {
   return readdirSync("/proc").flatMap((pid) => {
     if (!/^\d+$/.test(pid)) return [];
@@ -37,7 +36,7 @@ function commandLines(): { id: ProcessId; args: string[] }[] {
   });
 }
 
-/** Processes of the cluster itself, none of its pods. */
+/** Returns the cluster's processes, excluding pods. */
 export function processesOf(cluster: TestCluster): ClusterProcess[] {
   return commandLines().flatMap(({ id, args }) => {
     const at = args.indexOf(executable);
@@ -46,7 +45,7 @@ export function processesOf(cluster: TestCluster): ClusterProcess[] {
   });
 }
 
-/** The nodes' containerds, or with the embedded runtime what holds each container. */
+/** Returns the nodes' containerd or conmon processes. */
 function runtimesOf(cluster: TestCluster): ClusterProcess[] {
   return commandLines().flatMap(({ id, args: [program = "", ...args] }) => {
     const name = basename(program);
@@ -55,24 +54,24 @@ function runtimesOf(cluster: TestCluster): ClusterProcess[] {
   });
 }
 
-/** Harms the cluster, tells whom, and how that is undone, if it has to be. */
-type Fault = (scene: Scene) => Promise<{ whom: string; undo?: () => Promise<unknown> }>;
+/** Injects a fault. Returns its target and, if needed, a function that undoes it. */
+type Fault = (context: FaultContext) => Promise<{ target: string; undo?: () => Promise<unknown> }>;
 
-export async function kubun({ cluster }: Pick<Scene, "cluster">, ...args: string[]): Promise<string> {
+export async function kubun({ cluster }: Pick<FaultContext, "cluster">, ...args: string[]): Promise<string> {
   const { code, stdout, stderr } = await cluster.kubun([...args, `--data-dir=${cluster.dataDir}`]);
   if (code !== 0) throw new Error(`kubun ${args.join(" ")}: exit code ${code}\n${stderr}`);
   return stdout;
 }
 
-const hosts = async (scene: Scene): Promise<string[]> =>
-  JSON.parse(await kubun(scene, "hosts", "list", "-o", "json")).map((h: { name: string }) => h.name);
+const hosts = async (context: FaultContext): Promise<string[]> =>
+  JSON.parse(await kubun(context, "hosts", "list", "-o", "json")).map((h: { name: string }) => h.name);
 
-/** Breaks the network between hosts, by a command of `kubun hosts`. */
+/** Creates a network fault from a `kubun hosts` command. */
 function network(args: (hosts: readonly string[], pick: Choose) => string[]): Fault {
-  return async (scene) => {
-    const command = args(await hosts(scene), scene.pick);
-    await kubun(scene, "hosts", ...command);
-    return { whom: command.slice(1).join(" "), undo: () => kubun(scene, "hosts", "heal") };
+  return async (context) => {
+    const command = args(await hosts(context), context.pick);
+    await kubun(context, "hosts", ...command);
+    return { target: command.slice(1).join(" "), undo: () => kubun(context, "hosts", "heal") };
   };
 }
 
@@ -82,28 +81,28 @@ export const faults: Record<string, Fault> = {
   async "kill -9"({ cluster, pick }) {
     const victim = pick(processesOf(cluster));
     signal(victim, "SIGKILL");
-    return { whom: victim.name };
+    return { target: victim.name };
   },
   async "kill -9 of a runtime"({ cluster, pick }) {
     const victim: ClusterProcess | undefined = pick(runtimesOf(cluster));
     if (victim) signal(victim, "SIGKILL");
-    return { whom: victim?.name ?? "none runs" };
+    return { target: victim?.name ?? "none runs" };
   },
   async freeze({ cluster, pick }) {
     const victim = pick(processesOf(cluster));
     signal(victim, "SIGSTOP");
-    return { whom: victim.name, undo: async () => alive(victim) && signal(victim, "SIGCONT") };
+    return { target: victim.name, undo: async () => alive(victim) && signal(victim, "SIGCONT") };
   },
-  /** As a power cut does it, but for what the kernel has not written yet. */
+  /** Like a power cut, except that the page cache survives. */
   async "kill -9 at once"({ cluster }) {
     const victims = processesOf(cluster);
     for (const victim of victims) signal(victim, "SIGSTOP");
     for (const victim of victims) signal(victim, "SIGKILL");
-    return { whom: `all ${victims.length}`, undo: () => cluster.start() };
+    return { target: `all ${victims.length}`, undo: () => cluster.start() };
   },
-  async "down and up"(scene) {
-    await kubun(scene, "down");
-    return { whom: "all", undo: () => scene.cluster.start() };
+  async "down and up"(context) {
+    await kubun(context, "down");
+    return { target: "all", undo: () => context.cluster.start() };
   },
   partition: network((all, pick) => ["partition", pick(all)]),
   "partition of one way": network((all, pick) => {
@@ -111,33 +110,33 @@ export const faults: Record<string, Fault> = {
     return ["partition", "--one-way", from, pick(without(all, from))];
   }),
   loss: network((all, pick) => ["netem", pick(all), `--loss=${pick([5, 20, 50])}%`]),
-  async "late packets"(scene) {
-    const host = scene.pick(await hosts(scene));
-    const late = [`--delay=${scene.pick([20, 100, 500])}ms`, "--jitter=10ms"];
-    // For want of a kernel that can do it, they queue for a thin line.
-    const thin = ["--rate=500kbit"];
-    const shape = (flags: string[]) => kubun(scene, "hosts", "netem", host, ...flags).then(() => flags);
-    const flags = await shape(late).catch(() => shape(thin));
-    return { whom: [host, ...flags].join(" "), undo: () => kubun(scene, "hosts", "heal") };
+  async "late packets"(context) {
+    const host = context.pick(await hosts(context));
+    const delay = [`--delay=${context.pick([20, 100, 500])}ms`, "--jitter=10ms"];
+    // If the kernel cannot delay packets, limit the bandwidth instead.
+    const rateLimit = ["--rate=500kbit"];
+    const shape = (flags: string[]) => kubun(context, "hosts", "netem", host, ...flags).then(() => flags);
+    const flags = await shape(delay).catch(() => shape(rateLimit));
+    return { target: [host, ...flags].join(" "), undo: () => kubun(context, "hosts", "heal") };
   },
-  async "expired certificates"(scene) {
-    await kubun(scene, "down");
-    return { whom: `all ${expireCertificates(join(scene.cluster.dataDir, "pki"))}`, undo: () => scene.cluster.start() };
+  async "expired certificates"(context) {
+    await kubun(context, "down");
+    return { target: `all ${expireCertificates(join(context.cluster.dataDir, "pki"))}`, undo: () => context.cluster.start() };
   },
   async "full disk"({ disk }) {
     disk.fill();
-    return { whom: disk.owner, undo: async () => disk.empty() };
+    return { target: disk.owner, undo: async () => disk.empty() };
   },
   async "disk that hangs"({ disk }) {
     disk.hang();
-    return { whom: disk.owner, undo: async () => disk.goOn() };
+    return { target: disk.owner, undo: async () => disk.resume() };
   },
   async "clock that jumps"({ clock, pick }) {
     const seconds = pick([-3600, -60, 60, 3600]);
     clock.jump(seconds);
-    return { whom: `${seconds} s${clock.works ? "" : ", for want of libfaketime not done"}`, undo: async () => clock.jump(0) };
+    return { target: `${seconds} s${clock.isAvailable ? "" : ", for want of libfaketime not done"}`, undo: async () => clock.jump(0) };
   },
   async "slow disk"({ disk }) {
-    return { whom: disk.owner, undo: disk.slow() };
+    return { target: disk.owner, undo: disk.slow() };
   },
 };

@@ -1,5 +1,4 @@
-// A cluster of several hosts that works, and is harmed all the while, in an order
-// that a seed decides. Whatever it told anybody must still be true of it.
+// The soak test: runs a workload on a multi-host cluster under a seeded sequence of faults, then checks consistency and leaks.
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EtcdClient } from "../../src/client/etcd-grpc.ts";
@@ -16,18 +15,17 @@ import { root } from "../e2e/support/tools.ts";
 import { Clients, type Registers } from "./clients.ts";
 import { Clock } from "./clock.ts";
 import { SoakDisk } from "./disk.ts";
-import { type Choose, faults, kubun, type Scene } from "./faults.ts";
+import { type Choose, type FaultContext, faults, kubun } from "./faults.ts";
+import { Invariants } from "./invariants.ts";
 import { Leaders } from "./leaders.ts";
-import { holdings, uses } from "./remains.ts";
-import { Rules } from "./rules.ts";
+import { podResources, processUsage } from "./leaks.ts";
 import { NAMESPACE, Workload } from "./workload.ts";
 
 export interface SoakOptions {
   minutes: number;
   seed: number;
-  /** Further flags of `up`, such as its network. With any, no cluster of an earlier version is taken over. */
+  /** Extra flags for `up`. Any flag disables the upgrade from an earlier release. */
   flags?: readonly string[];
-  /** Told what happens. */
   log(line: string): void;
 }
 
@@ -77,13 +75,13 @@ interface ComponentRow {
 const components = async (cluster: TestCluster): Promise<ComponentRow[]> =>
   JSON.parse((await cluster.kubun(["status", `--data-dir=${cluster.dataDir}`, "-o", "json"])).stdout).components;
 
-async function well(cluster: TestCluster): Promise<ComponentRow[]> {
+async function waitUntilHealthy(cluster: TestCluster): Promise<ComponentRow[]> {
   return until(
     "every component to be well",
     async () => {
       const rows = await components(cluster);
-      const unwell = rows.filter((r) => !r.healthy).map((r) => `${r.node} ${r.name}: ${r.message}`);
-      if (unwell.length > 0) throw new Error(unwell.join("; "));
+      const unhealthy = rows.filter((r) => !r.healthy).map((r) => `${r.node} ${r.name}: ${r.message}`);
+      if (unhealthy.length > 0) throw new Error(unhealthy.join("; "));
       return rows;
     },
     120_000,
@@ -95,7 +93,7 @@ const picker =
   (from) =>
     from[Math.floor(random() * from.length)]!;
 
-/** All of them, each time in another order. */
+/** Yields the items forever, shuffled in each round. */
 function* rounds<T>(all: readonly T[], random: () => number): Generator<T, never> {
   for (;;) {
     const left = [...all];
@@ -103,33 +101,33 @@ function* rounds<T>(all: readonly T[], random: () => number): Generator<T, never
   }
 }
 
-/** The version that clusters are taken over from. */
+/** The release that the cluster is upgraded from. */
 const released = releases.highlyAvailable;
 
-/** Seconds since the cluster was made. */
+/** Seconds by which the cluster's creation is backdated. */
 const AGE = 7200;
 
-/** The earlier version gives a cluster up whose store is silent for a moment, as on a busy machine. */
-async function again<T>(start: () => Promise<T>, tries = 3): Promise<T> {
+/** The earlier release fails to start if its store times out, which happens on a busy machine. */
+async function retryOnTimeout<T>(start: () => Promise<T>, tries = 3): Promise<T> {
   try {
     return await start();
   } catch (error) {
     if (tries === 1 || !`${error}`.includes("request timed out")) throw error;
-    return again(start, tries - 1);
+    return retryOnTimeout(start, tries - 1);
   }
 }
 
-/** Has this version go on with a cluster that runs, as people do after an update. */
-async function takeOver(cluster: TestCluster): Promise<void> {
+/** Upgrades a running cluster to this version. */
+async function upgrade(cluster: TestCluster): Promise<void> {
   const { pid } = cluster.state;
-  // The old one would be started again by its own balancer.
+  // Otherwise the old main process would restart the old version.
   process.kill(pid, "SIGTERM");
   await until("the process of up to end", () => identify(pid) === undefined);
   cluster.program = program;
   await cluster.start();
 }
 
-/** Rejects with what was found wrong. The cluster's logs are kept then. */
+/** Rejects on the first violation, and keeps the cluster's logs. */
 export async function soak(options: SoakOptions): Promise<void> {
   const missing = options.flags?.length ? "it may not know the flags" : unmet(await releaseInHistory(released));
   if (missing) options.log(`no cluster of an earlier version is taken over: ${missing}`);
@@ -137,33 +135,33 @@ export async function soak(options: SoakOptions): Promise<void> {
   using clock = new Clock();
   using disk = new SoakDisk();
   const flags = ["--control-planes=3", "--nodes=3", `--port=${freePort()}`, ...(options.flags ?? [])];
-  // No clock is set back to before a cluster was made, when the certificates of an earlier version did not hold yet.
+  // Backdate, so that the earlier release's certificates stay valid when the clock jumps back.
   if (release) clock.jump(-AGE);
-  await using cluster = await again(() => TestCluster.up(flags, { program: release?.program }));
+  await using cluster = await retryOnTimeout(() => TestCluster.up(flags, { program: release?.program }));
   await kubun({ cluster }, "down");
   clock.jump(0);
   disk.takeOver(cluster.dataDir);
-  await again(() => cluster.start());
+  await retryOnTimeout(() => cluster.start());
   options.log(`up${release ? `, as a cluster of ${released}` : ""}`);
   try {
-    await harm({ cluster, disk, clock }, options);
+    await runUnderFaults({ cluster, disk, clock }, options);
   } catch (error) {
-    const kept = join(root, ".cache/soak", `seed-${options.seed}`);
-    rmSync(kept, { recursive: true, force: true });
-    cpSync(join(cluster.dataDir, "log"), kept, { recursive: true });
-    writeFileSync(join(kept, "cluster.txt"), await cluster.diagnosis());
-    options.log(`the cluster's logs are in ${kept}`);
+    const logDir = join(root, ".cache/soak", `seed-${options.seed}`);
+    rmSync(logDir, { recursive: true, force: true });
+    cpSync(join(cluster.dataDir, "log"), logDir, { recursive: true });
+    writeFileSync(join(logDir, "cluster.txt"), await cluster.diagnosis());
+    options.log(`the cluster's logs are in ${logDir}`);
     throw error;
   }
 }
 
-async function harm(parts: Omit<Scene, "pick">, { minutes, seed, log }: SoakOptions): Promise<void> {
+async function runUnderFaults(parts: Omit<FaultContext, "pick">, { minutes, seed, log }: SoakOptions): Promise<void> {
   const { cluster } = parts;
   // A generator each, so that faults don't depend on how many calls the clients make.
   const [random, calls, acts] = [seeded(seed), seeded(seed + 1e6), seeded(seed + 2e6)];
   const end = Date.now() + minutes * 60_000;
   await buildBox(cluster);
-  const rows = await well(cluster);
+  const rows = await waitUntilHealthy(cluster);
   const config = await loadKubeconfig(cluster.kubeconfig);
   const servers = [config, ...rows.filter((r) => r.name === "kube-apiserver").map((r) => ({ ...config, server: r.address }))];
   const pki = (file: string) => readFileSync(join(cluster.dataDir, "pki/etcd", file), "utf8");
@@ -171,7 +169,7 @@ async function harm(parts: Omit<Scene, "pick">, { minutes, seed, log }: SoakOpti
   const tls = { ca: pki("ca.crt"), cert: pki("client.crt"), key: pki("client.key") };
   const store = (endpoints = members) => new EtcdClient({ endpoints, tls });
   const api = new HttpTransport(config, { timeout: 10_000 });
-  const before = await holdings(cluster);
+  const before = await podResources(cluster);
   await api.create(
     { group: "", version: "v1", resource: "namespaces" },
     { apiVersion: "v1", kind: "Namespace", metadata: { name: NAMESPACE } },
@@ -182,50 +180,50 @@ async function harm(parts: Omit<Scene, "pick">, { minutes, seed, log }: SoakOpti
     await until("the custom resource to be served", async () => (await served.list(customResources.target)).items);
     served.close();
   }
-  const chance = (n: number) => Math.floor(calls() * n);
-  await using clients = new Clients(servers, store(), configMaps, chance);
-  await using others = new Clients(servers.slice(1, 3), store(), customResources, chance);
+  const randomInt = (n: number) => Math.floor(calls() * n);
+  await using clients = new Clients(servers, store(), configMaps, randomInt);
+  await using customClients = new Clients(servers.slice(1, 3), store(), customResources, randomInt);
   const leaders = new Leaders(servers.slice(1), NAMESPACE);
   const workload = new Workload(cluster, api, picker(acts));
   await workload.start();
-  const rules = new Rules(cluster, api);
+  const invariants = new Invariants(cluster, api);
   log("all pods run");
 
-  await takeOver(cluster);
-  await well(cluster);
+  await upgrade(cluster);
+  await waitUntilHealthy(cluster);
   log("taken over by this version");
-  const scene: Scene = { ...parts, pick: picker(random) };
+  const context: FaultContext = { ...parts, pick: picker(random) };
   for (const fault of rounds(Object.keys(faults), random)) {
     if (Date.now() > end) break;
-    const { whom, undo } = await faults[fault]!(scene);
-    log(`${fault}: ${whom}`);
+    const { target, undo } = await faults[fault]!(context);
+    log(`${fault}: ${target}`);
     await Bun.sleep(1000 + random() * 9000);
     await undo?.();
     if (random() < 0.5) {
-      await well(cluster);
+      await waitUntilHealthy(cluster);
       await clients.progress(20);
       log(`well, with ${clients.acknowledged} writes`);
     }
-    rules.check();
+    invariants.check();
   }
-  await well(cluster);
+  await waitUntilHealthy(cluster);
   await workload.stop();
   await workload.settled();
   log(`settled, after ${[...workload.done].map(([name, n]) => `${name} ${n} times`).join(", ")}`);
-  await rules.stop();
-  const { looks, reached, refused } = rules.seen;
-  log(`${looks} looks at the machine; the Service answered ${reached} times, and strangers got none of ${refused} answers`);
-  log(`while a pod of it answered, the Service was silent for ${rules.outages.longest.toFixed(0)} s at most`);
-  if (Math.min(looks, reached, refused) === 0) throw new Error("nobody looked");
+  await invariants.stop();
+  const { samples, reached, refused } = invariants.seen;
+  log(`${samples} looks at the machine; the Service answered ${reached} times, and strangers got none of ${refused} answers`);
+  log(`while a pod of it answered, the Service was silent for ${invariants.outages.longest.toFixed(0)} s at most`);
+  if (Math.min(samples, reached, refused) === 0) throw new Error("nobody looked");
   await workload.checkVolumes();
   await leaders.end();
   log(`one led at a time, ${leaders.terms} in turn`);
-  const each = members.map((member) => store([member]));
-  for (const written of [clients, others]) {
-    await written.judge(each);
+  const memberClients = members.map((member) => store([member]));
+  for (const written of [clients, customClients]) {
+    await written.verify(memberClients);
     log(`${written.acknowledged} writes, and ${written.unanswered} calls without an answer: one history, the same everywhere`);
   }
-  for (const member of each) await member.close();
+  for (const member of memberClients) await member.close();
   await workload.remove();
   await until("the kernel to lose the rules of deleted Services", async () => {
     const { code, stdout } = await run(["nft", "--stateless", "list", "ruleset"]);
@@ -234,31 +232,32 @@ async function harm(parts: Omit<Scene, "pick">, { minutes, seed, log }: SoakOpti
   await until(
     "the machine to lose all that deleted pods had",
     async () => {
-      const left = [...(await holdings(cluster))].filter((held) => !before.has(held));
+      const left = [...(await podResources(cluster))].filter((held) => !before.has(held));
       if (left.length > 0) throw new Error(left.join("\n"));
       return true;
     },
     60_000,
   );
-  await checkUses(cluster, log);
+  await checkUsage(cluster, log);
 }
 
-/** What a process may take more than one that has just started: connections come and go, and a heap grows before it is cleared. */
-const MORE_DESCRIPTORS = 40;
-const MORE_MEMORY = 2;
+/** Allowed growth over a freshly started process. */
+const MAX_EXTRA_DESCRIPTORS = 40;
+const MAX_MEMORY_FACTOR = 2;
 
-/** Throws an Error if a process takes much more than after a new start. */
-async function checkUses(cluster: TestCluster, log: SoakOptions["log"]): Promise<void> {
-  const worn = uses(cluster);
+/** Throws if a process uses much more memory or more descriptors than after a restart. */
+async function checkUsage(cluster: TestCluster, log: SoakOptions["log"]): Promise<void> {
+  const afterSoak = processUsage(cluster);
   await kubun({ cluster }, "down");
   await cluster.start();
-  await well(cluster);
-  const fresh = uses(cluster);
+  await waitUntilHealthy(cluster);
+  const fresh = processUsage(cluster);
   const mib = (bytes: number) => Math.round(bytes / 2 ** 20);
-  for (const { name, descriptors, memory } of worn) {
-    const anew = fresh.find((use) => use.name === name)!;
-    const told = `${name}: ${descriptors} descriptors and ${mib(memory)} MiB; after a restart ${anew.descriptors} and ${mib(anew.memory)} MiB`;
-    log(told);
-    if (descriptors > anew.descriptors + MORE_DESCRIPTORS || memory > anew.memory * MORE_MEMORY) throw new Error(told);
+  for (const { name, descriptors, memory } of afterSoak) {
+    const baseline = fresh.find((use) => use.name === name)!;
+    const message = `${name}: ${descriptors} descriptors and ${mib(memory)} MiB; after a restart ${baseline.descriptors} and ${mib(baseline.memory)} MiB`;
+    log(message);
+    if (descriptors > baseline.descriptors + MAX_EXTRA_DESCRIPTORS || memory > baseline.memory * MAX_MEMORY_FACTOR)
+      throw new Error(message);
   }
 }

@@ -1,5 +1,4 @@
-// The whole history of some objects, as the store itself tells it: the truth that
-// answers and watches of apiservers are compared with.
+// The history of some objects as the store reports it: the reference for API responses and watches.
 import { builtinSchema, decodeProtobuf } from "../../src/api/codec/protobuf-decode.ts";
 import type { KeyValue, StoreClient } from "../../src/client/etcd.ts";
 import type { Change } from "../../src/store/testing/revisions.ts";
@@ -13,31 +12,28 @@ function decode(value: Uint8Array): unknown {
   return isProtobuf ? decodeProtobuf(value, builtinSchema) : JSON.parse(Buffer.from(value).toString());
 }
 
-/** The values of all objects, by name, as somebody has them at a revision. */
-export interface Present {
+/** The values of all objects at a revision, by name. */
+export interface Snapshot {
   revision: number;
   values: Map<string, string>;
 }
 
 export class StoreHistory<T> {
-  /** By the objects' names. */
+  /** The keys are object names. */
   readonly changes: Change[] = [];
   readonly #client: StoreClient;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #prefix: string;
   readonly #read: (object: T) => string;
   #last = 0;
-  /** Why it can't go on. */
-  #lost: string | undefined;
+  /** Why the watch ended. */
+  #failure: string | undefined;
 
-  /**
-   * @param folder of the objects' keys
-   * @param names how their names begin
-   */
-  constructor(client: StoreClient, folder: string, names: string, read: (object: T) => string) {
+  /** @param directory the key prefix of the collection */
+  constructor(client: StoreClient, directory: string, namePrefix: string, read: (object: T) => string) {
     this.#client = client;
-    this.#folder = folder;
-    this.#prefix = `${folder}/${names}`;
+    this.#directory = directory;
+    this.#prefix = `${directory}/${namePrefix}`;
     this.#read = read;
     client.watch(
       Buffer.from(this.#prefix),
@@ -51,7 +47,7 @@ export class StoreHistory<T> {
           this.#last = Math.max(this.#last, revision);
         },
         closed: ({ error, compacted }) => {
-          this.#lost = error?.message ?? `compacted up to ${compacted}`;
+          this.#failure = error?.message ?? `compacted up to ${compacted}`;
         },
       },
     );
@@ -60,22 +56,22 @@ export class StoreHistory<T> {
   #name({ key }: KeyValue): string {
     return Buffer.from(key)
       .toString()
-      .slice(this.#folder.length + 1);
+      .slice(this.#directory.length + 1);
   }
 
   #value({ value }: KeyValue): string {
     return this.#read(decode(value) as T);
   }
 
-  /** The objects as one member has them, whatever the others do. */
-  async at(member: StoreClient): Promise<Present> {
+  /** Reads one member's local state. */
+  async at(member: StoreClient): Promise<Snapshot> {
     const { revision, kvs } = await member.range(Buffer.from(this.#prefix), { end: endOf(this.#prefix), serializable: true });
     return { revision, values: new Map(kvs.map((kv) => [this.#name(kv), this.#value(kv)])) };
   }
 
   async reached(revision: number): Promise<void> {
-    await until(`the store to tell of revision ${revision}`, () => this.#lost !== undefined || this.#last >= revision, 60_000);
-    if (this.#lost !== undefined) throw new Error(`the store's history ends at revision ${this.#last}: ${this.#lost}`);
+    await until(`the store to tell of revision ${revision}`, () => this.#failure !== undefined || this.#last >= revision, 60_000);
+    if (this.#failure !== undefined) throw new Error(`the store's history ends at revision ${this.#last}: ${this.#failure}`);
   }
 
   close(): Promise<void> {

@@ -1,5 +1,4 @@
-// What people do with a cluster all day: rollouts, pods that are deleted, Jobs,
-// Services and policies that come and go, exec, logs, large lists.
+// A typical workload: rollouts, pod deletions, Jobs, Services, policies, exec, logs and large lists.
 import type * as apps from "../../src/api/gen/apps/v1.ts";
 import type * as batch from "../../src/api/gen/batch/v1.ts";
 import type * as core from "../../src/api/gen/core/v1.ts";
@@ -14,32 +13,31 @@ export const NAMESPACE = "soak";
 export const PORT = 8080;
 export const WEB_REPLICAS = 3;
 export const MAX_SURGE = 1;
-/** Objects that nobody changes, which take several pages to list. */
-const SHELF = 500;
+/** The number of unchanging objects, which take several pages to list. */
+const STATIC_OBJECTS = 500;
 const PAGE = 60;
-/** Seconds that a pod stays on a node that is away. */
-const AWAY = 5;
+const TOLERATION_SECONDS = 5;
 
-const at = (resource: string, group = "", name?: string): Target => ({
+const targetOf = (resource: string, group = "", name?: string): Target => ({
   group,
   version: "v1",
   resource,
   namespace: NAMESPACE,
   ...(name === undefined ? {} : { name }),
 });
-export const pods = at("pods");
+export const pods = targetOf("pods");
 
-/** Tells who it is. */
+/** Serves the app and pod name. */
 const SERVE = `mkdir -p /tmp/www; echo "$APP $POD" > /tmp/www/index.html; echo started; exec busybox httpd -f -p ${PORT} -h /tmp/www`;
-/** Counts on from where its volume's last pod came to. */
+/** Continues the count from the volume's previous pod. */
 const COUNT = `n=$(busybox tail -n 1 /data/count 2>/dev/null || echo 0); echo started
 while :; do n=$((n + 1)); echo $n >> /data/count; busybox usleep 200000; done`;
 
 const field = (name: string, fieldPath: string) => ({ name, valueFrom: { fieldRef: { fieldPath } } });
 
-function template(app: string, script: string, more: object = {}) {
-  const away = ["not-ready", "unreachable"].map((why) => {
-    return { key: `node.kubernetes.io/${why}`, operator: "Exists", effect: "NoExecute", tolerationSeconds: AWAY };
+function template(app: string, script: string, overrides: object = {}) {
+  const tolerations = ["not-ready", "unreachable"].map((reason) => {
+    return { key: `node.kubernetes.io/${reason}`, operator: "Exists", effect: "NoExecute", tolerationSeconds: TOLERATION_SECONDS };
   });
   const container = {
     name: "main",
@@ -47,14 +45,14 @@ function template(app: string, script: string, more: object = {}) {
     imagePullPolicy: "IfNotPresent",
     command: ["sh", "-c", script],
     env: [{ name: "APP", value: app }, field("POD", "metadata.name"), field("POD_UID", "metadata.uid")],
-    ...more,
+    ...overrides,
   };
-  return { metadata: { labels: { app } }, spec: { terminationGracePeriodSeconds: 3, tolerations: away, containers: [container] } };
+  return { metadata: { labels: { app } }, spec: { terminationGracePeriodSeconds: 3, tolerations, containers: [container] } };
 }
 
 const served = {
   readinessProbe: { httpGet: { path: "/", port: PORT }, periodSeconds: 1 },
-  // Until every node has heard that it goes.
+  // Keep serving until every node has removed the endpoint.
   lifecycle: { preStop: { sleep: { seconds: 2 } } },
 };
 const selector = (app: string) => ({ matchLabels: { app } });
@@ -82,7 +80,7 @@ const claim = { metadata: { name: "data" }, spec: { accessModes: ["ReadWriteOnce
 
 const objects: [Target, object][] = [
   [
-    at("networkpolicies", "networking.k8s.io"),
+    targetOf("networkpolicies", "networking.k8s.io"),
     {
       apiVersion: "networking.k8s.io/v1",
       kind: "NetworkPolicy",
@@ -91,13 +89,13 @@ const objects: [Target, object][] = [
     },
   ],
   ...(["web", "vault", "friend", "stranger"] as const).map((name): [Target, object] => [
-    at("deployments", "apps"),
+    targetOf("deployments", "apps"),
     deployment(name, name === "web" ? WEB_REPLICAS : 1),
   ]),
-  // One that may run anywhere, and one that has data.
-  [at("statefulsets", "apps"), statefulSet("single", { replicas: 1, template: template("single", SERVE, served) })],
+  // One StatefulSet without a volume, and one with.
+  [targetOf("statefulsets", "apps"), statefulSet("single", { replicas: 1, template: template("single", SERVE, served) })],
   [
-    at("statefulsets", "apps"),
+    targetOf("statefulsets", "apps"),
     statefulSet("counter", {
       replicas: 2,
       template: template("counter", COUNT, { volumeMounts: [{ name: "data", mountPath: "/data" }] }),
@@ -105,7 +103,7 @@ const objects: [Target, object][] = [
     }),
   ],
   [
-    at("services"),
+    targetOf("services"),
     {
       apiVersion: "v1",
       kind: "Service",
@@ -115,23 +113,22 @@ const objects: [Target, object][] = [
   ],
 ];
 
-const shelf = Array.from({ length: SHELF }, (_, i) => `shelf-${String(i).padStart(4, "0")}`);
+const staticNames = Array.from({ length: STATIC_OBJECTS }, (_, i) => `shelf-${String(i).padStart(4, "0")}`);
 
-/** An answer that no server may give. */
-class WrongAnswer extends Error {}
+class InvalidResponse extends Error {}
 
-/** Whether the server understood and refused. All else may happen to whoever asks while it is harmed. */
-const isRefusal = (e: unknown): e is StatusError => e instanceof StatusError && e.code < 500 && e.code !== 429;
+/** Any other error is expected under faults. */
+const isClientError = (e: unknown): e is StatusError => e instanceof StatusError && e.code < 500 && e.code !== 429;
 
 export class Workload {
   readonly #api: HttpTransport;
   readonly #cluster: TestCluster;
   readonly #pick: Choose;
-  #made = 0;
+  #sequence = 0;
   #stopped = false;
   #running: Promise<void> | undefined;
   #failure: unknown;
-  /** What was done, by name. */
+  /** How often each action completed. */
   readonly done = new Map<string, number>();
 
   constructor(cluster: TestCluster, api: HttpTransport, pick: Choose) {
@@ -140,23 +137,23 @@ export class Workload {
     this.#pick = pick;
   }
 
-  /** Makes its objects, and begins to change them once all pods run. */
+  /** Creates the objects, and starts changing them once all pods run. */
   async start(): Promise<void> {
-    for (const [target, object] of objects) await this.#make(target, object);
-    for (const name of shelf)
-      await this.#make(at("configmaps"), { apiVersion: "v1", kind: "ConfigMap", metadata: { name, labels: { soak: "shelf" } } });
+    for (const [target, object] of objects) await this.#create(target, object);
+    for (const name of staticNames)
+      await this.#create(targetOf("configmaps"), { apiVersion: "v1", kind: "ConfigMap", metadata: { name, labels: { soak: "shelf" } } });
     await this.settled();
     this.#running = this.#run().catch((error) => {
       this.#failure = error;
     });
   }
 
-  /** A busy machine may cut a call off: whether the object was made then shows when it is made again. */
-  async #make(target: Target, object: object): Promise<void> {
-    const isThere = (error: unknown) => error instanceof StatusError && error.code === 409;
+  /** Retries. A 409 means that an earlier attempt succeeded. */
+  async #create(target: Target, object: object): Promise<void> {
+    const alreadyExists = (error: unknown) => error instanceof StatusError && error.code === 409;
     await until("an object to be made", () =>
       this.#api.create(target, object).catch((error) => {
-        if (!isThere(error)) throw error;
+        if (!alreadyExists(error)) throw error;
         return true;
       }),
     );
@@ -168,17 +165,17 @@ export class Workload {
     if (this.#failure) throw this.#failure;
   }
 
-  /** Resolves once every set has the pods that it should have, and every Job is done. */
+  /** Waits until all replicas are ready and every Job is complete. */
   async settled(milliseconds = 180_000): Promise<void> {
     await until(
       "all that was asked for to be there",
       async () => {
         const [deployments, sets, jobs] = await Promise.all([
-          this.#api.list<apps.Deployment>(at("deployments", "apps")),
-          this.#api.list<apps.StatefulSet>(at("statefulsets", "apps")),
-          this.#api.list<batch.Job>(at("jobs", "batch")),
+          this.#api.list<apps.Deployment>(targetOf("deployments", "apps")),
+          this.#api.list<apps.StatefulSet>(targetOf("statefulsets", "apps")),
+          this.#api.list<batch.Job>(targetOf("jobs", "batch")),
         ]);
-        const open = [
+        const pending = [
           ...deployments.items
             .filter(({ metadata, spec, status }) => {
               const all = [status?.replicas, status?.updatedReplicas, status?.availableReplicas];
@@ -192,14 +189,14 @@ export class Workload {
             .filter(({ spec, status }) => status?.succeeded !== spec?.completions)
             .map((j) => `Job ${j.metadata?.name}: ${JSON.stringify(j.status)}`),
         ];
-        if (open.length > 0) throw new Error(open.join("; "));
+        if (pending.length > 0) throw new Error(pending.join("; "));
         return true;
       },
       milliseconds,
     );
   }
 
-  /** Throws an Error unless each volume has what all the pods that had it one after the other wrote, in order. */
+  /** Throws unless each volume has an unbroken count. */
   async checkVolumes(): Promise<void> {
     for (const pod of ["counter-0", "counter-1"]) {
       const numbers = (await this.#cluster.kubectl(["exec", "-n", NAMESPACE, pod, "--", "cat", "/data/count"])).trim().split("\n");
@@ -209,30 +206,29 @@ export class Workload {
     }
   }
 
-  /** Deletes all of it. */
   async remove(): Promise<void> {
     await this.#cluster.kubectl(["delete", "namespace", NAMESPACE, "--timeout=120s"], { timeout: 130_000 });
   }
 
   async #run(): Promise<void> {
     while (!this.#stopped) {
-      const name = this.#pick(Object.keys(this.#acts));
+      const name = this.#pick(Object.keys(this.#actions));
       try {
-        await this.#acts[name]!();
+        await this.#actions[name]!();
         this.done.set(name, (this.done.get(name) ?? 0) + 1);
       } catch (error) {
-        if (error instanceof WrongAnswer) throw error;
-        if (isRefusal(error) && ![404, 409, 410].includes(error.code)) throw new Error(`${name}: ${error.message}`, { cause: error });
+        if (error instanceof InvalidResponse) throw error;
+        if (isClientError(error) && ![404, 409, 410].includes(error.code)) throw new Error(`${name}: ${error.message}`, { cause: error });
       }
       await Bun.sleep(500);
     }
   }
 
-  readonly #acts: Record<string, () => Promise<unknown>> = {
+  readonly #actions: Record<string, () => Promise<unknown>> = {
     rollout: () => {
       const name = this.#pick(["web", "web", "vault", "stranger", "friend"]);
-      const annotations = { round: `${++this.#made}` };
-      return this.#api.patch({ ...at("deployments", "apps"), name }, "merge", { spec: { template: { metadata: { annotations } } } });
+      const annotations = { round: `${++this.#sequence}` };
+      return this.#api.patch({ ...targetOf("deployments", "apps"), name }, "merge", { spec: { template: { metadata: { annotations } } } });
     },
     "delete a pod": async () => {
       const { items } = await this.#api.list<core.Pod>(pods);
@@ -240,14 +236,14 @@ export class Workload {
       await this.#api.delete({ ...pods, name });
     },
     job: async () => {
-      const name = `job-${++this.#made}`;
+      const name = `job-${++this.#sequence}`;
       const { metadata, spec } = template(name, "echo started");
-      const { items } = await this.#api.list<batch.Job>(at("jobs", "batch"));
+      const { items } = await this.#api.list<batch.Job>(targetOf("jobs", "batch"));
       for (const job of items.slice(0, -3)) {
         if (job.status?.succeeded === 2)
-          await this.#api.delete({ ...at("jobs", "batch"), name: job.metadata!.name! }, { propagationPolicy: "Background" });
+          await this.#api.delete({ ...targetOf("jobs", "batch"), name: job.metadata!.name! }, { propagationPolicy: "Background" });
       }
-      await this.#api.create(at("jobs", "batch"), {
+      await this.#api.create(targetOf("jobs", "batch"), {
         apiVersion: "batch/v1",
         kind: "Job",
         metadata: { name },
@@ -255,9 +251,9 @@ export class Workload {
       });
     },
     service: async () => {
-      const name = `other-${++this.#made}`;
-      const target = { ...at("services"), name };
-      await this.#api.create(at("services"), {
+      const name = `other-${++this.#sequence}`;
+      const target = { ...targetOf("services"), name };
+      await this.#api.create(targetOf("services"), {
         apiVersion: "v1",
         kind: "Service",
         metadata: { name },
@@ -267,8 +263,8 @@ export class Workload {
       await this.#api.delete(target);
     },
     policy: async () => {
-      const name = `other-${++this.#made}`;
-      const policies = at("networkpolicies", "networking.k8s.io");
+      const name = `other-${++this.#sequence}`;
+      const policies = targetOf("networkpolicies", "networking.k8s.io");
       await this.#api.create(policies, {
         apiVersion: "networking.k8s.io/v1",
         kind: "NetworkPolicy",
@@ -285,27 +281,27 @@ export class Workload {
       const { items } = await this.#api.list<core.Pod>(pods, { labelSelector: "app=web" });
       const name = this.#pick(items).metadata!.name!;
       const on = ["-n", NAMESPACE, name];
-      const [said, logged] = await Promise.all([
+      const [executed, logged] = await Promise.all([
         this.#cluster.tryKubectl(["exec", ...on, "--", "sh", "-c", "echo $POD"], { timeout: 10_000 }),
         this.#cluster.tryKubectl(["logs", ...on], { timeout: 10_000 }),
       ]);
-      // Where a WebSocket is refused, kubectl goes back to SPDY, over which it takes a connection that was cut for a success.
-      if (said.code === 0 && !["", `${name}\n`].includes(said.stdout))
-        throw new WrongAnswer(`exec in ${name} printed ${JSON.stringify(said.stdout)}`);
+      // kubectl may fall back to SPDY, where it treats a dropped connection as success.
+      if (executed.code === 0 && !["", `${name}\n`].includes(executed.stdout))
+        throw new InvalidResponse(`exec in ${name} printed ${JSON.stringify(executed.stdout)}`);
       if (logged.code === 0 && !["", "started\n"].includes(logged.stdout))
-        throw new WrongAnswer(`the log of ${name} has ${JSON.stringify(logged.stdout)}`);
+        throw new InvalidResponse(`the log of ${name} has ${JSON.stringify(logged.stdout)}`);
     },
     "large list": async () => {
       const names: string[] = [];
       let next: string | undefined;
       do {
-        const page = await this.#api.list(at("configmaps"), { labelSelector: "soak=shelf", limit: PAGE, continue: next });
+        const page = await this.#api.list(targetOf("configmaps"), { labelSelector: "soak=shelf", limit: PAGE, continue: next });
         names.push(...page.items.map(({ metadata }) => metadata.name!));
         next = page.metadata.continue;
       } while (next);
-      const missing = shelf.filter((name) => !names.includes(name));
-      if (names.length !== SHELF || missing.length > 0)
-        throw new WrongAnswer(`a list of ${SHELF} objects has ${names.length}, and not ${missing.slice(0, 5).join(", ")}`);
+      const missing = staticNames.filter((name) => !names.includes(name));
+      if (names.length !== STATIC_OBJECTS || missing.length > 0)
+        throw new InvalidResponse(`a list of ${STATIC_OBJECTS} objects has ${names.length}, and not ${missing.slice(0, 5).join(", ")}`);
     },
   };
 }

@@ -1,5 +1,4 @@
-// Users, tokens and locks of three members: what one member was told holds at
-// every other, also when the leader dies.
+// Auth and locks on three members: a change at one member applies at all, even across a leader failure.
 import { afterEach, describe, expect, test } from "bun:test";
 import { parseEndpoint } from "../../src/client/etcd-grpc-endpoints.ts";
 import { type Channel, connect, createClient } from "../../src/rpc/client.ts";
@@ -22,8 +21,8 @@ afterEach(async () => {
   for (const close of open.splice(0).reverse()) await close();
 });
 
-/** The member's services, on a connection of their own. */
-function at(member: Member) {
+/** Connects to a member's services. */
+function connectTo(member: Member) {
   const channel: Channel = connect(parseEndpoint(member.endpoint).address);
   open.push(() => channel.close());
   return {
@@ -35,10 +34,10 @@ function at(member: Member) {
 }
 
 async function cluster(kind: Kind): Promise<StoreCluster> {
-  const made = await StoreCluster.make({ kind, members: 3, flags: flags });
-  open.push(() => made[Symbol.asyncDispose]());
-  await allServing(made);
-  return made;
+  const created = await StoreCluster.create({ kind, members: 3, flags: flags });
+  open.push(() => created[Symbol.asyncDispose]());
+  await allServing(created);
+  return created;
 }
 
 const code = (promise: Promise<unknown>) =>
@@ -47,11 +46,11 @@ const code = (promise: Promise<unknown>) =>
     (error: unknown) => (error instanceof RpcError ? Code[error.code] : String(error)),
   );
 
-/** What etcd 3.4 says, with a code for what it does not know, to those whom a leader left without an answer. */
+/** etcd 3.4 returns this with the code Unknown for requests lost in a leader change. */
 const LEADER_CHANGED = "etcdserver: leader changed";
 
-/** Once more as long as there is no leader to ask. */
-const patiently = <T>(call: () => Promise<T>): Promise<T> =>
+/** Retries while there is no leader. */
+const retryWithoutLeader = <T>(call: () => Promise<T>): Promise<T> =>
   until("an answer", async () => {
     try {
       return { answer: await call() };
@@ -67,10 +66,10 @@ const patiently = <T>(call: () => Promise<T>): Promise<T> =>
 
 for (const kind of kinds) {
   describe(`three members of ${kind}`, () => {
-    test("know one another's tokens, and a changed role holds at each at once", async () => {
+    test("accept each other's tokens, and apply a role change everywhere at once", async () => {
       const { members } = await cluster(kind);
       const leader = await leaderOf(members[0]!.cluster);
-      const all = members.map(at);
+      const all = members.map(connectTo);
       const [first] = all;
       const { auth } = first!;
       await auth.userAdd({ name: "root", password: "pw" });
@@ -79,68 +78,73 @@ for (const kind of kinds) {
       await auth.roleAdd({ name: "r" });
       await auth.userGrantRole({ user: "alice", role: "r" });
       await auth.authEnable({});
-      // Acknowledged by one, it holds at all.
+      // Once one member acknowledges the change, all enforce it.
       for (const { kv } of all) expect(await code(kv.put({ key: bytes("a") }))).toBe("InvalidArgument");
       const token = async (name: string, password: string, from = first!): Promise<CallOptions> => ({
-        headers: { token: (await patiently(() => from.auth.authenticate({ name, password }, { timeout: 5000 }))).token },
+        headers: { token: (await retryWithoutLeader(() => from.auth.authenticate({ name, password }, { timeout: 5000 }))).token },
         timeout: 5000,
       });
       const [root, alice] = [await token("root", "pw"), await token("alice", "apw")];
       const perm = { permType: Permission_Type.READWRITE, key: bytes("a") };
-      // What a member that is a moment behind proposes is of an old revision; etcd leaves the second try to its client.
-      const current = <T>(call: () => Promise<T>): Promise<T> =>
-        call().catch((error) => (kind === "etcd" && String(error).includes("auth store is old") ? current(call) : Promise.reject(error)));
+      // A lagging etcd member proposes with an old auth revision, and leaves the retry to the client.
+      const retryStaleAuth = <T>(call: () => Promise<T>): Promise<T> =>
+        call().catch((error) =>
+          kind === "etcd" && String(error).includes("auth store is old") ? retryStaleAuth(call) : Promise.reject(error),
+        );
       for (let round = 0; round < 12; round++) {
-        const [told, asked] = [all[round % 3]!, all[(round + 1 + (round % 2)) % 3]!];
+        const [writer, reader] = [all[round % 3]!, all[(round + 1 + (round % 2)) % 3]!];
         const grant = round % 2 === 0;
-        if (grant) await told.auth.roleGrantPermission({ name: "r", perm }, root);
-        else await told.auth.roleRevokePermission({ role: "r", key: perm.key }, root);
+        if (grant) await writer.auth.roleGrantPermission({ name: "r", perm }, root);
+        else await writer.auth.roleRevokePermission({ role: "r", key: perm.key }, root);
         const wanted = grant ? "OK" : "PermissionDenied";
-        const answers = await Promise.all([
-          code(current(() => asked.kv.range({ key: bytes("a") }, alice))),
-          code(current(() => asked.kv.put({ key: bytes("a") }, alice))),
-          code(current(() => asked.kv.txn({ success: [{ request: { case: "requestRange", value: { key: bytes("a") } } }] }, alice))),
+        const responses = await Promise.all([
+          code(retryStaleAuth(() => reader.kv.range({ key: bytes("a") }, alice))),
+          code(retryStaleAuth(() => reader.kv.put({ key: bytes("a") }, alice))),
+          code(
+            retryStaleAuth(() => reader.kv.txn({ success: [{ request: { case: "requestRange", value: { key: bytes("a") } } }] }, alice)),
+          ),
         ]);
-        expect([round, ...answers]).toEqual([round, wanted, wanted, wanted]);
+        expect([round, ...responses]).toEqual([round, wanted, wanted, wanted]);
       }
       await first!.auth.roleGrantPermission({ name: "r", perm }, root);
 
-      const settled = <T>(call: () => Promise<T>): Promise<T> => current(() => patiently(call));
+      const retry = <T>(call: () => Promise<T>): Promise<T> => retryStaleAuth(() => retryWithoutLeader(call));
       const survivors = members.filter((m) => m !== leader);
       await leader.kill();
       for (const m of survivors) {
-        expect(await code(settled(() => at(m).kv.put({ key: bytes("a") }, alice)))).toBe("OK");
-        expect(await code(settled(() => at(m).kv.range({ key: bytes("b") }, alice)))).toBe("PermissionDenied");
+        expect(await code(retry(() => connectTo(m).kv.put({ key: bytes("a") }, alice)))).toBe("OK");
+        expect(await code(retry(() => connectTo(m).kv.range({ key: bytes("b") }, alice)))).toBe("PermissionDenied");
       }
       leader.start();
-      const back = at(leader);
-      // A token of the member that is back is one of all; an old password is nobody's.
+      const restarted = connectTo(leader);
+      // All members accept the restarted member's token, and none accepts the old password.
       await until(
         "the member that was killed",
-        async () => (await code(back.auth.authenticate({ name: "alice", password: "apw" }, { timeout: 1000 }))) === "OK",
+        async () => (await code(restarted.auth.authenticate({ name: "alice", password: "apw" }, { timeout: 1000 }))) === "OK",
       );
-      const fresh = await token("alice", "apw", back);
-      for (const m of members) expect(await code(settled(() => at(m).kv.range({ key: bytes("a") }, fresh)))).toBe("OK");
-      await patiently(() => at(survivors[0]!).auth.userChangePassword({ name: "alice", password: "new" }, root));
+      const fresh = await token("alice", "apw", restarted);
+      for (const m of members) expect(await code(retry(() => connectTo(m).kv.range({ key: bytes("a") }, fresh)))).toBe("OK");
+      await retryWithoutLeader(() => connectTo(survivors[0]!).auth.userChangePassword({ name: "alice", password: "new" }, root));
       for (const m of members) {
-        const written = () => code(settled(() => at(m).kv.put({ key: bytes("a") }, fresh)));
-        // A member of etcd that is a moment behind still takes it.
+        const written = () => code(retry(() => connectTo(m).kv.put({ key: bytes("a") }, fresh)));
+        // A lagging etcd member still accepts the token.
         if (kind === "etcd") await until("etcd to refuse the token", async () => (await written()) === "Unauthenticated");
         else expect(await written()).toBe("Unauthenticated");
-        expect(await code(patiently(() => at(m).auth.authenticate({ name: "alice", password: "apw" }, { timeout: 5000 })))).toBe(
-          "InvalidArgument",
-        );
+        expect(
+          await code(retryWithoutLeader(() => connectTo(m).auth.authenticate({ name: "alice", password: "apw" }, { timeout: 5000 }))),
+        ).toBe("InvalidArgument");
       }
-      expect(await code(patiently(() => at(survivors[1]!).auth.authDisable({}, root)))).toBe("OK");
-      for (const m of members) expect(await code(patiently(() => at(m).kv.put({ key: bytes("x") }, { timeout: 5000 })))).toBe("OK");
+      expect(await code(retryWithoutLeader(() => connectTo(survivors[1]!).auth.authDisable({}, root)))).toBe("OK");
+      for (const m of members)
+        expect(await code(retryWithoutLeader(() => connectTo(m).kv.put({ key: bytes("x") }, { timeout: 5000 })))).toBe("OK");
     }, 90_000);
 
-    test("hand on a lock that was taken at one and is let go at another, or whose leader dies with its holder's lease", async () => {
+    test("pass on a lock that is released at another member, or whose lease expires after a leader failure", async () => {
       const { members } = await cluster(kind);
       const leader = await leaderOf(members[0]!.cluster);
       const followers = members.filter((m) => m !== leader) as [Member, Member];
-      const [one, two] = [at(followers[0]), at(followers[1])];
-      const lead = at(leader);
+      const [one, two] = [connectTo(followers[0]), connectTo(followers[1])];
+      const lead = connectTo(leader);
       const { key } = await one.lock.lock({ name: bytes("l") });
       const waiting = two.lock.lock({ name: bytes("l") });
       const count = async (n: number) => {
@@ -158,10 +162,10 @@ for (const kind of kinds) {
       const { ID } = await one.lease.leaseGrant({ TTL: 2n });
       await one.lock.lock({ name: bytes("l"), lease: ID });
       const last = two.lock.lock({ name: bytes("l") });
-      // One that still reads who is before it is told of the leader's end.
+      // A waiter that is still reading its predecessor would fail when the leader dies.
       await waits(1);
       await leader.kill();
-      // Nobody keeps the lease alive: the new leader ends it.
+      // The lease is not renewed, so the new leader expires it.
       expect((await last).key.length).toBeGreaterThan(2);
       leader.start();
       await serving(leader);

@@ -4,26 +4,26 @@ import { createClient } from "../../src/rpc/client.ts";
 import { KV, Maintenance } from "../../src/rpc/gen/etcd/rpc_pb.ts";
 import type { RpcError } from "../../src/rpc/model/types.ts";
 import { lacks } from "../../src/testing/needs.ts";
-import { allServing, ask, judge, leaderOf, serving, statusOf } from "./support/checks.ts";
+import { allServing, leaderOf, serving, statusOf, verifyHistory, withChannel } from "./support/checks.ts";
 import { type Member, StoreCluster } from "./support/cluster.ts";
 import { until } from "./support/commands.ts";
 import { failingDisks } from "./support/failing-disk.ts";
-import { elected, kind, others, scenes, smallLog } from "./support/scene.ts";
+import { elected, kind, others, scenarios, smallLog } from "./support/scenario.ts";
 import { bytes, endOf, text } from "./support/watcher.ts";
 
-const { scene, end } = scenes();
+const { scenario, end } = scenarios();
 afterEach(end);
 
 const put = (m: Member, key: string) =>
-  ask(m.endpoint, (c) => createClient(KV, c).put({ key: bytes(key), value: bytes(key) }, { timeout: 5000 }));
+  withChannel(m.endpoint, (c) => createClient(KV, c).put({ key: bytes(key), value: bytes(key) }, { timeout: 5000 }));
 const count = async (m: Member) => {
   const range = { key: bytes("/broken/"), rangeEnd: endOf("/broken/"), countOnly: true, serializable: true };
-  return Number((await ask(m.endpoint, (c) => createClient(KV, c).range(range, { timeout: 5000 }))).count);
+  return Number((await withChannel(m.endpoint, (c) => createClient(KV, c).range(range, { timeout: 5000 }))).count);
 };
 
 describe.skipIf(lacks(...failingDisks, ["kubun's store", kind === "kubun"]))("a disk that fails", () => {
-  test("ends a follower, and then the leader, of three members, which catch up on a disk that is well", async () => {
-    const { cluster, load, watchers } = await scene({ failingDisks: true });
+  test("stops a follower, then the leader, and each catches up once its disk works", async () => {
+    const { cluster, load, watchers } = await scenario({ failingDisks: true });
     for (const role of ["follower", "leader"]) {
       const leader = await leaderOf(cluster);
       const victim = role === "leader" ? leader : others(cluster, leader)[0]!;
@@ -35,7 +35,7 @@ describe.skipIf(lacks(...failingDisks, ["kubun's store", kind === "kubun"]))("a 
       await elected(cluster, rest);
       await load.progress(50);
       watchers[0]!.hop();
-      // What supervises it starts it again, in vain.
+      // A restart fails too.
       victim.start();
       expect([role, await victim.ended()]).not.toEqual([role, 0]);
       await load.progress(50);
@@ -44,25 +44,25 @@ describe.skipIf(lacks(...failingDisks, ["kubun's store", kind === "kubun"]))("a 
       victim.start();
       await until("its start or its end", () => !victim.running || victim.log.includes("Ready to serve"));
       if (!victim.running) {
-        // The kernel's choice: no other program can read the file then, either.
+        // The kernel may make the file unreadable for every program.
         expect(victim.log).toMatch(/\.wal can't be read \(EIO\).*remount its file system/);
-        disk.replug();
+        disk.remount();
         victim.start();
       }
       await serving(victim);
       await load.progress(20, victim.index);
-      // What it found in memory when it started, it has put on the disk.
+      // At startup the member must have synced what was only in the page cache.
       await victim.kill();
-      disk.replug();
+      disk.remount();
       victim.start();
       await serving(victim);
       await load.progress(20, victim.index);
     }
-    await judge(cluster, load, watchers);
+    await verifyHistory(cluster, load, watchers);
   });
 
-  test("leaves a member that is alone to answer reads, and to say why it takes no writes", async () => {
-    await using cluster = await StoreCluster.make({ kind, members: 1, failingDisks: true });
+  test("leaves a single member serving reads and explaining why writes fail", async () => {
+    await using cluster = await StoreCluster.create({ kind, members: 1, failingDisks: true });
     await allServing(cluster);
     const [member, disk] = [cluster.members[0]!, cluster.disks[0]!];
     let acknowledged = 0;
@@ -80,16 +80,16 @@ describe.skipIf(lacks(...failingDisks, ["kubun's store", kind === "kubun"]))("a 
 
     await member.stop();
     disk.heal();
-    disk.replug();
+    disk.remount();
     member.start();
     await serving(member);
     expect(await count(member)).toBe(acknowledged);
     await put(member, `/broken/${acknowledged++}`);
-    expect((await ask(member.endpoint, (c) => createClient(Maintenance, c).alarm({}, { timeout: 5000 }))).alarms).toEqual([]);
+    expect((await withChannel(member.endpoint, (c) => createClient(Maintenance, c).alarm({}, { timeout: 5000 }))).alarms).toEqual([]);
   });
 
-  test("loses nothing that was acknowledged when the power is cut, time after time", async () => {
-    await using cluster = await StoreCluster.make({ kind, members: 1, failingDisks: true, flags: smallLog });
+  test("loses no acknowledged write in repeated power cuts", async () => {
+    await using cluster = await StoreCluster.create({ kind, members: 1, failingDisks: true, flags: smallLog });
     const [member, disk] = [cluster.members[0]!, cluster.disks[0]!];
     const acknowledged = new Set<string>();
     for (let round = 0; round < 3; round++) {
@@ -105,7 +105,7 @@ describe.skipIf(lacks(...failingDisks, ["kubun's store", kind === "kubun"]))("a 
           );
         }
       });
-      // Some 150 with logs and snapshots that are made anew meanwhile.
+      // Enough writes to rotate the log and take snapshots.
       await until("writes", () => acknowledged.size >= before + 150 + round * 20);
       disk.cut();
       on = false;
@@ -115,7 +115,7 @@ describe.skipIf(lacks(...failingDisks, ["kubun's store", kind === "kubun"]))("a 
       member.start();
       await serving(member);
       const range = { key: bytes("/broken/"), rangeEnd: endOf("/broken/"), keysOnly: true };
-      const { kvs } = await ask(member.endpoint, (c) => createClient(KV, c).range(range, { timeout: 5000 }));
+      const { kvs } = await withChannel(member.endpoint, (c) => createClient(KV, c).range(range, { timeout: 5000 }));
       const found = new Set(kvs.map((kv) => text(kv.key)));
       expect([...acknowledged].filter((key) => !found.has(key))).toEqual([]);
     }

@@ -1,5 +1,4 @@
-// The npm client etcd3 against Debian's etcd and against our store: what it can
-// do with the one it can do with the other.
+// Runs the npm client etcd3 against Debian's etcd and against our store.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IOptions, type Namespace, type Watcher } from "etcd3";
 import { lacks } from "../../src/testing/needs.ts";
@@ -37,7 +36,7 @@ for (const kind of kinds) {
     let ns: Namespace;
 
     beforeAll(async () => {
-      cluster = await StoreCluster.make({ kind, members: 1 });
+      cluster = await StoreCluster.create({ kind, members: 1 });
       await allServing(cluster);
     });
     afterAll(async () => {
@@ -45,16 +44,16 @@ for (const kind of kinds) {
       await cluster?.[Symbol.asyncDispose]();
     });
 
-    /** A test in a namespace of its own. */
-    const scene = (name: string, run: () => Promise<void>) =>
+    /** Defines a test with its own key namespace. */
+    const namespacedTest = (name: string, run: () => Promise<void>) =>
       test(name, async () => {
-        // A client of its own: one whose circuit breaker is open fails without asking.
+        // Use a new client, because an earlier test may have opened the circuit breaker.
         root = connect();
         ns = root.namespace(`/etcd3/${tests++}/`);
         await run();
       });
 
-    scene("puts, gets, lists and deletes", async () => {
+    namespacedTest("puts, gets, lists and deletes", async () => {
       await ns.put("a").value("1");
       await ns.put("b").value(JSON.stringify({ x: 1 }));
       await ns.put("c").value(3);
@@ -85,7 +84,7 @@ for (const kind of kinds) {
       expect(await ns.getAll().count()).toBe(0);
     });
 
-    scene("namespaces hide one another's keys", async () => {
+    namespacedTest("namespaces hide one another's keys", async () => {
       const inner = ns.namespace("inner/");
       await inner.put("k").value("in");
       await ns.put("k").value("out");
@@ -97,7 +96,7 @@ for (const kind of kinds) {
       expect(seen).toEqual(["put k2=x"]);
     });
 
-    scene("compares and sets in transactions", async () => {
+    namespacedTest("compares and sets in transactions", async () => {
       const set = (value: string) => ns.if("k", "Create", "==", 0).then(ns.put("k").value(value)).else(ns.get("k")).commit();
       expect((await set("1")).succeeded).toBe(true);
       const second = await set("2");
@@ -113,7 +112,7 @@ for (const kind of kinds) {
       expect(await ns.getAll().strings()).toEqual({ l: "x" });
     });
 
-    scene("watches keys and prefixes, from the past too, with filters", async () => {
+    namespacedTest("watches keys and prefixes, from the past too, with filters", async () => {
       const { header } = await ns.put("a").value("1");
       const all = events(await ns.watch().prefix("").withPreviousKV().create());
       const one = events(await ns.watch().key("a").create());
@@ -141,7 +140,7 @@ for (const kind of kinds) {
       expect(cancelled).toEqual([]);
     });
 
-    scene("keeps leases, tells of one that is lost, and lets one go", async () => {
+    namespacedTest("renews leases, reports a lost one, and releases one", async () => {
       const lease = ns.lease(60);
       await lease.put("k").value("1");
       expect(await ns.get("k").string()).toBe("1");
@@ -151,32 +150,32 @@ for (const kind of kinds) {
 
       const lost = ns.lease(60);
       const id = await lost.grant();
-      const told = new Promise((resolve) => lost.on("lost", resolve));
+      const lostEvent = new Promise((resolve) => lost.on("lost", resolve));
       await root.leaseClient.leaseRevoke({ ID: id });
       await lost.keepaliveOnce().catch((e: unknown) => expect(e).toBeInstanceOf(EtcdLeaseInvalidError));
-      expect(await told).toBeInstanceOf(EtcdLeaseInvalidError);
+      expect(await lostEvent).toBeInstanceOf(EtcdLeaseInvalidError);
 
       const short = ns.lease(1, { autoKeepAlive: false });
       await short.put("short").value("1");
       await until("the key to go with its lease", async () => (await ns.get("short").string()) === null);
 
-      const kept = ns.lease(1);
-      let beats = 0;
-      kept.on("keepaliveSucceeded", () => beats++);
-      await kept.put("kept").value("1");
-      await until("more keep-alives than one TTL has", () => beats > 3);
+      const renewed = ns.lease(1);
+      let renewals = 0;
+      renewed.on("keepaliveSucceeded", () => renewals++);
+      await renewed.put("kept").value("1");
+      await until("more keep-alives than one TTL has", () => renewals > 3);
       expect(await ns.get("kept").string()).toBe("1");
-      kept.release();
+      renewed.release();
       await until("the key of a lease that was let go", async () => (await ns.get("kept").string()) === null);
     });
 
-    scene("locks keep others out until they are let go", async () => {
+    namespacedTest("locks are exclusive until released", async () => {
       const lock = await ns.lock("l").ttl(30).acquire();
       expect(await failure(ns.lock("l").ttl(30).acquire())).toBeInstanceOf(EtcdLockFailedError);
       expect(await failure(ns.lock("l").do(() => 1))).toBeInstanceOf(EtcdLockFailedError);
       await lock.release();
-      let inside = 0;
-      const turns = await Promise.all(
+      let holders = 0;
+      const acquisitions = await Promise.all(
         Array.from({ length: 8 }, async () => {
           for (;;) {
             try {
@@ -184,9 +183,9 @@ for (const kind of kinds) {
                 .lock("l")
                 .ttl(30)
                 .do(async () => {
-                  expect(++inside).toBe(1);
+                  expect(++holders).toBe(1);
                   await ns.put("work").value("x");
-                  inside--;
+                  holders--;
                   return true;
                 });
             } catch (e) {
@@ -195,10 +194,10 @@ for (const kind of kinds) {
           }
         }),
       );
-      expect(turns).toEqual(Array(8).fill(true));
+      expect(acquisitions).toEqual(Array(8).fill(true));
     });
 
-    scene("elections have one leader, who can proclaim and resign, and observers see each", async () => {
+    namespacedTest("elections have one leader, who can proclaim and resign, and observers see each", async () => {
       const election = ns.election("boss", 30);
       const observer = await election.observe();
       const first = election.campaign("one");
@@ -223,7 +222,7 @@ for (const kind of kinds) {
       await observer.cancel();
     });
 
-    scene("software transactions of many clients add up", async () => {
+    namespacedTest("software transactions of many clients add up", async () => {
       await ns.put("count").value(0);
       await Promise.all(
         Array.from({ length: 6 }, async () => {
@@ -245,7 +244,7 @@ for (const kind of kinds) {
       expect(await ns.get("ten").string()).toBeNull();
     });
 
-    scene("watchers go on exactly where they were after the store was killed and started", async () => {
+    namespacedTest("watchers resume without a gap after the store is killed and restarted", async () => {
       const watcher = await ns.watch().prefix("").create();
       const seen = events(watcher);
       const expected: string[] = [];
@@ -271,7 +270,7 @@ for (const kind of kinds) {
       expect(seen).toEqual(expected);
     });
 
-    scene("users may do what their roles say, and no more", async () => {
+    namespacedTest("users may do what their roles say, and no more", async () => {
       const admin = root.role("root");
       await admin.create();
       const boss = await root.user("root").create("secret");
@@ -292,14 +291,14 @@ for (const kind of kinds) {
         const ann = connect({ auth: { username: "ann", password: "pass" } });
         expect(await ann.get("/open/a").string()).toBe("1");
         await ann.put("/open/own").value("2");
-        const said = async (promise: Promise<unknown>) => ((await failure(promise)) as Error | undefined)?.message ?? "nothing";
-        expect(await said(ann.put("/open/a").value("3").exec())).toContain("permission denied");
-        expect(await said(ann.get("/closed").string())).toContain("permission denied");
+        const errorOf = async (promise: Promise<unknown>) => ((await failure(promise)) as Error | undefined)?.message ?? "nothing";
+        expect(await errorOf(ann.put("/open/a").value("3").exec())).toContain("permission denied");
+        expect(await errorOf(ann.get("/closed").string())).toContain("permission denied");
         const wrong = connect({ auth: { username: "ann", password: "wrong" } });
-        expect(await said(wrong.get("/open/a").string())).toContain("authentication failed");
-        expect(await said(root.get("/open/a").string())).toContain("user name is empty");
+        expect(await errorOf(wrong.get("/open/a").string())).toContain("authentication failed");
+        expect(await errorOf(root.get("/open/a").string())).toContain("user name is empty");
         await authed.role("reader").revoke({ permission: "Read", range: root.range({ prefix: "/open/" }) });
-        expect(await said(ann.get("/open/b").string())).toContain("permission denied");
+        expect(await errorOf(ann.get("/open/b").string())).toContain("permission denied");
       } finally {
         await authed.auth.authDisable();
       }

@@ -1,4 +1,4 @@
-// Debian's etcdctl: what it says of our store and of a real etcd, and its tools.
+// Compares etcdctl's output for our store and for etcd, and runs its tools.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { sideBySide } from "./etcdctl/side-by-side.ts";
@@ -12,9 +12,9 @@ describe.skipIf(lacks("etcd", "etcdctl"))("Debian's programs:", () => {
   let checkPerf: Program;
 
   beforeAll(async () => {
-    measured = await StoreCluster.make({ kind: "kubun", members: 1 });
+    measured = await StoreCluster.create({ kind: "kubun", members: 1 });
     await allServing(measured);
-    // It takes a minute, whatever it is told; the other tests run meanwhile.
+    // This always takes a minute, so the other tests run meanwhile.
     checkPerf = etcdctl(measured.endpoints[0]!, "check", "perf", "--load=s");
   });
   afterAll(async () => {
@@ -25,7 +25,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("Debian's programs:", () => {
   sideBySide();
   tools();
 
-  test("etcdctl check perf gets all its answers", async () => {
+  test("etcdctl check perf has no failed requests", async () => {
     const { out } = await checkPerf.ended();
     expect(out).toMatch(/PASS: Throughput is \d+ writes\/s/);
     expect(out).not.toContain("Too many errors");

@@ -1,22 +1,20 @@
-// Harm of every kind at once, in an order that a seed decides. How processes
-// interleave is the machine's to decide, so a seed repeats the harm, not the run.
+// Combines all kinds of faults in a seeded order. A seed reproduces the faults, but not the scheduling of processes.
 import { afterEach, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
-import { judge, leadingNow } from "./support/checks.ts";
+import { currentLeader, verifyHistory } from "./support/checks.ts";
 import { until } from "./support/commands.ts";
 import type { Load } from "./support/load.ts";
 import { moveLeader } from "./support/members.ts";
-import { kind, others, type Scene, scenes, smallLog } from "./support/scene.ts";
+import { kind, others, type Scenario, scenarios, smallLog } from "./support/scenario.ts";
 
-const { compactedScene, end } = scenes();
+const { compactedScenario, end } = scenarios();
 afterEach(end);
 
 const rounds = Number(process.env.KUBUN_STORE_ROUNDS ?? 8);
 
 type Pick = (n: number) => number;
 
-/** What is done, and in a moment undone. */
-const harm: Record<string, (s: Scene, pick: Pick) => Promise<void> | void> = {
+const faults: Record<string, (s: Scenario, pick: Pick) => Promise<void> | void> = {
   async "kill one"({ cluster }, pick) {
     await cluster.members[pick(3)]!.kill();
   },
@@ -49,28 +47,28 @@ const harm: Record<string, (s: Scene, pick: Pick) => Promise<void> | void> = {
     for (let i = 0; i < 3; i++) cluster.hosts!.cutOneWay(i, (i + 1) % 3);
   },
   async "move the leadership"({ cluster }, pick) {
-    const leader = await leadingNow(cluster.members);
-    // Whom it is moved to may just be away.
+    const leader = await currentLeader(cluster.members);
+    // The target may be down.
     if (leader) await moveLeader(leader, others(cluster, leader)[pick(2)]!).catch(() => undefined);
   },
 };
 
-/** Resolves when clients had answers, or went without for a while: both are states to harm further in. */
-const anything = (load: Load, writes: number) => {
+/** Waits until enough calls have either succeeded or failed. */
+const waitForActivity = (load: Load, writes: number) => {
   const missed = () => load.unanswered + load.refused;
-  const [told, before] = [load.total, missed()];
-  return until("clients to be told anything", () => load.total >= told + writes || missed() >= before + 4);
+  const [acknowledged, before] = [load.total, missed()];
+  return until("clients to be told anything", () => load.total >= acknowledged + writes || missed() >= before + 4);
 };
 
-/** What linearizable reads stand on: etcd knows one way. */
+/** Modes of linearizable reads. etcd has only ReadIndex. */
 const reads: readonly (readonly [string, readonly string[]])[] = [
-  ["the word of a majority", []],
+  ["ReadIndex", []],
   ...(kind === "kubun" ? ([["the leader's lease", ["--lease-reads"]]] as const) : []),
 ];
 
-const whatever = `three members of ${kind} lose nothing and show one history whatever is done to them, reads standing on %s`;
+const title = `three members of ${kind} lose nothing and show one history whatever is done to them, reads standing on %s`;
 
-test.skipIf(lacks("root", "ip", "nft")).each(reads)(whatever, async (_, flags) => {
+test.skipIf(lacks("root", "ip", "nft")).each(reads)(title, async (_, flags) => {
   const seed = Number(process.env.KUBUN_STORE_SEED ?? 1);
   let state = seed >>> 0;
   const pick: Pick = (n) => {
@@ -80,16 +78,16 @@ test.skipIf(lacks("root", "ip", "nft")).each(reads)(whatever, async (_, flags) =
   };
   const done: string[] = [];
   try {
-    const s = await compactedScene({ hosts: true, flags: [...smallLog, ...flags] });
+    const s = await compactedScenario({ hosts: true, flags: [...smallLog, ...flags] });
     const { cluster, load, watchers, compaction } = s;
     for (let round = 0; round < rounds; round++) {
-      const both = 1 + pick(2);
-      for (let i = 0; i < both; i++) {
-        const what = Object.keys(harm)[pick(Object.keys(harm).length)]!;
-        done.push(what);
-        await harm[what]!(s, pick);
+      const faultCount = 1 + pick(2);
+      for (let i = 0; i < faultCount; i++) {
+        const fault = Object.keys(faults)[pick(Object.keys(faults).length)]!;
+        done.push(fault);
+        await faults[fault]!(s, pick);
       }
-      await anything(load, 20);
+      await waitForActivity(load, 20);
       watchers[0]!.hop();
       cluster.hosts!.heal();
       for (const m of cluster.members) {
@@ -102,7 +100,7 @@ test.skipIf(lacks("root", "ip", "nft")).each(reads)(whatever, async (_, flags) =
     await load.progress(50);
     await compaction.progress(2);
     expect(load.total).toBeGreaterThan(50);
-    await judge(cluster, load, watchers, compaction);
+    await verifyHistory(cluster, load, watchers, compaction);
   } catch (error) {
     throw new Error(`seed ${seed}: ${done.join(", ")}: ${(error as Error).message}`, { cause: error });
   }

@@ -1,5 +1,4 @@
-// The command lines that both stores are given. Within a group one after the
-// other at the same store, so that revisions agree too.
+// The commands to run against both stores. A group runs in order against one store, so that revisions match too.
 import {
   DeleteRangeResponseSchema,
   PutResponseSchema,
@@ -12,7 +11,7 @@ import type { Run, Step } from "../support/etcdctl.ts";
 export type Group = Record<string, Step[]>;
 
 const formats = ["simple", "json", "fields"];
-const inAll = (line: string): string[] => formats.map((f) => `${line} -w ${f}`);
+const inAllFormats = (line: string): string[] => formats.map((f) => `${line} -w ${f}`);
 
 export const keysCommands: Group = {
   "hashkv of the same writes": [
@@ -30,10 +29,10 @@ export const keysCommands: Group = {
   ],
   "put, in every format": [
     "put /p/a 1",
-    ...inAll("put /p/a 2"),
+    ...inAllFormats("put /p/a 2"),
     "put /p/a 3 -w table",
     { run: "put /p/a 4 -w protobuf --prev-kv", decode: PutResponseSchema },
-    ...inAll("put /p/a 5 --prev-kv"),
+    ...inAllFormats("put /p/a 5 --prev-kv"),
     { run: "put /p/stdin", stdin: "from the input\nwith a second line\n" },
     "get /p/stdin",
     "put -- /p/dash -1",
@@ -65,13 +64,13 @@ export const keysCommands: Group = {
     "put /g/c 2",
     "put /g/a 4",
     "put /h 9",
-    ...inAll("get /g/a"),
+    ...inAllFormats("get /g/a"),
     "get /g/a -w table",
     { run: "get /g/ --prefix -w protobuf", decode: RangeResponseSchema },
-    ...inAll("get /g/ --prefix"),
-    ...inAll("get /g/ --prefix --limit 2"),
-    ...inAll("get /g/ --prefix --keys-only"),
-    ...inAll("get /g/ --prefix --keys-only --limit=1"),
+    ...inAllFormats("get /g/ --prefix"),
+    ...inAllFormats("get /g/ --prefix --limit 2"),
+    ...inAllFormats("get /g/ --prefix --keys-only"),
+    ...inAllFormats("get /g/ --prefix --keys-only --limit=1"),
     "get /g/ --prefix --print-value-only",
     "get /g/ --prefix --print-value-only --keys-only",
     "get /g/a /g/c",
@@ -107,7 +106,7 @@ export const keysCommands: Group = {
     "put /r/a 2",
     { run: "del /r/a" },
     { run: "put /r/a 3 -w json", save: { last: /"revision":(\d+)/ } },
-    ...inAll("get /r/a --rev=$first"),
+    ...inAllFormats("get /r/a --rev=$first"),
     "get /r/ --prefix --rev=$last -w json",
     "get /r/a --rev=1",
     "get /r/a --rev=100000",
@@ -115,7 +114,7 @@ export const keysCommands: Group = {
   ],
   "del, in every form": [
     ...["/d/a", "/d/b", "/d/c", "/d/d", "/d/e", "/d/f"].map((k) => `put ${k} x`),
-    ...inAll("del /d/none"),
+    ...inAllFormats("del /d/none"),
     "del /d/a",
     "del /d/b --prev-kv",
     "del /d/c --prev-kv -w json",
@@ -163,7 +162,7 @@ export const transactionsCommands: Group = {
 };
 
 export const watchesCommands: Group = {
-  "watch from a revision, with what was before, of a key, a range and a prefix": [
+  "watch from a revision, with previous values, of a key, a range and a prefix": [
     { run: "put /w/a 1 -w json", save: { from: /"revision":(\d+)/ } },
     "put /w/b 1",
     "put /w/a 2",
@@ -210,7 +209,7 @@ export const watchesCommands: Group = {
     { run: "put /v/a 1 -w json", save: { from: /"revision":(\d+)/ } },
     "put /v/a 2",
     { run: "put /v/a 3 -w json", save: { last: /"revision":(\d+)/ } },
-    ...inAll("compaction $last"),
+    ...inAllFormats("compaction $last"),
     "watch /v/a --rev=$from",
     "get /v/a --rev=$from",
     "get /v/a --rev=$last",
@@ -227,7 +226,7 @@ export const watchesCommands: Group = {
 
 export const leasesCommands: Group = {
   "lease grant, keep-alive, timetolive, list and revoke": [
-    ...inAll("lease list"),
+    ...inAllFormats("lease list"),
     { run: "lease grant 100", save: { lease: /lease (\w+)/ } },
     "put /l/a 1 --lease=$lease",
     "get /l/a -w json",
@@ -240,7 +239,7 @@ export const leasesCommands: Group = {
     "lease keep-alive --once $lease -w json",
     "lease keep-alive --once $lease -w fields",
     { background: "lease keep-alive $lease", meanwhile: [], until: /keepalived with TTL\(100\)\n$/ },
-    ...inAll("lease list"),
+    ...inAllFormats("lease list"),
     "lease revoke $lease",
     "get /l/ --prefix",
     "lease revoke $lease",
@@ -277,7 +276,7 @@ export const leasesCommands: Group = {
     "lease revoke $two",
     "get /m/a -w json",
   ],
-  "a lease that nobody keeps expires with its keys": [
+  "a lease that is not renewed expires with its keys": [
     // Longer than etcdctl takes to start.
     { run: "lease grant 4", save: { lease: /lease (\w+)/ } },
     { run: "put /e/a 1 --lease=$lease -w json", save: { from: /"revision":(\d+)/ } },
@@ -316,9 +315,9 @@ export const maintenanceCommands: Group = {
   ],
 };
 
-/** Of one member with a quota of 16 MiB. */
+/** For one member with a quota of 16 MiB. */
 export const quotaCommands: Group = {
-  "a store that is full refuses, raises the alarm, and takes writes again once there is room": [
+  "a store that is full refuses, raises the alarm, and takes writes again once there is space": [
     "alarm list",
     { fill: 1_000_000 },
     "alarm list",
@@ -350,7 +349,7 @@ const at = (member: number, steps: readonly (string | Run)[]): Run[] =>
     .map((step) => (typeof step === "string" ? { run: step } : step))
     .map((step) => ({ ...step, run: `${step.run} --endpoints=$ENDPOINT${member}` }));
 
-/** Of three members, of which the first leads. */
+/** For three members, with the first as leader. */
 export const clusterCommands: Group = {
   "members are listed, added, updated and removed": [
     ...["simple", "json", "table"].map((f) => ({ run: `member list -w ${f} --endpoints=$ENDPOINT1`, sort: true })),
@@ -396,9 +395,9 @@ export const clusterCommands: Group = {
     "lease revoke $lease --endpoints=$ENDPOINT1",
     "get /c/leased --endpoints=$ENDPOINT2",
   ],
-  "the leadership moves where it is told": [
+  "move-leader": [
     "move-leader $ID1",
-    // Whoever answers these knows who leads.
+    // After these reads every member knows the new leader.
     ...[0, 1, 2].map((i) => `get /c/a --endpoints=$ENDPOINT${i}`),
     { run: "endpoint status", sort: true },
     "move-leader $ID2 --endpoints=$ENDPOINT0",
@@ -412,7 +411,7 @@ export const clusterCommands: Group = {
 
 const ROOT = "--user root:secret";
 
-/** Turned on and off, so it comes last. */
+/** These toggle auth, so they run last. */
 export const authCommands: Group = {
   "roles and their permissions": [
     "role add r1",
@@ -420,7 +419,7 @@ export const authCommands: Group = {
     "role add r3 -w fields",
     "role add r1",
     "role add ''",
-    ...inAll("role list"),
+    ...inAllFormats("role list"),
     "role grant-permission r1 read /a",
     "role grant-permission r1 readwrite /b /c",
     "role grant-permission r1 write /d --prefix=true",
@@ -429,7 +428,7 @@ export const authCommands: Group = {
     "role grant-permission r1 own /a",
     "role grant-permission none read /a",
     "role grant-permission r2 readwrite '' --prefix=true",
-    ...inAll("role get r1"),
+    ...inAllFormats("role get r1"),
     "role get r2",
     "role get none",
     "role revoke-permission r1 /a",
@@ -448,12 +447,12 @@ export const authCommands: Group = {
     "user add u3 --new-user-password=three -w fields",
     "user add u1:pass",
     { run: "user add u4 --interactive=false", stdin: "four\n" },
-    ...inAll("user list"),
+    ...inAllFormats("user list"),
     "user grant-role u1 r1",
     "user grant-role u1 r1",
     "user grant-role u1 none",
     "user grant-role none r1",
-    ...inAll("user get u1"),
+    ...inAllFormats("user get u1"),
     "user get u1 --detail",
     "user get none",
     "user revoke-role u1 r1",

@@ -1,11 +1,11 @@
-// etcdctl says the same of our store as of Debian's etcd, command by command.
+// Compares etcdctl's output for our store and for Debian's etcd, command by command.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { allServing, leaderOf } from "../support/checks.ts";
 import { type Kind, StoreCluster } from "../support/cluster.ts";
 import { type Step, type Subject, Terminal } from "../support/etcdctl.ts";
-import { idOf, mayChange, moveLeader } from "../support/members.ts";
+import { idOf, moveLeader, waitUntilReconfigurable } from "../support/members.ts";
 import {
   authCommands,
   clusterCommands,
@@ -26,13 +26,13 @@ function subjectOf(cluster: StoreCluster, ids?: bigint[]): Subject {
 const kinds: Kind[] = ["etcd", "kubun"];
 
 async function clusters(members: number, ...flags: string[]): Promise<StoreCluster[]> {
-  // What passwords cost would be most of the time.
-  const made = await Promise.all(kinds.map((kind) => StoreCluster.make({ kind, members, flags: ["--bcrypt-cost", "4", ...flags] })));
-  await Promise.all(made.map(allServing));
-  return made;
+  // Password hashing would dominate the run time.
+  const created = await Promise.all(kinds.map((kind) => StoreCluster.create({ kind, members, flags: ["--bcrypt-cost", "4", ...flags] })));
+  await Promise.all(created.map(allServing));
+  return created;
 }
 
-/** Runs the steps at both, and fails where what they say differs. */
+/** Runs the steps against both stores and compares the transcripts. */
 async function compare(subjects: readonly Subject[], steps: readonly Step[]): Promise<void> {
   const [theirs, ours] = await Promise.all(subjects.map((s) => new Terminal(s).transcript(steps)));
   expect(ours).toBe(theirs!);
@@ -40,7 +40,7 @@ async function compare(subjects: readonly Subject[], steps: readonly Step[]): Pr
 
 /** Declares the tests of all tables of commands. */
 export function sideBySide(): void {
-  describe("etcdctl says the same of one member as of etcd's:", () => {
+  describe("etcdctl output matches etcd with one member:", () => {
     let stores: StoreCluster[] = [];
     beforeAll(async () => {
       stores = await clusters(1);
@@ -60,7 +60,7 @@ export function sideBySide(): void {
     }
   });
 
-  describe("etcdctl says the same of a member with a quota as of etcd's:", () => {
+  describe("etcdctl output matches etcd with a quota:", () => {
     let stores: StoreCluster[] = [];
     beforeAll(async () => {
       stores = await clusters(1, "--quota-backend-bytes", String(16 * 1024 * 1024));
@@ -78,14 +78,14 @@ export function sideBySide(): void {
       );
   });
 
-  describe("etcdctl says the same of three members as of etcd's:", () => {
+  describe("etcdctl output matches etcd with three members:", () => {
     let stores: StoreCluster[] = [];
     let subjects: Subject[] = [];
     beforeAll(async () => {
       stores = await clusters(3);
       subjects = await Promise.all(
         stores.map(async (c) => {
-          await mayChange(c);
+          await waitUntilReconfigurable(c);
           const leader = await leaderOf(c);
           if (leader !== c.members[0]) await moveLeader(leader, c.members[0]!);
           return subjectOf(c, await Promise.all(c.members.map(idOf)));

@@ -1,5 +1,4 @@
-// etcdctl's tools, whose runs take their time: locks, elections, mirrors,
-// snapshots and its checks, against our store and between it and Debian's etcd.
+// Tests etcdctl's long-running commands: lock, elect, make-mirror, snapshot and check.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
@@ -8,19 +7,18 @@ import { executable } from "../../../src/testing/executable.ts";
 import { allServing, serving } from "../support/checks.ts";
 import { type Kind, type Member, StoreCluster } from "../support/cluster.ts";
 import { must, until } from "../support/commands.ts";
-import { etcdctl, etcdctlSays } from "../support/program.ts";
+import { etcdctl, etcdctlOutput } from "../support/program.ts";
 
 const kinds: Kind[] = ["etcd", "kubun"];
 const clusters = new Map<Kind, StoreCluster>();
 const member = (kind: Kind): Member => clusters.get(kind)!.members[0]!;
-const says = (kind: Kind, ...args: string[]) => etcdctlSays(member(kind).endpoint, ...args);
+const output = (kind: Kind, ...args: string[]) => etcdctlOutput(member(kind).endpoint, ...args);
 const start = (kind: Kind, ...args: string[]) => etcdctl(member(kind).endpoint, ...args);
 
-/** Declares their tests. */
 export function tools(): void {
   describe("etcdctl's tools", () => {
     beforeAll(async () => {
-      for (const kind of kinds) clusters.set(kind, await StoreCluster.make({ kind, members: 1 }));
+      for (const kind of kinds) clusters.set(kind, await StoreCluster.create({ kind, members: 1 }));
       for (const c of clusters.values()) await allServing(c);
     });
     afterAll(async () => {
@@ -28,31 +26,31 @@ export function tools(): void {
     });
 
     for (const kind of kinds) {
-      test(`lock holds until its end, and then the next in line has it (${kind})`, async () => {
+      test(`lock is held until exit, then passes to the next waiter (${kind})`, async () => {
         await using first = start(kind, "lock", "l", "--ttl=2");
         const [, key] = await first.printed(/^(l\/[0-9a-f]+)\n/);
         await using second = start(kind, "lock", "l", "--ttl=2");
-        const inLine = async (n: number) =>
+        const waitForContenders = async (n: number) =>
           until(
             `${n} in line`,
-            async () => (await says(kind, "get", "l/", "--prefix", "--keys-only")).split("\n").filter(Boolean).length === n,
+            async () => (await output(kind, "get", "l/", "--prefix", "--keys-only")).split("\n").filter(Boolean).length === n,
           );
-        await inLine(2);
+        await waitForContenders(2);
         await using third = start(kind, "lock", "l", "--ttl=2", "--", "sh", "-c", "echo $ETCD_LOCK_KEY; echo $ETCD_LOCK_REV");
-        await inLine(3);
+        await waitForContenders(3);
         expect([second.out, third.out]).toEqual(["", ""]);
-        expect(await says(kind, "get", key!, "--keys-only")).toContain(key!);
+        expect(await output(kind, "get", key!, "--keys-only")).toContain(key!);
         await first.ended("SIGINT");
         await second.printed(/^l\/[0-9a-f]+\n/);
         expect(third.out).toBe("");
-        // One that is killed has it until its lease ends.
+        // A killed holder keeps the lock until its lease expires.
         await second.ended("SIGKILL");
         await third.printed(/^l\/[0-9a-f]+\n\d+\n/);
         expect((await third.ended()).code).toBe(0);
-        await inLine(0);
+        await waitForContenders(0);
       });
 
-      test(`elect has one leader at a time, and those who listen see each (${kind})`, async () => {
+      test(`elect has one leader at a time, and observers see each (${kind})`, async () => {
         await using first = start(kind, "elect", "e", "p1");
         await first.printed(/^e\/[0-9a-f]+\np1\n/);
         await using listener = start(kind, "elect", "-l", "e");
@@ -60,14 +58,14 @@ export function tools(): void {
         await using second = start(kind, "elect", "e", "p2");
         await until(
           "the second to stand",
-          async () => (await says(kind, "get", "e/", "--prefix", "--sort-by=CREATE", "--print-value-only")) === "p1\np2\n",
+          async () => (await output(kind, "get", "e/", "--prefix", "--sort-by=CREATE", "--print-value-only")) === "p1\np2\n",
         );
         expect(second.out).toBe("");
         await first.ended("SIGINT");
         await second.printed(/^e\/[0-9a-f]+\np2\n/);
         await listener.printed(/\np2\n$/);
         await second.ended("SIGINT");
-        expect(await says(kind, "get", "e/", "--prefix")).toBe("");
+        expect(await output(kind, "get", "e/", "--prefix")).toBe("");
       });
     }
 
@@ -75,45 +73,45 @@ export function tools(): void {
       ["etcd", "kubun"],
       ["kubun", "etcd"],
     ] as [Kind, Kind][]) {
-      test(`make-mirror from ${from} to ${to} copies what is there and what comes`, async () => {
+      test(`make-mirror from ${from} to ${to} copies existing keys and later changes`, async () => {
         const prefix = `/mirror-${from}/`;
-        for (let i = 0; i < 20; i++) await says(from, "put", `${prefix}${i}`, `${i}`);
+        for (let i = 0; i < 20; i++) await output(from, "put", `${prefix}${i}`, `${i}`);
         await using mirror = start(from, "make-mirror", member(to).endpoint, `--prefix=${prefix}`, "--dest-prefix=/copy/");
         const copied = async (lines: number) =>
           until(
             `${lines} keys at ${to}`,
             async () => {
-              const out = await says(to, "get", "/copy/", "--prefix");
+              const out = await output(to, "get", "/copy/", "--prefix");
               return out.split("\n").length - 1 === 2 * lines ? out : undefined;
             },
             20_000,
             () => mirror.out,
           );
         await copied(20);
-        await says(from, "put", `${prefix}3`, "changed");
-        await says(from, "del", `${prefix}1`, `${prefix}2`);
-        await says(from, "put", `${prefix}new`, "x");
-        await says(from, "put", "/other", "y");
-        await until("the last change", async () => (await says(to, "get", "/copy/new")) !== "");
-        const source = await says(from, "get", prefix, "--prefix");
-        expect(await says(to, "get", "/copy/", "--prefix")).toBe(source.replaceAll(prefix, "/copy/"));
-        await says(to, "del", "/copy/", "--prefix");
+        await output(from, "put", `${prefix}3`, "changed");
+        await output(from, "del", `${prefix}1`, `${prefix}2`);
+        await output(from, "put", `${prefix}new`, "x");
+        await output(from, "put", "/other", "y");
+        await until("the last change", async () => (await output(to, "get", "/copy/new")) !== "");
+        const source = await output(from, "get", prefix, "--prefix");
+        expect(await output(to, "get", "/copy/", "--prefix")).toBe(source.replaceAll(prefix, "/copy/"));
+        await output(to, "del", "/copy/", "--prefix");
       });
 
       test(`a snapshot of ${from} is checked by etcdctl, and ${to} starts from it`, async () => {
-        await says(from, "put", "/snap/a", "1");
-        const lease = /lease (\w+)/.exec(await says(from, "lease", "grant", "1000"))![1]!;
-        await says(from, "put", "/snap/b", "leased", `--lease=${lease}`);
-        const { header } = JSON.parse(await says(from, "put", "/snap/a", "2", "-w", "json"));
+        await output(from, "put", "/snap/a", "1");
+        const lease = /lease (\w+)/.exec(await output(from, "lease", "grant", "1000"))![1]!;
+        await output(from, "put", "/snap/b", "leased", `--lease=${lease}`);
+        const { header } = JSON.parse(await output(from, "put", "/snap/a", "2", "-w", "json"));
         const dir = clusters.get(from)!.dir;
         const file = join(dir, "snapshot.db");
-        await says(from, "snapshot", "save", file);
+        await output(from, "snapshot", "save", file);
         const status = JSON.parse(must("env", "ETCDCTL_API=3", "etcdctl", "snapshot", "status", file, "-w", "json"));
         expect(status).toMatchObject({ revision: header.revision });
         expect(status.totalKey).toBeGreaterThan(0);
-        const everything = await says(from, "get", "", "--prefix", "-w", "fields");
+        const everything = await output(from, "get", "", "--prefix", "-w", "fields");
 
-        await using restored = await StoreCluster.make({ kind: to, members: 1 }, false);
+        await using restored = await StoreCluster.create({ kind: to, members: 1 }, false);
         const m = restored.members[0]!;
         const flags = [
           "--data-dir",
@@ -132,22 +130,22 @@ export function tools(): void {
         m.start();
         await serving(m);
         const keys = (out: string) => out.slice(out.indexOf('"Key"'));
-        expect(keys(await etcdctlSays(m.endpoint, "get", "", "--prefix", "-w", "fields"))).toBe(keys(everything));
-        expect(JSON.parse(await etcdctlSays(m.endpoint, "get", "/none", "-w", "json")).header.revision).toBeGreaterThanOrEqual(
+        expect(keys(await etcdctlOutput(m.endpoint, "get", "", "--prefix", "-w", "fields"))).toBe(keys(everything));
+        expect(JSON.parse(await etcdctlOutput(m.endpoint, "get", "/none", "-w", "json")).header.revision).toBeGreaterThanOrEqual(
           header.revision,
         );
-        expect(await etcdctlSays(m.endpoint, "get", "/snap/a", `--rev=${header.revision}`, "--print-value-only")).toBe("2\n");
-        expect(await etcdctlSays(m.endpoint, "lease", "timetolive", lease, "--keys")).toContain("attached keys([/snap/b])");
-        await etcdctlSays(m.endpoint, "put", "/snap/a", "3");
-        await etcdctlSays(m.endpoint, "lease", "revoke", lease);
-        expect(await etcdctlSays(m.endpoint, "get", "/snap/b")).toBe("");
+        expect(await etcdctlOutput(m.endpoint, "get", "/snap/a", `--rev=${header.revision}`, "--print-value-only")).toBe("2\n");
+        expect(await etcdctlOutput(m.endpoint, "lease", "timetolive", lease, "--keys")).toContain("attached keys([/snap/b])");
+        await etcdctlOutput(m.endpoint, "put", "/snap/a", "3");
+        await etcdctlOutput(m.endpoint, "lease", "revoke", lease);
+        expect(await etcdctlOutput(m.endpoint, "get", "/snap/b")).toBe("");
       });
     }
 
-    test("check datascale fills the store, and tells what it takes", async () => {
+    test("check datascale fills the store and reports memory use", async () => {
       const { out, err } = await start("kubun", "check", "datascale", "--load=s").ended();
       expect(out + err).toMatch(/(PASS|FAIL): Approximate system memory used/);
-      expect(await says("kubun", "get", "/etcdctl-check-datascale/", "--prefix", "--keys-only")).toBe("");
+      expect(await output("kubun", "get", "/etcdctl-check-datascale/", "--prefix", "--keys-only")).toBe("");
     });
   });
 }

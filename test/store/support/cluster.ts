@@ -1,5 +1,4 @@
-// Clusters of store processes to do harm to: Debian's etcd or kubun's store, with
-// the same flags, each member with a folder, ports and if wanted a host of its own.
+// Clusters of store processes for fault tests: Debian's etcd or kubun's store, with the same flags.
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,18 +17,18 @@ export type Kind = "etcd" | "kubun";
 export interface ClusterOptions {
   kind: Kind;
   members?: number;
-  /** Give each member a network namespace of its own, so that the network between them can be cut. */
+  /** Run each member in a network namespace, to allow partitions. */
   hosts?: boolean;
-  /** Bytes of a file system of its own for each member's data. */
+  /** Put each member's data on a tmpfs of this size. */
   diskBytes?: number;
-  /** Give each member's data a disk of its own that can be made to fail. */
+  /** Put each member's data on a FailingDisk. */
   failingDisks?: boolean;
   /** More flags for every member. */
   flags?: readonly string[];
 }
 
 export interface StartOptions {
-  /** Of --initial-cluster; default: all members. */
+  /** The members in --initial-cluster. Defaults to all. */
   initial?: readonly Member[];
   state?: "new" | "existing";
   flags?: readonly string[];
@@ -71,7 +70,7 @@ export class Member {
     return this.#process !== undefined && this.#process.exitCode === null && this.#process.signalCode === null;
   }
 
-  /** Of the last start. */
+  /** The log since the last start. */
   get log(): string {
     return readFileSync(this.#logFile(), "utf8");
   }
@@ -86,7 +85,7 @@ export class Member {
     this.#starts++;
     const { kind, hosts } = this.cluster;
     const initial = options.initial ?? this.cluster.members;
-    // etcd 3.4 has pre-vote, and has to be asked for it.
+    // Pre-vote is off by default in etcd 3.4.
     const program = kind === "etcd" ? ["etcd", "--logger", "zap", "--pre-vote"] : [executable, "store"];
     const log = Bun.file(this.#logFile());
     // setpriv: no member outlives the tests, however they end.
@@ -112,13 +111,13 @@ export class Member {
   async ended(milliseconds = 30_000): Promise<number> {
     if (!this.#process) throw new Error(`${this.name} does not run`);
     let timer: Timer | undefined;
-    const late = new Promise<never>((_, reject) => {
+    const timeout = new Promise<never>((_, reject) => {
       timer = setTimeout(
         () => reject(new Error(`${this.name} still runs after ${milliseconds} ms:\n${this.log.slice(-2000)}`)),
         milliseconds,
       );
     });
-    return Promise.race([this.#process.exited, late]).finally(() => clearTimeout(timer));
+    return Promise.race([this.#process.exited, timeout]).finally(() => clearTimeout(timer));
   }
 
   async kill(): Promise<void> {
@@ -126,7 +125,7 @@ export class Member {
     if (this.#process) await this.#process.exited;
   }
 
-  /** Ends it as an operator would. */
+  /** Stops the member gracefully. */
   async stop(): Promise<void> {
     this.signal("SIGTERM");
     await this.ended();
@@ -142,7 +141,7 @@ export class Member {
 
 let clusters = 0;
 
-/** Ends its processes and removes all it made when disposed of. */
+/** Disposal kills the members and removes their files. */
 export class StoreCluster implements AsyncDisposable {
   readonly kind: Kind;
   readonly dir: string;
@@ -150,11 +149,11 @@ export class StoreCluster implements AsyncDisposable {
   readonly flags: readonly string[];
   readonly diskBytes: number | undefined;
   readonly members: Member[] = [];
-  /** Those that can be made to fail, by the members' order. */
+  /** One per member, with `failingDisks`. */
   readonly disks: FailingDisk[] = [];
   readonly #failingDisks: boolean;
   readonly #mounts: string[] = [];
-  #made = 0;
+  #nextIndex = 0;
 
   private constructor(options: ClusterOptions) {
     this.kind = options.kind;
@@ -166,8 +165,7 @@ export class StoreCluster implements AsyncDisposable {
     clusters++;
   }
 
-  /** Makes the members, and starts them unless told not to. */
-  static async make(options: ClusterOptions, start = true): Promise<StoreCluster> {
+  static async create(options: ClusterOptions, start = true): Promise<StoreCluster> {
     const cluster = new StoreCluster(options);
     try {
       for (let i = 0; i < (options.members ?? 3); i++) await cluster.extend();
@@ -183,9 +181,9 @@ export class StoreCluster implements AsyncDisposable {
     return this.members.map((m) => m.endpoint);
   }
 
-  /** One more member, not started. */
+  /** Adds a member without starting it. */
   async extend(): Promise<Member> {
-    const index = this.#made++;
+    const index = this.#nextIndex++;
     let host = "127.0.0.1";
     let [port, peer] = [2379, 2380];
     if (this.hosts) host = this.hosts.add(index);
@@ -201,7 +199,7 @@ export class StoreCluster implements AsyncDisposable {
     return member;
   }
 
-  /** The members' last words, for the message of a failure. */
+  /** Returns the tail of each member's log, for failure messages. */
   logs(): string {
     return this.members.map((m) => `--- ${m.name}${m.running ? "" : " (ended)"}\n${m.log.split("\n").slice(-15).join("\n")}`).join("\n");
   }

@@ -1,17 +1,17 @@
-// Short commands of the system, run to their ends.
+// Helpers for running commands and polling.
 
-export interface Ran {
+export interface CommandResult {
   code: number;
   out: string;
   err: string;
 }
 
-export function run(...command: string[]): Ran {
+export function run(...command: string[]): CommandResult {
   const p = Bun.spawnSync(command, { stdout: "pipe", stderr: "pipe" });
   return { code: p.exitCode, out: p.stdout.toString(), err: p.stderr.toString() };
 }
 
-/** @throws Error with what it said, if it fails */
+/** Returns the command's stdout. Throws if it fails. */
 export function must(...command: string[]): string {
   const { code, out, err } = run(...command);
   if (code !== 0) throw new Error(`${command.join(" ")}: exit code ${code}: ${err}${out}`);
@@ -19,29 +19,28 @@ export function must(...command: string[]): string {
 }
 
 /**
- * Asks again until the answer is true or anything else than false and undefined.
+ * Polls until the result is neither false nor undefined.
  *
- * @param what what is waited for, in the error's words
- * @param milliseconds until it gives up
- * @param evidence what the error tells besides
+ * @param what describes the condition in the timeout error
+ * @param details returns extra text for that error
  */
 export async function until<T>(
   what: string,
-  ask: () => T | undefined | false | Promise<T | undefined | false>,
+  poll: () => T | undefined | false | Promise<T | undefined | false>,
   milliseconds = 30_000,
-  evidence: () => string = () => "",
+  details: () => string = () => "",
 ): Promise<T> {
   const deadline = performance.now() + milliseconds;
   let last: unknown;
   for (;;) {
     try {
-      const answer = await ask();
-      if (answer !== undefined && answer !== false) return answer;
-      last = answer;
+      const response = await poll();
+      if (response !== undefined && response !== false) return response;
+      last = response;
     } catch (error) {
       last = error;
     }
-    if (performance.now() > deadline) throw new Error(`waited ${milliseconds} ms for ${what}: ${last}\n${evidence()}`);
+    if (performance.now() > deadline) throw new Error(`waited ${milliseconds} ms for ${what}: ${last}\n${details()}`);
     await Bun.sleep(20);
   }
 }

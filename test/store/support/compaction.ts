@@ -1,6 +1,5 @@
-// Clients that compact, and those who notice: watches and reads that begin in
-// the past. Nothing is compacted that no recorder has seen, so that the whole
-// history is still known in the end.
+// Clients that compact, and clients that watch and read old revisions. Only revisions that a recorder has seen are
+// compacted, so the whole history stays known.
 import { parseEndpoint } from "../../../src/client/etcd-grpc-endpoints.ts";
 import { connect, createClient } from "../../../src/rpc/client.ts";
 import { KV, type RangeResponse } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
@@ -8,14 +7,14 @@ import { Code, RpcError } from "../../../src/rpc/model/types.ts";
 import { type Change, checkWatch, type WatchSpan } from "../../../src/store/testing/revisions.ts";
 import type { StoreCluster } from "./cluster.ts";
 import { until } from "./commands.ts";
-import { type Load, maybe, PREFIX } from "./load.ts";
+import { indeterminateCodes, type Load, PREFIX } from "./load.ts";
 import { bytes, endOf, text, Watcher } from "./watcher.ts";
 
 const timeout = { timeout: 1000 };
-/** Revisions behind the newest up to which clients compact, at most; and before the compacted one from which others ask. */
-const KEPT = 30;
+/** The maximum distance, in revisions, of a compaction from the newest revision, and of a read from the compacted one. */
+const MAX_LAG = 30;
 /** Milliseconds between two calls. */
-const REST = 40;
+const CALL_INTERVAL = 40;
 
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 
@@ -31,30 +30,30 @@ async function range(endpoint: string, revision = 0): Promise<RangeResponse> {
 const foundIn = (r: RangeResponse) =>
   r.kvs.map((kv) => ({ key: text(kv.key), value: text(kv.value), modRevision: Number(kv.modRevision) }));
 
-/** Lists all of the load's keys, notes what was found, and tells as of which revision. Rejects with RpcError. */
+/** Returns a function that lists the load's keys, records the read and returns its revision. It rejects with RpcError. */
 export function listing(load: Load): (endpoint: string) => Promise<number> {
   return async (endpoint) => {
     const call = load.now();
-    const answer = await range(endpoint);
-    const revision = Number(answer.header!.revision);
+    const response = await range(endpoint);
+    const revision = Number(response.header!.revision);
     const includes = (key: string) => key.startsWith(PREFIX);
-    load.reads.push({ client: -2, call, return: load.now(), includes, found: foundIn(answer), revision });
+    load.reads.push({ client: -2, call, return: load.now(), includes, found: foundIn(response), revision });
     return revision;
   };
 }
 
 export class Compaction implements AsyncDisposable {
-  /** The newest revision that any call asked to compact; every later one is there. */
-  asked = 0;
-  /** The newest that was answered; every older one is gone, where it is known. */
-  answered = 0;
-  /** Calls that were answered, and refusals of reads of what was compacted. */
+  /** The highest revision whose compaction was requested. */
+  requested = 0;
+  /** The highest revision whose compaction was acknowledged. */
+  acknowledged = 0;
+  /** The number of successful compactions. */
   done = 0;
   refusedReads = 0;
-  /** Watches of all from the beginning, one at each member. */
+  /** One watch from revision 1 per member. */
   readonly recorders: Watcher[];
   /** Watches that began in the past. */
-  readonly #late: Watcher[] = [];
+  readonly #historicalWatches: Watcher[] = [];
   readonly #cluster: StoreCluster;
   readonly #load: Load;
   readonly #clients: Promise<void>[];
@@ -70,25 +69,25 @@ export class Compaction implements AsyncDisposable {
     this.#clients = clients.map((act) => this.#repeat(act));
   }
 
-  /** Watches that were told that what they wanted was compacted. */
-  get toldWatches(): number {
-    return [...this.#late, ...this.recorders].reduce((sum, w) => sum + w.compactions.length, 0);
+  /** The number of compaction errors that watches received. */
+  get compactedWatches(): number {
+    return [...this.#historicalWatches, ...this.recorders].reduce((sum, w) => sum + w.compactions.length, 0);
   }
 
-  /** Resolves once so many more compactions were answered, and a watch and a read have met one. */
+  /** Waits for this many more compactions, and until a watch and a read have hit one. */
   async progress(compactions: number): Promise<void> {
     const goal = this.done + compactions;
-    const reached = () => this.done >= goal && this.toldWatches > 0 && this.refusedReads > 0;
+    const reached = () => this.done >= goal && this.compactedWatches > 0 && this.refusedReads > 0;
     await until(
       `${compactions} compactions, and clients that notice`,
       () => this.#failure !== undefined || reached(),
       60_000,
-      () => `${this.done} compactions, ${this.toldWatches} watches and ${this.refusedReads} reads that noticed`,
+      () => `${this.done} compactions, ${this.compactedWatches} watches and ${this.refusedReads} reads that noticed`,
     );
     if (this.#failure) throw this.#failure;
   }
 
-  /** Ends the clients; throws what went wrong in them. */
+  /** Stops the clients and throws their first error. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#clients);
@@ -97,10 +96,10 @@ export class Compaction implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop().catch(() => undefined);
-    for (const w of [...this.recorders, ...this.#late]) await w.stop();
+    for (const w of [...this.recorders, ...this.#historicalWatches]) await w.stop();
   }
 
-  /** All that happened up to a revision, as the recorders saw it together. Throws an Error if they didn't all see the same. */
+  /** Merges the recorders' histories up to a revision. Throws if they disagree. */
   history(through: number): Change[] {
     const seen = new Map<number, Change[]>();
     for (const { deliveries } of this.recorders.flatMap((w) => w.spans(through)))
@@ -113,17 +112,17 @@ export class Compaction implements AsyncDisposable {
     return [...seen].sort(([a], [b]) => a - b).flatMap(([, changes]) => changes);
   }
 
-  /** What is wrong with what watches were told, one line for each finding. */
+  /** Returns one line per violation that the watches saw. */
   violations(history: readonly Change[], through: number): string[] {
-    const late = this.#late.flatMap((w) => w.spans(0));
-    const spans: WatchSpan[] = [...late, ...this.recorders.flatMap((w) => w.spans(through))];
-    const told = [...this.#late, ...this.recorders].flatMap((w) => w.compactions);
+    const historical = this.#historicalWatches.flatMap((w) => w.spans(0));
+    const spans: WatchSpan[] = [...historical, ...this.recorders.flatMap((w) => w.spans(through))];
+    const compactions = [...this.#historicalWatches, ...this.recorders].flatMap((w) => w.compactions);
     return [
       ...spans.flatMap((span) => checkWatch(history, span)),
-      ...told.filter((c) => c.told <= c.wanted).map((c) => `a watch from ${c.wanted} was told that ${c.told} is compacted`),
-      ...told
-        .filter((c) => c.told > this.asked)
-        .map((c) => `${c.told} is said to be compacted, but nobody asked for more than ${this.asked}`),
+      ...compactions.filter((c) => c.reported <= c.wanted).map((c) => `a watch from ${c.wanted} was told that ${c.reported} is compacted`),
+      ...compactions
+        .filter((c) => c.reported > this.requested)
+        .map((c) => `${c.reported} is said to be compacted, but nobody asked for more than ${this.requested}`),
     ];
   }
 
@@ -140,9 +139,9 @@ export class Compaction implements AsyncDisposable {
     return endpoints[Math.floor(Math.random() * endpoints.length)]!;
   }
 
-  /** A revision that is compacted, or will soon be; or one that isn't. */
+  /** A random revision on either side of the compaction revision. */
   get #past(): number {
-    const [from, to] = Math.random() < 0.5 ? [this.answered - KEPT, this.answered] : [this.answered, this.#covered];
+    const [from, to] = Math.random() < 0.5 ? [this.acknowledged - MAX_LAG, this.acknowledged] : [this.acknowledged, this.#covered];
     return Math.max(1, from + Math.floor(Math.random() * (to - from)));
   }
 
@@ -150,7 +149,7 @@ export class Compaction implements AsyncDisposable {
     try {
       while (!this.#stopped) {
         if (this.#covered > 0) await act();
-        await Bun.sleep(REST);
+        await Bun.sleep(CALL_INTERVAL);
       }
     } catch (error) {
       this.#failure ??= error;
@@ -158,17 +157,17 @@ export class Compaction implements AsyncDisposable {
   }
 
   async #compact(): Promise<void> {
-    const revision = this.#covered - Math.floor(Math.random() * KEPT);
-    if (revision <= this.asked) return;
-    this.asked = revision;
+    const revision = this.#covered - Math.floor(Math.random() * MAX_LAG);
+    if (revision <= this.requested) return;
+    this.requested = revision;
     const channel = connect(parseEndpoint(this.#endpoint).address, { connectTimeout: 500 });
     try {
       await createClient(KV, channel).compact({ revision: BigInt(revision), physical: Math.random() < 0.5 }, timeout);
       this.done++;
-      this.answered = Math.max(this.answered, revision);
+      this.acknowledged = Math.max(this.acknowledged, revision);
     } catch (error) {
       // Another call may have been quicker with a later revision.
-      if (!mayFail(error) && !(error as Error).message.includes(COMPACTED)) throw error;
+      if (!isExpectedError(error) && !(error as Error).message.includes(COMPACTED)) throw error;
     } finally {
       channel.close();
     }
@@ -179,9 +178,9 @@ export class Compaction implements AsyncDisposable {
     const target = this.#covered;
     const first = Math.floor(Math.random() * endpoints.length);
     const watcher = new Watcher(endpoints, PREFIX, { start: this.#past, first, compacted: listing(this.#load) });
-    this.#late.push(watcher);
+    this.#historicalWatches.push(watcher);
     try {
-      // One at a member that is frozen or cut off is not to be waited for.
+      // The member may be frozen or partitioned, so move on after a timeout.
       await until(
         "a watch from the past to come to the present",
         () => this.#stopped || watcher.failure || watcher.last >= target,
@@ -197,29 +196,31 @@ export class Compaction implements AsyncDisposable {
     const revision = this.#past;
     const call = this.#load.now();
     try {
-      const answer = await range(this.#endpoint, revision);
+      const response = await range(this.#endpoint, revision);
       const includes = (key: string) => key.startsWith(PREFIX);
-      // What it says of the past is all that counts, not when it was asked.
+      // A historical read has no real-time constraint.
       this.#load.reads.push({
         client: -3,
         call,
         return: this.#load.now(),
         includes,
-        found: foundIn(answer),
+        found: foundIn(response),
         revision,
         serializable: true,
       });
     } catch (error) {
-      if (mayFail(error)) return;
+      if (isExpectedError(error)) return;
       if (!(error as Error).message.includes(COMPACTED)) throw error;
-      if (revision >= this.asked) throw new Error(`a read at ${revision} is refused, but nobody asked to compact more than ${this.asked}`);
+      if (revision >= this.requested)
+        throw new Error(`a read at ${revision} is refused, but nobody asked to compact more than ${this.requested}`);
       this.refusedReads++;
     }
   }
 }
 
-/** Whether that may happen to a call while members are harmed. */
-const mayFail = (error: unknown) => error instanceof RpcError && error.code !== Code.OutOfRange && maybe.has(error.code);
+/** Whether an error is expected under faults. */
+const isExpectedError = (error: unknown) =>
+  error instanceof RpcError && error.code !== Code.OutOfRange && indeterminateCodes.has(error.code);
 
 function byRevision(changes: readonly Change[]): Map<number, Change[]> {
   const revisions = new Map<number, Change[]>();

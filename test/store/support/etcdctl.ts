@@ -1,12 +1,11 @@
-// Debian's etcdctl at a store, as a transcript in which what differs from store
-// to store by chance (ids, addresses, times, sizes) has been given names, so
-// that two stores can be compared line by line.
+// Runs etcdctl and records a transcript. IDs, addresses, times and sizes are normalized, so that two stores can be
+// compared line by line.
 import { type DescMessage, fromBinary, toJsonString } from "@bufbuild/protobuf";
 import { watchersAt } from "./checks.ts";
 import { until } from "./commands.ts";
 import { Program } from "./program.ts";
 
-/** A command line of etcdctl, or one with more to it. */
+/** An etcdctl command line, optionally with options. */
 export type Step = string | Run | Background | Fill;
 
 export interface Run {
@@ -16,31 +15,30 @@ export interface Run {
   save?: Record<string, RegExp>;
   /** The output is a protobuf message of this type. */
   decode?: DescMessage;
-  /** Don't compare the output: how much it took to get there is the store's own business. */
+  /** Ignore the output, because it is implementation-specific. */
   quiet?: boolean;
-  /** Lines, and members within them, come in the order of ids, which is chance. */
+  /** Sort the output, because it is ordered by random IDs. */
   sort?: boolean;
-  /** Compare hashes, too: no ids of leases are in the data. */
+  /** Compare hashes too. The data must not contain lease IDs. */
   exact?: boolean;
   env?: Record<string, string>;
 }
 
-/** A command that goes on, is waited for, and is ended. */
+/** A long-running command. */
 export interface Background {
   background: string;
   stdin?: string;
-  /** Wait for this in the output, if it says when the steps below may begin. */
+  /** Output to wait for before running `meanwhile`. */
   ready?: RegExp;
   /** Wait until the store has one watcher more. */
   watching?: boolean;
-  /** What is done meanwhile. */
   meanwhile: Step[];
-  /** Wait for this in the output before it is ended; it must stand at the end of all that is expected. */
+  /** Output to wait for before stopping the command. It must match the end of the expected output. */
   until: RegExp;
   save?: Record<string, RegExp>;
 }
 
-/** Puts values of so many bytes until one is refused; what is compared is how. */
+/** Puts values of this many bytes until one is rejected, and compares the error. */
 export interface Fill {
   fill: number;
 }
@@ -67,12 +65,12 @@ const hashes: [RegExp, string][] = [
   [/(CLIENT\d \| +)\d+/g, "$1H"],
 ];
 
-const chance: [RegExp, string][] = [
-  // A table's columns are as wide as what chance put in them.
+const nondeterministic: [RegExp, string][] = [
+  // Column widths depend on random values.
   [/-{2,}/g, "--"],
   [/ {2,}/g, " "],
   [/("raft_?term"|"raft_?index"|"raftAppliedIndex"|"dbSize(?:InUse)?"):"?\d+"?/gi, "$1:N"],
-  // Of endpoint status: term, index and applied index.
+  // The term, index and applied index in `endpoint status`.
   [/((?:true|false),) \d+, \d+, \d+,/g, "$1 N, N, N,"],
   [/(\| (?:true|false) \|) \d+ \| \d+ \| \d+ \|/g, "$1 N | N | N |"],
   [/("RaftTerm"|"RaftIndex"|"RaftAppliedIndex"|"DBSize") : \d+/g, "$1 : N"],
@@ -100,16 +98,16 @@ export class Terminal {
     }
   }
 
-  /** What the commands and their output look like, one after the other. */
+  /** Runs the steps, and returns the commands with their normalized output. */
   async transcript(steps: readonly Step[]): Promise<string> {
-    let told = "";
+    let text = "";
     for (const step of steps) {
-      if (typeof step === "string") told += await this.#run({ run: step });
-      else if ("background" in step) told += await this.#background(step);
-      else if ("fill" in step) told += await this.#fill(step);
-      else told += await this.#run(step);
+      if (typeof step === "string") text += await this.#run({ run: step });
+      else if ("background" in step) text += await this.#background(step);
+      else if ("fill" in step) text += await this.#fill(step);
+      else text += await this.#run(step);
     }
-    return told;
+    return text;
   }
 
   async #fill({ fill }: Fill): Promise<string> {
@@ -118,7 +116,7 @@ export class Terminal {
       const child = this.#start(`put /fill/${n}`, value);
       child.closeInput();
       const { code, err } = await child.ended();
-      if (code !== 0) return `... etcdctl put /fill/N\n${complaints(err)}exit code ${code}\n`;
+      if (code !== 0) return `... etcdctl put /fill/N\n${normalizeStderr(err)}exit code ${code}\n`;
     }
   }
 
@@ -126,7 +124,7 @@ export class Terminal {
     return watchersAt(this.#subject.endpoints[0]!);
   }
 
-  /** With $DIR, $ENDPOINTn, $PEERn and what was kept in place of their names. */
+  /** Expands $DIR, $ENDPOINTn, $PEERn and saved variables. */
   #expand(line: string): string {
     return line.replace(/\$(\w+)/g, (whole, name: string) => {
       if (name === "DIR") return this.#subject.dir;
@@ -138,14 +136,14 @@ export class Terminal {
 
   #start(line: string, input: string, env: Record<string, string> = {}): Program {
     return new Program(["etcdctl", ...words(line).map((w) => this.#expand(w))], {
-      // etcdctl takes both for a mistake.
+      // etcdctl rejects the variable together with the flag.
       env: { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: line.includes("--endpoints") ? undefined : this.#subject.endpoints.join(","), ...env },
       input: this.#expand(input),
       cwd: this.#subject.dir,
     });
   }
 
-  #keep(save: Record<string, RegExp> | undefined, out: string, line: string): void {
+  #saveMatches(save: Record<string, RegExp> | undefined, out: string, line: string): void {
     for (const [name, pattern] of Object.entries(save ?? {})) {
       const found = pattern.exec(out)?.[1];
       if (found === undefined) throw new Error(`etcdctl ${line}: no ${pattern} in\n${out}`);
@@ -160,9 +158,9 @@ export class Terminal {
     const { code, raw, err } = await child.ended();
     clearTimeout(timer);
     const out = decode && code === 0 ? `${toJsonString(decode, fromBinary(decode, raw))}\n` : new TextDecoder().decode(raw);
-    this.#keep(save, out, run);
-    const named = quiet ? "" : this.named(out + complaints(err), exact);
-    return `$ etcdctl ${run}\n${sort ? sorted(named) : named}${code ? `exit code ${code}\n` : ""}`;
+    this.#saveMatches(save, out, run);
+    const normalized = quiet ? "" : this.normalize(out + normalizeStderr(err), exact);
+    return `$ etcdctl ${run}\n${sort ? sorted(normalized) : normalized}${code ? `exit code ${code}\n` : ""}`;
   }
 
   async #background({ background, stdin, ready, watching, meanwhile, until: last, save }: Background): Promise<string> {
@@ -170,23 +168,23 @@ export class Terminal {
     await using child = this.#start(background, stdin ?? "");
     if (watching) await until("the store to have the watcher", async () => (await this.#watchers()) > before);
     if (ready) await child.printed(ready);
-    this.#keep(save, child.out, background);
+    this.#saveMatches(save, child.out, background);
     const done = await this.transcript(meanwhile);
     await child.printed(last);
     const { out } = await child.ended("SIGINT");
-    return `$ etcdctl ${background} &\n${done.replace(/^/gm, "  ").trimEnd()}\n${this.named(out)}`;
+    return `$ etcdctl ${background} &\n${done.replace(/^/gm, "  ").trimEnd()}\n${this.normalize(out)}`;
   }
 
-  /** The text with names in place of what differs by chance. */
-  named(output: string, exact = false): string {
-    let named = output;
-    for (const [i, endpoint] of this.#subject.endpoints.entries()) named = named.replaceAll(endpoint, `CLIENT${i}`);
-    for (const [i, peer] of this.#subject.peers.entries()) named = named.replaceAll(peer, `PEER${i}`);
-    named = named.replaceAll(this.#subject.dir, "DIR");
-    named = named.replace(/(?<![\w.])-?(\d{15,20}|[0-9a-f]{13,16})(?!\w)/g, (token) => this.#nameOf(token));
-    if (!exact) for (const [pattern, name] of hashes) named = named.replace(pattern, name);
-    for (const [pattern, name] of chance) named = named.replace(pattern, name);
-    return named;
+  /** Replaces nondeterministic values with placeholders. */
+  normalize(output: string, exact = false): string {
+    let normalized = output;
+    for (const [i, endpoint] of this.#subject.endpoints.entries()) normalized = normalized.replaceAll(endpoint, `CLIENT${i}`);
+    for (const [i, peer] of this.#subject.peers.entries()) normalized = normalized.replaceAll(peer, `PEER${i}`);
+    normalized = normalized.replaceAll(this.#subject.dir, "DIR");
+    normalized = normalized.replace(/(?<![\w.])-?(\d{15,20}|[0-9a-f]{13,16})(?!\w)/g, (token) => this.#nameOf(token));
+    if (!exact) for (const [pattern, name] of hashes) normalized = normalized.replace(pattern, name);
+    for (const [pattern, name] of nondeterministic) normalized = normalized.replace(pattern, name);
+    return normalized;
   }
 
   /** Ids are named in order of their first appearance, the same in decimal and in hexadecimal. */
@@ -203,7 +201,7 @@ export class Terminal {
   }
 }
 
-/** Lines in order, and in each what stands between commas in quotes, or objects of a list. */
+/** Sorts the lines, and the quoted lists and JSON arrays within each. */
 function sorted(text: string): string {
   const line = (l: string) =>
     l
@@ -217,8 +215,8 @@ function sorted(text: string): string {
   return text.split("\n").map(line).sort().join("\n").trim().concat("\n");
 }
 
-/** What etcdctl says on its stderr, without where and when. */
-function complaints(err: string): string {
+/** Returns etcdctl's stderr without timestamps and source locations. */
+function normalizeStderr(err: string): string {
   return err
     .split("\n")
     .filter((l) => l !== "")

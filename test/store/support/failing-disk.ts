@@ -1,5 +1,4 @@
-// A disk whose writes fail with EIO when told to: its file is made immutable
-// underneath, so that the kernel's own writes to it are refused. Reads go on.
+// A disk whose writes can be made to fail with EIO, by making its backing file immutable. Reads still work.
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -37,21 +36,21 @@ export class FailingDisk extends LoopDisk {
     must("chattr", "+i", this.file);
   }
 
-  /** Writes are taken again. What failed is in memory only, where the kernel takes it for written. */
+  /** Writes succeed again. Failed writes remain only in the page cache, marked clean. */
   heal(): void {
     must("chattr", "-i", this.file);
   }
 
-  /** Power is cut: what has not reached the disk by now will not be on it. */
+  /** Simulates a power cut: unsynced data is lost. */
   cut(): void {
     this.fail();
     must("cp", "--sparse=always", this.file, `${this.file}.cut`);
   }
 
-  /** Power is back. Nobody may use it. */
+  /** Restores power. The disk must not be in use. */
   restore(): void {
     this.heal();
-    this.become(`${this.file}.cut`);
+    this.replaceImage(`${this.file}.cut`);
   }
 
   override [Symbol.dispose](): void {

@@ -42,7 +42,7 @@ export class Hosts {
     return `${this.#net}.${10 + index}`;
   }
 
-  /** Makes a host and tells its address. */
+  /** Creates a host and returns its address. */
   add(index: number): string {
     const name = this.#name(index);
     const link = `${this.#bridge}-${index}`;
@@ -58,7 +58,7 @@ export class Hosts {
     return this.address(index);
   }
 
-  /** What a command begins with to run on the host. */
+  /** Returns the command prefix that enters the host. */
   enter(index: number): string[] {
     return ["ip", "netns", "exec", this.#name(index)];
   }
@@ -67,12 +67,12 @@ export class Hosts {
     must(...this.enter(index), "nft", rules);
   }
 
-  /** Drops all that `from` sends to `to`; what comes back the other way still does. */
+  /** Drops packets in one direction. */
   cutOneWay(from: number, to: number): void {
     this.#nft(to, `add rule ip cut input ip saddr ${this.address(from)} drop`);
   }
 
-  /** Drops all between the host and these others; who stands outside still reaches it. */
+  /** Drops packets between the host and these others. Clients can still reach it. */
   isolate(index: number, others: readonly number[]): void {
     for (const other of others) {
       this.cutOneWay(index, other);
@@ -91,7 +91,7 @@ export class Hosts {
   }
 }
 
-/** The first three bytes of a /24 for tests of networks (RFC 2544) that nobody here uses. */
+/** Returns the first three octets of an unused /24 in the benchmarking range (RFC 2544). */
 function freeNet(): string {
   const used = run("ip", "-4", "route", "show", "table", "all").out;
   for (;;) {

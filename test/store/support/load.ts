@@ -1,6 +1,5 @@
-// Clients that read and write all the time, each at one member, and write down
-// what they asked, what they were told, and in which order calls and answers
-// came (all clients are in one process, so a counter is an exact clock).
+// Clients that read and write continuously, each at one member, and record the history for a linearizability check. All
+// run in one process, so a counter is an exact clock.
 import { parseEndpoint } from "../../../src/client/etcd-grpc-endpoints.ts";
 import { type Channel, connect, createClient } from "../../../src/rpc/client.ts";
 import {
@@ -22,18 +21,25 @@ export interface LoadOptions {
   clients?: number;
   /** Keys that all clients share. */
   keys?: number;
-  /** Milliseconds after which a client gives up on an answer. */
+  /** Milliseconds. */
   timeout?: number;
-  /** Milliseconds that a client rests between two calls. */
-  rest?: number;
+  /** Milliseconds between two calls. */
+  interval?: number;
 }
 
-type Answered<T> = { answer: T; call: number; return: number } | { answer: undefined; call: number; return: number };
+type CallResult<T> = { response: T; call: number; return: number } | { response: undefined; call: number; return: number };
 
-/** Answers that say for sure that nothing was done. */
-const refusedForSure = (e: RpcError) => e.code === Code.Unavailable && /^connection to /.test(e.message);
-/** Answers after which it may have been done, now or later. */
-export const maybe = new Set([Code.Unavailable, Code.DeadlineExceeded, Code.Unknown, Code.Canceled, Code.Internal, Code.ResourceExhausted]);
+/** Whether the request was certainly not sent. */
+const isConnectError = (e: RpcError) => e.code === Code.Unavailable && /^connection to /.test(e.message);
+/** Codes after which a write may or may not take effect. */
+export const indeterminateCodes = new Set([
+  Code.Unavailable,
+  Code.DeadlineExceeded,
+  Code.Unknown,
+  Code.Canceled,
+  Code.Internal,
+  Code.ResourceExhausted,
+]);
 
 export class Load {
   readonly operations: Operation[] = [];
@@ -41,9 +47,9 @@ export class Load {
   readonly reads: Read[] = [];
   /** By member: the writes it acknowledged. */
   readonly acknowledged: number[];
-  /** Calls without an answer. */
+  /** The number of calls with an unknown outcome. */
   unanswered = 0;
-  /** Calls that found nobody to ask. */
+  /** The number of calls that failed to connect. */
   refused = 0;
   #clock = 0;
   #values = 0;
@@ -53,7 +59,7 @@ export class Load {
   #failure: unknown;
 
   constructor(endpoints: readonly string[], options: LoadOptions = {}) {
-    this.#options = { clients: 12, keys: 4, timeout: 2000, rest: 4, ...options };
+    this.#options = { clients: 12, keys: 4, timeout: 2000, interval: 4, ...options };
     this.acknowledged = endpoints.map(() => 0);
     this.#clients = Array.from({ length: this.#options.clients }, (_, i) =>
       this.#client(i, endpoints[i % endpoints.length]!, i % endpoints.length).catch((error) => {
@@ -78,7 +84,7 @@ export class Load {
     if (this.#failure) throw this.#failure;
   }
 
-  /** Ends the clients and resolves when they have; throws what went wrong in them. */
+  /** Stops the clients and throws their first error. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#clients);
@@ -93,7 +99,7 @@ export class Load {
         const before = this.writes.length;
         await session.act();
         for (const w of this.writes.slice(before)) if (w.client === client && w.revision !== undefined) this.acknowledged[member]!++;
-        await Bun.sleep(this.#options.rest);
+        await Bun.sleep(this.#options.interval);
       }
     } finally {
       channel.close();
@@ -105,39 +111,39 @@ export class Load {
     return `v${++this.#values}`;
   }
 
-  /** The time: every look is later than the one before. */
+  /** A logical clock that advances on every call. */
   now(): number {
     return ++this.#clock;
   }
 
   /** Makes a call; undefined if it was surely not carried out. */
-  async call<T>(make: () => Promise<T>): Promise<Answered<T> | undefined> {
+  async call<T>(send: () => Promise<T>): Promise<CallResult<T> | undefined> {
     const call = this.now();
     try {
-      const answer = await make();
-      return { answer, call, return: this.now() };
+      const response = await send();
+      return { response, call, return: this.now() };
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
-      if (refusedForSure(error)) {
+      if (isConnectError(error)) {
         this.refused++;
         return undefined;
       }
-      if (!maybe.has(error.code)) throw error;
+      if (!indeterminateCodes.has(error.code)) throw error;
       this.unanswered++;
-      return { answer: undefined, call, return: Number.POSITIVE_INFINITY };
+      return { response: undefined, call, return: Number.POSITIVE_INFINITY };
     }
   }
 }
 
 const prefixEnd = endOf(PREFIX);
 
-/** One client: each turn one call, chosen by weight. */
+/** One client, which makes weighted random calls. */
 class Session {
   readonly #client: number;
   readonly #kv: ReturnType<typeof createClient<typeof KV>>;
   readonly #options: Required<LoadOptions>;
   readonly #load: Load;
-  /** What it last knew of each key. */
+  /** The last seen value of each key. */
   readonly #known = new Map<string, Value>();
 
   constructor(client: number, channel: Channel, options: Required<LoadOptions>, load: Load) {
@@ -156,20 +162,20 @@ class Session {
     }
   }
 
-  #timed() {
+  #callOptions() {
     return { timeout: this.#options.timeout };
   }
 
-  #wrote(span: Answered<{ header?: ResponseHeader }>, changes: Write["changes"]): void {
-    const revision = span.answer && Number(span.answer.header!.revision);
+  #recordWrite(span: CallResult<{ header?: ResponseHeader }>, changes: Write["changes"]): void {
+    const revision = span.response && Number(span.response.header!.revision);
     this.#load.writes.push({ client: this.#client, call: span.call, return: span.return, changes, revision });
   }
 
-  #did(span: Answered<unknown>, operation: DistributiveOmit<Operation, "client" | "call" | "return">): void {
+  #recordOperation(span: CallResult<unknown>, operation: DistributiveOmit<Operation, "client" | "call" | "return">): void {
     this.#load.operations.push({ client: this.#client, call: span.call, return: span.return, ...operation } as Operation);
   }
 
-  #read(span: Answered<unknown>, includes: (key: string) => boolean, r: RangeResponse, serializable = false): void {
+  #recordRead(span: CallResult<unknown>, includes: (key: string) => boolean, r: RangeResponse, serializable = false): void {
     const found = r.kvs.map((kv) => ({ key: text(kv.key), value: text(kv.value), modRevision: Number(kv.modRevision) }));
     const { call, return: end } = span;
     this.#load.reads.push({ client: this.#client, call, return: end, includes, found, revision: Number(r.header!.revision), serializable });
@@ -177,29 +183,29 @@ class Session {
 
   async put(key: string, prevKv: boolean): Promise<void> {
     const value = this.#load.value();
-    const done = await this.#load.call(() => this.#kv.put({ key: bytes(key), value: bytes(value), prevKv }, this.#timed()));
+    const done = await this.#load.call(() => this.#kv.put({ key: bytes(key), value: bytes(value), prevKv }, this.#callOptions()));
     if (!done) return;
     this.#known.set(key, value);
-    const previous = prevKv && done.answer ? (done.answer.prevKv ? text(done.answer.prevKv.value) : null) : undefined;
-    this.#did(done, { key, type: "put", value, previous });
-    this.#wrote(done, [{ key, value }]);
+    const previous = prevKv && done.response ? (done.response.prevKv ? text(done.response.prevKv.value) : null) : undefined;
+    this.#recordOperation(done, { key, type: "put", value, previous });
+    this.#recordWrite(done, [{ key, value }]);
   }
 
   async get(key: string, serializable: boolean): Promise<void> {
-    const done = await this.#load.call(() => this.#kv.range({ key: bytes(key), serializable }, this.#timed()));
-    if (!done?.answer) return;
-    const value = done.answer.kvs[0] ? text(done.answer.kvs[0].value) : null;
+    const done = await this.#load.call(() => this.#kv.range({ key: bytes(key), serializable }, this.#callOptions()));
+    if (!done?.response) return;
+    const value = done.response.kvs[0] ? text(done.response.kvs[0].value) : null;
     this.#known.set(key, value);
-    this.#read(done, (k) => k === key, done.answer, serializable);
-    if (!serializable) this.#did(done, { key, type: "get", value });
+    this.#recordRead(done, (k) => k === key, done.response, serializable);
+    if (!serializable) this.#recordOperation(done, { key, type: "get", value });
   }
 
   async remove(key: string): Promise<void> {
-    const done = await this.#load.call(() => this.#kv.deleteRange({ key: bytes(key) }, this.#timed()));
+    const done = await this.#load.call(() => this.#kv.deleteRange({ key: bytes(key) }, this.#callOptions()));
     if (!done) return;
-    const deleted = done.answer && done.answer.deleted > 0n;
-    this.#did(done, { key, type: "delete", deleted });
-    this.#wrote(done, deleted === false ? [] : [{ key, value: null }]);
+    const deleted = done.response && done.response.deleted > 0n;
+    this.#recordOperation(done, { key, type: "delete", deleted });
+    this.#recordWrite(done, deleted === false ? [] : [{ key, value: null }]);
   }
 
   async swap(key: string): Promise<void> {
@@ -214,27 +220,27 @@ class Session {
       success: [{ request: { case: "requestPut" as const, value: { key: bytes(key), value: bytes(value) } } }],
       failure: [{ request: { case: "requestRange" as const, value: { key: bytes(key) } } }],
     };
-    const done = await this.#load.call(() => this.#kv.txn(request, this.#timed()));
+    const done = await this.#load.call(() => this.#kv.txn(request, this.#callOptions()));
     if (!done) return;
-    const succeeded = done.answer?.succeeded;
-    const other = done.answer?.responses[0]?.response;
+    const succeeded = done.response?.succeeded;
+    const other = done.response?.responses[0]?.response;
     const found = other?.case === "responseRange" ? (other.value.kvs[0] ? text(other.value.kvs[0].value) : null) : undefined;
-    this.#did(done, { key, type: "cas", expect, value, succeeded, found });
-    this.#wrote(done, succeeded === false ? [] : [{ key, value }]);
+    this.#recordOperation(done, { key, type: "cas", expect, value, succeeded, found });
+    this.#recordWrite(done, succeeded === false ? [] : [{ key, value }]);
     this.#known.set(key, succeeded === false ? found! : value);
   }
 
-  /** Two keys in one transaction, which nobody may see but together. */
-  async both(): Promise<void> {
+  /** Writes two keys in one transaction, to check atomicity. */
+  async putPair(): Promise<void> {
     const changes = ["left", "right"].map((side) => ({ key: `${PREFIX}${side}`, value: this.#load.value() }));
     const success = changes.map((c) => ({ request: { case: "requestPut" as const, value: { key: bytes(c.key), value: bytes(c.value) } } }));
-    const done = await this.#load.call(() => this.#kv.txn({ success }, this.#timed()));
-    if (done) this.#wrote(done, changes);
+    const done = await this.#load.call(() => this.#kv.txn({ success }, this.#callOptions()));
+    if (done) this.#recordWrite(done, changes);
   }
 
   async list(): Promise<void> {
-    const done = await this.#load.call(() => this.#kv.range({ key: bytes(PREFIX), rangeEnd: prefixEnd }, this.#timed()));
-    if (done?.answer) this.#read(done, (k) => k.startsWith(PREFIX), done.answer);
+    const done = await this.#load.call(() => this.#kv.range({ key: bytes(PREFIX), rangeEnd: prefixEnd }, this.#callOptions()));
+    if (done?.response) this.#recordRead(done, (k) => k.startsWith(PREFIX), done.response);
   }
 }
 
@@ -247,7 +253,7 @@ const actions: [weight: number, act: (s: Session, key: string) => Promise<void>]
   [5, (s, key) => s.get(key, true)],
   [10, (s, key) => s.remove(key)],
   [15, (s, key) => s.swap(key)],
-  [5, (s) => s.both()],
+  [5, (s) => s.putPair()],
   [5, (s) => s.list()],
 ];
 const totalWeight = actions.reduce((sum, [w]) => sum + w, 0);

@@ -1,4 +1,4 @@
-// A small disk of its own: ext4 in a file, by way of a loop device.
+// A small ext4 file system on a loop device.
 import { closeSync, mkdtempSync, openSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ const BYTES = 256 * 1024 * 1024;
 
 export class LoopDisk implements Disposable {
   readonly #dir = mkdtempSync(join(tmpdir(), "kubun-disk-"));
-  /** What the disk is made of. */
+  /** The backing file. */
   protected readonly file = join(this.#dir, "disk");
   readonly mountPoint: string;
   #device: string;
@@ -27,13 +27,13 @@ export class LoopDisk implements Disposable {
     return must("losetup", "--find", "--show", this.file).trim();
   }
 
-  /** Goes on as the disk that this file is. Nobody may use it. */
-  protected become(image: string): void {
+  /** Replaces the disk's contents with an image. The disk must not be in use. */
+  protected replaceImage(image: string): void {
     must("umount", this.mountPoint);
     must("losetup", "-d", this.#device);
     renameSync(image, this.file);
     this.#device = this.#attach();
-    // 1: it has mended what the cut left half done.
+    // Exit code 1 means that errors were repaired.
     const { code, out } = run("e2fsck", "-f", "-y", this.#device);
     if (code > 1) throw new Error(`e2fsck: exit code ${code}: ${out}`);
     this.#mount();
@@ -43,8 +43,8 @@ export class LoopDisk implements Disposable {
     must("mount", "-o", "errors=continue", this.#device, this.mountPoint);
   }
 
-  /** Forgets what is in memory, as a reboot does. Nobody may use it. */
-  replug(): void {
+  /** Drops the page cache, as a reboot does. The disk must not be in use. */
+  remount(): void {
     must("umount", this.mountPoint);
     this.#mount();
   }

@@ -1,7 +1,7 @@
-// Members that come and go.
+// Membership changes for tests.
 import { createClient } from "../../../src/rpc/client.ts";
 import { Cluster, Maintenance } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
-import { ask, leaderOf, serving, statusOf } from "./checks.ts";
+import { leaderOf, serving, statusOf, withChannel } from "./checks.ts";
 import type { Member, StoreCluster } from "./cluster.ts";
 import { until } from "./commands.ts";
 
@@ -23,12 +23,12 @@ export async function addMember(
   const known = cluster.members.filter((m) => m !== member);
   const added = member ?? (await cluster.extend());
   await until(`${added.name} to be taken`, async () => {
-    await ask(at.endpoint, (c) => createClient(Cluster, c).memberAdd({ peerURLs: [added.peerUrl], isLearner: learner }, wait)).catch(
-      (error: Error) => {
-        // The answer to an attempt before this one was lost.
-        if (!/[Pp]eer URLs already exists/.test(error.message)) throw error;
-      },
-    );
+    await withChannel(at.endpoint, (c) =>
+      createClient(Cluster, c).memberAdd({ peerURLs: [added.peerUrl], isLearner: learner }, wait),
+    ).catch((error: Error) => {
+      // An earlier attempt succeeded, but its response was lost.
+      if (!/[Pp]eer URLs already exists/.test(error.message)) throw error;
+    });
     return true;
   });
   added.start({ state: "existing", initial: [...known, added] });
@@ -42,7 +42,7 @@ export async function promote(at: Member, learner: Member): Promise<void> {
   await until(
     `${learner.name} to be promoted`,
     () =>
-      ask(at.endpoint, (c) => createClient(Cluster, c).memberPromote({ ID: id }, wait)).then(
+      withChannel(at.endpoint, (c) => createClient(Cluster, c).memberPromote({ ID: id }, wait)).then(
         () => true,
         (error: Error) => {
           if (/not a learner/.test(error.message)) return true;
@@ -55,10 +55,9 @@ export async function promote(at: Member, learner: Member): Promise<void> {
   await serving(learner);
 }
 
-/** Takes a member out of the cluster. */
 export async function removeMember(at: Member, id: bigint): Promise<void> {
   await until("the member to be removed", () =>
-    ask(at.endpoint, (c) => createClient(Cluster, c).memberRemove({ ID: id }, wait)).then(
+    withChannel(at.endpoint, (c) => createClient(Cluster, c).memberRemove({ ID: id }, wait)).then(
       () => true,
       (error: Error) => {
         if (/member not found/.test(error.message)) return true;
@@ -68,17 +67,16 @@ export async function removeMember(at: Member, id: bigint): Promise<void> {
   );
 }
 
-/** Has the leader hand over. */
 export async function moveLeader(leader: Member, to: Member): Promise<void> {
   const targetID = await idOf(to);
-  await ask(leader.endpoint, (c) => createClient(Maintenance, c).moveLeader({ targetID }, wait));
+  await withChannel(leader.endpoint, (c) => createClient(Maintenance, c).moveLeader({ targetID }, wait));
 }
 
-/** Resolves once the cluster takes changes of its members: they must have been connected for a while. */
-export async function mayChange(cluster: StoreCluster): Promise<void> {
+/** etcd rejects membership changes until the members have been connected for a while. */
+export async function waitUntilReconfigurable(cluster: StoreCluster): Promise<void> {
   const at = await leaderOf(cluster);
   const probe = await until("the cluster to take a member", () =>
-    ask(at.endpoint, (c) => createClient(Cluster, c).memberAdd({ peerURLs: ["http://127.0.0.1:9"], isLearner: true }, wait)),
+    withChannel(at.endpoint, (c) => createClient(Cluster, c).memberAdd({ peerURLs: ["http://127.0.0.1:9"], isLearner: true }, wait)),
   );
   await removeMember(at, probe.member!.ID);
 }

@@ -1,10 +1,10 @@
-// An outside program whose output is waited for.
+// A child process whose output a test can wait for.
 import { until } from "./commands.ts";
 
 export interface ProgramOptions {
   cwd?: string;
   env?: Record<string, string | undefined>;
-  /** Written to its input, which then stays open, as a person's would. */
+  /** Written to stdin, which stays open. */
   input?: string;
 }
 
@@ -34,7 +34,7 @@ export class Program implements AsyncDisposable {
     return Buffer.concat(this.#chunks).toString();
   }
 
-  /** Resolves with the match once it printed what matches. */
+  /** Waits until stdout matches. */
   async printed(pattern: RegExp, milliseconds = 20_000): Promise<RegExpExecArray> {
     try {
       return await until(
@@ -61,7 +61,7 @@ export class Program implements AsyncDisposable {
     this.#child.kill(signal);
   }
 
-  /** Resolves when it has ended by itself, or by the signal. */
+  /** Sends the signal, if given, and waits for the exit. */
   async ended(signal?: "SIGINT" | "SIGKILL"): Promise<{ code: number; out: string; raw: Uint8Array; err: string }> {
     if (signal) this.signal(signal);
     const [code, , err] = await Promise.all([this.#child.exited, this.#reading, this.#errors]);
@@ -77,8 +77,8 @@ export class Program implements AsyncDisposable {
 export const etcdctl = (endpoint: string, ...args: string[]) =>
   new Program(["etcdctl", "--endpoints", endpoint, ...args], { env: { ETCDCTL_API: "3" } });
 
-/** What etcdctl prints; throws an Error with its complaint if it fails. */
-export async function etcdctlSays(endpoint: string, ...args: string[]): Promise<string> {
+/** Returns etcdctl's stdout. Throws if it fails. */
+export async function etcdctlOutput(endpoint: string, ...args: string[]): Promise<string> {
   const { code, out, err } = await etcdctl(endpoint, ...args).ended();
   if (code !== 0) throw new Error(`etcdctl ${args.join(" ")}: exit code ${code}: ${err}${out}`);
   return out;

@@ -1,4 +1,4 @@
-// Harm to the files of a member of ours that does not run.
+// Corrupts the WAL files of a stopped kubun member.
 import { closeSync, fsyncSync, openSync, readdirSync, readFileSync, truncateSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { EntryType } from "../../../src/store/raft/entry.ts";
@@ -43,14 +43,14 @@ function patch(file: string, offset: number, bytes: Uint8Array): void {
   }
 }
 
-/** Turns one bit of the frame's body. */
+/** Flips one bit of the frame's body. */
 export function flipBit({ file, offset }: Frame): void {
   const at = offset + FRAME_HEADER + 10;
   const byte = readFileSync(file)[at]!;
   patch(file, at, Uint8Array.of(byte ^ 0x10));
 }
 
-/** Leaves of a frame what a crash in the middle of its write would: disks write sectors whole. */
+/** Simulates a torn write: only the frame's first sector survives. */
 export function tear({ file, offset, bytes }: Frame): void {
   const kept = SECTOR - (offset % SECTOR);
   if (bytes < kept + SECTOR) throw new Error(`the frame at ${offset} is too short to be torn`);
@@ -62,7 +62,7 @@ export function truncate({ file, offset, bytes }: Frame): void {
   truncateSync(file, offset + Math.floor(bytes / 2));
 }
 
-/** Begins a frame behind the last one, as a crash before the write was answered does. */
+/** Appends a partial frame, as a crash during an unacknowledged write does. */
 export function beginFrame(last: Frame): void {
   const at = last.offset + last.bytes;
   const next = encodeFrame(last.sequence + 1, [{ type: EntryType.normal, index: 1_000_000, term: 1, data: new Uint8Array(4096).fill(7) }]);

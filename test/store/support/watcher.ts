@@ -1,6 +1,5 @@
-// A watch of a prefix that goes on at another member when its stream ends, and
-// behind a list when the past was compacted away; it keeps all that came, so
-// that gaps and duplicates can be looked for.
+// A prefix watch that fails over to another member and relists after compaction. It records every event, to check for
+// gaps and duplicates.
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { parseEndpoint, Requests } from "../../../src/client/etcd-grpc-endpoints.ts";
@@ -16,7 +15,7 @@ const decoder = new TextDecoder();
 export const bytes = (s: string) => encoder.encode(s);
 export const text = (b: Uint8Array) => decoder.decode(b);
 
-/** The end of the range of all keys that begin with it. */
+/** Returns the range end for a prefix. */
 export function endOf(prefix: string): Uint8Array {
   const end = bytes(prefix);
   end[end.length - 1]!++;
@@ -34,30 +33,27 @@ export interface WatcherOptions {
   start?: number;
   /** The endpoint to begin at. */
   first?: number;
-  /**
-   * What to do when that much was compacted: tells the revision behind which
-   * the watch goes on, such as that of a list. Without it, the watch fails.
-   */
+  /** Called after a compaction error. Returns the revision to resume after. Without it, the watch fails. */
   compacted?: (endpoint: string, compactRevision: number) => Promise<number>;
 }
 
 export class Watcher {
-  /** What came, from each revision that it had to begin at. */
+  /** The events received since each start revision. */
   readonly #spans: { start: number; deliveries: Delivery[] }[];
-  /** The revision that each compaction kept it from, and the one that it was told. */
-  readonly compactions: { wanted: number; told: number }[] = [];
+  /** For each compaction error, the requested revision and the reported one. */
+  readonly compactions: { wanted: number; reported: number }[] = [];
   /** Streams that were opened. */
   streams = 0;
-  /** Why it can't go on. */
+  /** Why the watch stopped. */
   failure: string | undefined;
-  /** The revision before the first that is still to come. */
+  /** The last revision seen. */
   #last: number;
   readonly #endpoints: readonly string[];
   readonly #prefix: string;
   readonly #compacted: WatcherOptions["compacted"];
-  /** Told that this was compacted, and not gone on since. */
-  #lost: number | undefined;
-  #at: number;
+  /** The compaction revision, until the watch has resumed. */
+  #compactedAt: number | undefined;
+  #endpointIndex: number;
   #stream = new AbortController();
   #stopped = false;
   readonly #run: Promise<void>;
@@ -68,7 +64,7 @@ export class Watcher {
     this.#compacted = compacted;
     this.#spans = [{ start, deliveries: [] }];
     this.#last = start - 1;
-    this.#at = first;
+    this.#endpointIndex = first;
     this.#run = this.#watch();
   }
 
@@ -80,12 +76,12 @@ export class Watcher {
     return this.#spans.flatMap((s) => s.deliveries.flatMap((d) => d.changes));
   }
 
-  /** From where to where it has seen everything. */
+  /** The revision ranges seen so far. */
   get seen(): { start: number; end: number }[] {
     return this.#spans.map(({ start, deliveries }) => ({ start, end: deliveries.at(-1)?.changes.at(-1)?.revision ?? start - 1 }));
   }
 
-  /** What it has to have seen: all from where it began to the end, but for what was compacted before it came there. */
+  /** Returns the revision ranges that the watch must have seen completely. Compaction leaves gaps between them. */
   spans(through: number): WatchSpan[] {
     const includes = (key: string) => key.startsWith(this.#prefix);
     const { seen } = this;
@@ -94,13 +90,13 @@ export class Watcher {
     });
   }
 
-  /** Leaves its stream and goes on at the next member. */
+  /** Reconnects to the next member. */
   hop(): void {
-    this.#at++;
+    this.#endpointIndex++;
     this.#stream.abort();
   }
 
-  /** Resolves once all up to this revision came, which some key of the prefix must have. */
+  /** Waits for this revision, which must change a key under the prefix. */
   async reached(revision: number, milliseconds = 30_000): Promise<void> {
     await until(
       `the watch at ${this.#endpoint} to reach revision ${revision}`,
@@ -118,7 +114,7 @@ export class Watcher {
   }
 
   get #endpoint(): string {
-    return this.#endpoints[this.#at % this.#endpoints.length]!;
+    return this.#endpoints[this.#endpointIndex % this.#endpoints.length]!;
   }
 
   async #watch(): Promise<void> {
@@ -127,11 +123,11 @@ export class Watcher {
       const { address } = parseEndpoint(this.#endpoint);
       const channel = connect(address, { connectTimeout: 500, maxReceiveSize: 2 ** 31 - 1 });
       try {
-        if (this.#lost !== undefined) await this.#goOn(this.#lost);
+        if (this.#compactedAt !== undefined) await this.#resume(this.#compactedAt);
         await this.#follow(createClient(Watch, channel));
       } catch (error) {
         if (!(error instanceof RpcError)) this.failure = String(error);
-        if (!this.#stream.signal.aborted) this.#at++;
+        if (!this.#stream.signal.aborted) this.#endpointIndex++;
         if (!this.#stopped) await Bun.sleep(20);
       } finally {
         channel.close();
@@ -146,10 +142,10 @@ export class Watcher {
     this.streams++;
     for await (const r of client.watch(requests, { signal: this.#stream.signal })) {
       if (r.canceled) {
-        const told = Number(r.compactRevision);
-        if (told === 0 || !this.#compacted) throw new Error(`the watch was cancelled: ${r.cancelReason} (compacted at ${told})`);
-        this.compactions.push({ wanted: this.#last + 1, told });
-        this.#lost = told;
+        const reported = Number(r.compactRevision);
+        if (reported === 0 || !this.#compacted) throw new Error(`the watch was cancelled: ${r.cancelReason} (compacted at ${reported})`);
+        this.compactions.push({ wanted: this.#last + 1, reported });
+        this.#compactedAt = reported;
         return;
       }
       if (r.events.length === 0) continue;
@@ -159,10 +155,10 @@ export class Watcher {
     }
   }
 
-  /** Begins anew behind what was compacted. */
-  async #goOn(compactRevision: number): Promise<void> {
+  /** Resumes after a compaction. */
+  async #resume(compactRevision: number): Promise<void> {
     this.#last = await this.#compacted!(this.#endpoint, compactRevision);
     this.#spans.push({ start: this.#last + 1, deliveries: [] });
-    this.#lost = undefined;
+    this.#compactedAt = undefined;
   }
 }

@@ -1,11 +1,10 @@
-// What a cluster has on the machine for its pods, and what its processes take: none
-// of it may grow with what the cluster has been through.
+// Leak detection: lists the host resources of a cluster's pods and processes.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { run, type TestCluster } from "../e2e/support/cluster.ts";
 import { processesOf } from "./faults.ts";
 
-/** Folders of a node with an entry a pod, container or volume. */
+/** Directories of a node with one entry per pod, container or volume. */
 const perPod = [
   "kubelet/pods",
   "kubelet/logs",
@@ -16,14 +15,14 @@ const perPod = [
   "volumes",
 ] as const;
 
-function foldersBelow(dir: string): string[] {
+function subdirectories(dir: string): string[] {
   try {
     return readdirSync(dir, { withFileTypes: true }).flatMap((entry) => {
       const path = join(dir, entry.name);
-      return entry.isDirectory() ? [path, ...foldersBelow(path)] : [];
+      return entry.isDirectory() ? [path, ...subdirectories(path)] : [];
     });
   } catch (error) {
-    // It went while we looked.
+    // Removed during the scan.
     if (["ENOENT", "ENODEV"].includes((error as NodeJS.ErrnoException).code ?? "")) return [];
     throw error;
   }
@@ -31,16 +30,16 @@ function foldersBelow(dir: string): string[] {
 
 const entries = (dir: string) => (existsSync(dir) ? readdirSync(dir).map((name) => join(dir, name)) : []);
 
-/** The control groups, files, mounts, networks and links of a cluster's nodes. */
-export async function holdings(cluster: TestCluster): Promise<Set<string>> {
+/** Returns the cgroups, files, mounts, network namespaces and veth links of a cluster's nodes. */
+export async function podResources(cluster: TestCluster): Promise<Set<string>> {
   const { id, runDir } = cluster.state;
   const groups = ["/sys/fs/cgroup", ...entries("/sys/fs/cgroup")]
-    .flatMap((root) => foldersBelow(join(root, `kubun-${id}`)))
-    // Those around them stay.
+    .flatMap((root) => subdirectories(join(root, `kubun-${id}`)))
+    // The parent cgroups are permanent.
     .filter((path) => path.includes("/pod"));
   const nodes = readdirSync(cluster.dataDir).filter((name) => /^node\d*$/.test(name));
   const files = nodes
-    .flatMap((node) => perPod.flatMap((folder) => entries(join(cluster.dataDir, node, folder))))
+    .flatMap((node) => perPod.flatMap((directory) => entries(join(cluster.dataDir, node, directory))))
     .filter((path) => !/\/(lock|last_reserved_ip\.\d)$/.test(path));
   const mounts = readFileSync("/proc/self/mountinfo", "utf8")
     .split("\n")
@@ -56,16 +55,15 @@ export async function holdings(cluster: TestCluster): Promise<Set<string>> {
   return new Set([...groups, ...files, ...mounts.map((at) => `mount ${at}`), ...links.flat()]);
 }
 
-export interface Use {
+export interface ProcessUsage {
   name: string;
   pid: number;
   descriptors: number;
-  /** Bytes that are resident. */
+  /** RSS in bytes. */
   memory: number;
 }
 
-/** What the cluster's own processes take. */
-export function uses(cluster: TestCluster): Use[] {
+export function processUsage(cluster: TestCluster): ProcessUsage[] {
   return processesOf(cluster).map(({ pid, name }) => ({
     name,
     pid,

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { shortestCircles } from "./circles.ts";
+import { shortestCycles } from "./cycles.ts";
 
 const graph = (text: string) =>
   new Map(
@@ -28,6 +28,6 @@ test.each([
       ["c", "d"],
     ],
   ],
-])("the circles of %s", (text, circles) => {
-  expect(shortestCircles(graph(text))).toEqual(circles);
+])("the cycles of %s", (text, cycles) => {
+  expect(shortestCycles(graph(text))).toEqual(cycles);
 });

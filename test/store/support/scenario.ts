@@ -1,27 +1,27 @@
-// A cluster under load and under watch, to be harmed.
+// The fixture of the fault tests: a cluster with load and watchers.
 import { allServing, leaderOf } from "./checks.ts";
 import { type ClusterOptions, type Kind, type Member, StoreCluster } from "./cluster.ts";
 import { Compaction, listing } from "./compaction.ts";
 import { Load, PREFIX } from "./load.ts";
 import { Watcher } from "./watcher.ts";
 
-/** What is tested: our store, or Debian's etcd, which shows that the tests ask nothing that etcd doesn't do. */
+/** The store under test. Running against etcd shows that the tests require nothing that etcd doesn't do. */
 export const kind = (process.env.KUBUN_STORE_KIND ?? "kubun") as Kind;
 
 export const timing = ["--heartbeat-interval", "50", "--election-timeout", "500"];
 
-/** Those that are behind get snapshots. etcd 3.4 keeps 5 000 entries for them whatever it is told. */
+/** Flags that make lagging members need snapshots. etcd 3.4 always keeps 5,000 entries. */
 export const smallLog = ["--snapshot-count", "60", ...(kind === "kubun" ? ["--snapshot-catchup-entries", "30"] : [])];
 
-export interface Scene {
+export interface Scenario {
   cluster: StoreCluster;
   load: Load;
-  /** One watch of all that can hop from member to member, and one that stays. */
+  /** One watch that moves between members, and one that is pinned. */
   watchers: Watcher[];
 }
 
-export interface CompactedScene extends Scene {
-  /** Clients that compact all the while. */
+export interface CompactedScenario extends Scenario {
+  /** Clients that compact continuously. */
   compaction: Compaction;
 }
 
@@ -30,17 +30,17 @@ export const others = (cluster: StoreCluster, m: Member) => cluster.members.filt
 /** Resolves with the leader that these have elected among them. */
 export const elected = (cluster: StoreCluster, among: Member[]) => leaderOf(cluster, among);
 
-/** Makes scenes, and ends them all when told. */
-export function scenes() {
+/** Returns factories for scenarios, and a function that disposes of them all. */
+export function scenarios() {
   const open: AsyncDisposable[] = [];
-  const scene = async (options: Partial<ClusterOptions>, watchAt: readonly number[], compacting: boolean): Promise<Scene> => {
-    const cluster = await StoreCluster.make({ kind, ...options, flags: [...timing, ...(options.flags ?? [])] });
+  const scenario = async (options: Partial<ClusterOptions>, watchAt: readonly number[], compacting: boolean): Promise<Scenario> => {
+    const cluster = await StoreCluster.create({ kind, ...options, flags: [...timing, ...(options.flags ?? [])] });
     open.push(cluster);
     await allServing(cluster);
     const load = new Load(cluster.endpoints);
-    const stays = watchAt.map((i) => cluster.endpoints[i]!);
+    const pinned = watchAt.map((i) => cluster.endpoints[i]!);
     const compacted = compacting ? listing(load) : undefined;
-    const watchers = [new Watcher(cluster.endpoints, PREFIX, { compacted }), new Watcher(stays, PREFIX, { compacted })];
+    const watchers = [new Watcher(cluster.endpoints, PREFIX, { compacted }), new Watcher(pinned, PREFIX, { compacted })];
     open.push({
       async [Symbol.asyncDispose]() {
         await load.stop().catch(() => undefined);
@@ -51,14 +51,14 @@ export function scenes() {
     return { cluster, load, watchers };
   };
   return {
-    /** @param watchAt the members that the watch that stays is at, one after the other */
-    scene: (options: Partial<ClusterOptions> = {}, watchAt = [0]) => scene(options, watchAt, false),
-    /** One in which the past is compacted away. */
-    async compactedScene(options: Partial<ClusterOptions> = {}): Promise<CompactedScene> {
-      const made = await scene(options, [0], true);
-      const compaction = new Compaction(made.cluster, made.load);
+    /** @param watchAt the members that the pinned watch uses, in order */
+    scenario: (options: Partial<ClusterOptions> = {}, watchAt = [0]) => scenario(options, watchAt, false),
+    /** A scenario with continuous compaction. */
+    async compactedScenario(options: Partial<ClusterOptions> = {}): Promise<CompactedScenario> {
+      const created = await scenario(options, [0], true);
+      const compaction = new Compaction(created.cluster, created.load);
       open.push(compaction);
-      return { ...made, compaction };
+      return { ...created, compaction };
     },
     async end(): Promise<void> {
       for (const o of open.splice(0).reverse()) await o[Symbol.asyncDispose]();
