@@ -3,7 +3,7 @@
 /** A leaf: scalars, and what is owned and replaced as a whole. */
 export interface LeafType {
   readonly kind: "leaf";
-  /** Of an atomic list or struct: the type of its elements, or its own, whose keyed lists must still be well formed. */
+  /** Of an atomic value: the type that its field names and list keys are checked against. A list's is a map. */
   readonly inside?: MergeType;
 }
 /** Any JSON: objects merge member by member, the rest is a leaf. */

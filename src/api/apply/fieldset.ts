@@ -30,7 +30,7 @@ class Walker {
   value(type: MergeType, v: unknown): void {
     switch (type.kind) {
       case "leaf":
-        if (this.#strict && type.inside) this.#inside(type.inside, v);
+        if (this.#strict) this.#inside(type, v);
         insert(this.set, this.path);
         return;
       case "untyped":
@@ -55,17 +55,17 @@ class Walker {
   }
 
   /** Checks the field names and list keys in an atomic value. What else is wrong there is left to the decoder. */
-  #inside(type: MergeType | undefined, v: unknown): void {
-    if (type === undefined || typeof v !== "object" || v === null) return;
+  #inside(declared: MergeType | undefined, v: unknown): void {
+    const type = declared?.kind === "leaf" ? declared.inside : declared;
+    if (type === undefined || type.kind === "untyped" || typeof v !== "object" || v === null) return;
     const isKeyed = Array.isArray(v) && (type.kind === "list" || type.kind === "set");
     const keys = isKeyed ? this.#keys(type, v) : undefined;
-    const inner = type.kind === "leaf" ? type.inside : type;
     for (const [i, [name, member]] of Object.entries(v).entries()) {
       const element = Array.isArray(v) ? (keys?.[i] ?? `i:${i}`) : `f:${name}`;
       this.path.push(element);
-      if (inner?.kind === "struct" && !Array.isArray(v) && member !== undefined && !inner.field(name))
+      if (type.kind === "struct" && !Array.isArray(v) && member !== undefined && !type.field(name))
         this.fail("field not declared in schema");
-      this.#inside(Array.isArray(v) && !isKeyed ? inner : step(inner, element), member);
+      this.#inside(step(type, element), member);
       this.path.pop();
     }
   }

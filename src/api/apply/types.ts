@@ -55,7 +55,8 @@ function keyDefault(f: FieldSchema | undefined): unknown {
   return f.type === "string" ? "" : 0;
 }
 
-const atomicOf = (inside: MergeType): LeafType => (inside.kind === "struct" ? { kind: "leaf", inside } : leaf);
+/** A value that is owned and replaced as a whole. */
+export const atomicOf = (inside: MergeType): LeafType => ({ kind: "leaf", inside });
 
 function fieldType(f: FieldSchema): MergeType {
   const element = valueType(f);
@@ -68,9 +69,9 @@ function fieldType(f: FieldSchema): MergeType {
       // Elements that are atomic have an owner each, and their fields none.
       return { kind: "list", keys, defaults, element: f.message!.structType === "atomic" ? atomicOf(element) : element };
     }
-    return f.listType === "set" || merges ? set : atomicOf(element);
+    return f.listType === "set" || merges ? set : atomicOf({ kind: "map", element });
   }
-  if (f.map) return f.mapType === "atomic" ? leaf : { kind: "map", element };
+  if (f.map) return f.mapType === "atomic" ? atomicOf({ kind: "map", element }) : { kind: "map", element };
   if (element.kind === "struct") {
     const atomic = f.structType ?? f.mapType ?? f.message!.structType;
     return atomic === "atomic" ? atomicOf(element) : element;

@@ -116,6 +116,21 @@ function fieldManagement({ call, define, apply }: Client): void {
     expect((await call("PATCH", `/apis/${GROUP}/v2/slabs/a`, { spec: { a: "c" } }, types.merge)).spec).toEqual({ a: "c", b: "b" });
   });
 
+  test("an apply rejects unknown fields in atomic values, but not in an object without properties or below a preserving one", async () => {
+    const known = objectOf({ a: string });
+    const spec = objectOf({
+      rows: { type: "array", items: { type: "array", items: known } },
+      map: { type: "object", additionalProperties: known, "x-kubernetes-map-type": "atomic" },
+      bare: { type: "object" },
+      open: objectOf({ known }, { "x-kubernetes-preserve-unknown-fields": true }),
+    });
+    await define(definition("Plank", [spec]));
+    const plank = (value: object) => apply("Plank", "a", "one", "v1", value);
+    expect((await plank({ rows: [[{ b: "b" }]] })).message).toEndWith(".spec.rows[0][0].b: field not declared in schema");
+    expect((await plank({ map: { key: { b: "b" } } })).message).toEndWith(".spec.map.key.b: field not declared in schema");
+    expect((await plank({ bare: { b: "b" }, open: { known: { b: "b" } } })).spec).toEqual({ bare: {}, open: { known: {} } });
+  });
+
   test("the manager of a part of a map owns all of it once it is atomic", async () => {
     const fields = { a: string, b: string };
     await define(definition("Brick", [objectOf(fields)]));

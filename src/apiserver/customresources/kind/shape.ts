@@ -1,7 +1,7 @@
 // The shape of custom objects: what decoding, apply and OpenAPI go by, out of
 // the schema of one version of their definition.
 
-import { mergeTypeOf } from "../../../api/apply/types.ts";
+import { atomicOf, mergeTypeOf } from "../../../api/apply/types.ts";
 import { DecodeError, decodeJson } from "../../../api/codec/json.ts";
 import type { Decoded, DecodeOptions } from "../../../api/decoded.ts";
 import { copy, isObject } from "../../../api/equal.ts";
@@ -41,7 +41,7 @@ export function shapeOf(
         embeds ??= schema !== undefined && someSchema(schema, (part) => part["x-kubernetes-embedded-resource"] === true);
         return decode(value, schema, embeds, options);
       },
-      merge: structOf(schema ?? { "x-kubernetes-preserve-unknown-fields": true }, true),
+      merge: structOf(schema ?? {}, true, !schema || preservesUnknown(schema)),
       document: (dialect: 2 | 3) => documentOf(published(), dialect, selectable),
     },
   }));
@@ -100,11 +100,17 @@ function decodeEmbedded(value: Json, schema: JSONSchemaProps | undefined, at: st
 
 const leaf = { kind: "leaf" } as const;
 
-/** How an object merges with a configuration that is applied. */
-function structOf(schema: JSONSchemaProps, isResource: boolean): StructType {
+const preservesUnknown = (schema: JSONSchemaProps): boolean => schema["x-kubernetes-preserve-unknown-fields"] === true;
+
+/**
+ * How an object merges with a configuration that is applied (kube-openapi's schemaconv).
+ * @param isOpen this schema or one above it preserves unknown fields, so an apply accepts them even where they are then pruned
+ */
+function structOf(schema: JSONSchemaProps, isResource: boolean, isOpen: boolean): StructType {
   const fields = new Map<string, MergeType | undefined>();
   if (isResource) fields.set("apiVersion", leaf).set("kind", leaf).set("metadata", mergeTypeOf(objectMeta));
-  const unknown = schema["x-kubernetes-preserve-unknown-fields"] ? untyped : undefined;
+  const hasFields = isResource || Object.keys(schema.properties ?? {}).length > 0;
+  const unknown = isOpen || !hasFields ? untyped : undefined;
   return {
     kind: "struct",
     field(name) {
@@ -112,30 +118,33 @@ function structOf(schema: JSONSchemaProps, isResource: boolean): StructType {
         const known = schema.properties && Object.hasOwn(schema.properties, name) ? schema.properties[name] : undefined;
         // Unknown names are not cached: clients choose them.
         if (!known) return unknown;
-        fields.set(name, typeOf(known));
+        fields.set(name, typeOf(known, isOpen));
       }
       return fields.get(name);
     },
   };
 }
 
-function typeOf(schema: JSONSchemaProps): MergeType {
+function typeOf(schema: JSONSchemaProps, isParentOpen: boolean): MergeType {
   const { type, additionalProperties } = schema;
+  const isOpen = isParentOpen || preservesUnknown(schema);
   if (schema["x-kubernetes-int-or-string"]) return leaf;
   if (type === "object") {
-    if (schema["x-kubernetes-map-type"] === "atomic") return leaf;
-    if (additionalProperties)
-      return { kind: "map", element: typeof additionalProperties === "object" ? typeOf(additionalProperties) : untyped };
-    return structOf(schema, schema["x-kubernetes-embedded-resource"] === true);
+    const granular: MergeType = additionalProperties
+      ? { kind: "map", element: typeof additionalProperties === "object" ? typeOf(additionalProperties, isOpen) : untyped }
+      : structOf(schema, schema["x-kubernetes-embedded-resource"] === true, isOpen);
+    return schema["x-kubernetes-map-type"] === "atomic" ? atomicOf(granular) : granular;
   }
-  if (type === "array") return listOf(schema);
+  if (type === "array") return listOf(schema, isOpen);
   return type ? leaf : untyped;
 }
 
-function listOf(schema: JSONSchemaProps): MergeType {
+function listOf(schema: JSONSchemaProps, isOpen: boolean): MergeType {
   const items = itemsOf(schema);
   if (schema["x-kubernetes-list-type"] === "set") return { kind: "set" };
-  if (schema["x-kubernetes-list-type"] !== "map" || !items) return leaf;
+  if (!items) return leaf;
+  const element = typeOf(items, isOpen);
+  if (schema["x-kubernetes-list-type"] !== "map") return atomicOf({ kind: "map", element });
   const keys = [...(schema["x-kubernetes-list-map-keys"] ?? [])].sort();
   const defaults = Object.fromEntries(
     keys.flatMap((key) => {
@@ -143,5 +152,5 @@ function listOf(schema: JSONSchemaProps): MergeType {
       return value === undefined ? [] : [[key, value]];
     }),
   );
-  return { kind: "list", keys, defaults, element: typeOf(items) };
+  return { kind: "list", keys, defaults, element };
 }
