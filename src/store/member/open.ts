@@ -123,6 +123,7 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
       },
     };
     const transport = new Transport(wal.identity, options.peer?.clientTls, electionTimeout, events, member.metrics.peers);
+    transport.currentUrls = options.peer?.currentUrls;
     return {
       lock,
       wal,

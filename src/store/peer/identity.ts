@@ -6,6 +6,8 @@ const CLUSTER = "kubun-cluster-id";
 const FROM = "kubun-from";
 const TO = "kubun-to";
 const URLS = "kubun-peer-urls";
+/** Set if the caller knows that it is reached at its URLs, whatever the membership says. */
+export const URLS_ARE_CURRENT = "kubun-peer-urls-current";
 
 /** The error message for a removed member. */
 export const REMOVED = "the member has been permanently removed from the cluster";

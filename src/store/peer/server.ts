@@ -15,7 +15,7 @@ import { decodeMessages } from "../raft/wire.ts";
 import type { StateMachine } from "../state/machine.ts";
 import type { Identity } from "../wal/format.ts";
 import { checkAddress, checkCertificate } from "./certificate.ts";
-import { callerUrls, checkIdentity } from "./identity.ts";
+import { callerUrls, checkIdentity, URLS_ARE_CURRENT } from "./identity.ts";
 import { receiveSnapshot } from "./snapshot.ts";
 import type { PeerOptions, Transport } from "./transport.ts";
 
@@ -61,7 +61,7 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
   };
   const calledBy = (context: HandlerContext) => {
     const from = check(context);
-    host.transport.calledBy(from, callerUrls(context));
+    host.transport.calledBy(from, callerUrls(context), context.requestHeaders.get(URLS_ARE_CURRENT) === "true");
     return from;
   };
   const raft = service(Raft, {

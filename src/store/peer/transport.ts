@@ -10,13 +10,15 @@ import type { PeerMetrics } from "../model/peer-metrics.ts";
 import type { Message, Propose } from "../raft/messages.ts";
 import type { Identity } from "../wal/format.ts";
 import type { AllowedCertificates } from "./certificate.ts";
-import { identityHeaders, REMOVED } from "./identity.ts";
+import { identityHeaders, REMOVED, URLS_ARE_CURRENT } from "./identity.ts";
 import type { PeerLink } from "./link.ts";
 import type { SnapshotSource } from "./snapshot.ts";
 
 export interface PeerOptions {
   /** Where the other members reach this one. */
   readonly listen: readonly Address[];
+  /** Peers use these URLs in place of the membership's. Without that, a majority with new addresses has no quorum to record them. */
+  readonly currentUrls?: readonly string[];
   readonly tls?: TlsServerOptions;
   /** The client certificate and trusted CAs for connections to peers. */
   readonly clientTls?: TlsClientOptions;
@@ -49,6 +51,8 @@ export class Transport implements Network {
   readonly #links = new Map<bigint, PeerLink>();
   /** The URLs of peers that have called. An outdated member must reply to a leader that is not in its membership yet. */
   readonly #callers = new Map<bigint, readonly string[]>();
+  /** The `currentUrls` of peers. Each counts until the membership has other URLs than it had at the call. */
+  readonly #moved = new Map<bigint, { from: string | undefined; to: readonly string[] }>();
   readonly #sending = new Set<bigint>();
   #members: readonly ClusterMember[] = [];
   #module: typeof import("./link.ts") | undefined;
@@ -56,6 +60,7 @@ export class Transport implements Network {
   #closed = false;
   #hasAnnouncedStop = false;
   listeners: RpcListener[] = [];
+  currentUrls: PeerOptions["currentUrls"];
 
   /** @param idleTimeout milliseconds after which an unresponsive connection is closed */
   constructor(identity: Identity, tls: TlsClientOptions | undefined, idleTimeout: number, events: TransportEvents, metrics: PeerMetrics) {
@@ -92,16 +97,22 @@ export class Transport implements Network {
   }
 
   /** Records a caller's peer URLs. */
-  calledBy(id: bigint, urls: readonly string[]): void {
+  calledBy(id: bigint, urls: readonly string[], areCurrent = false): void {
     if (this.#closed || id === this.#identity.memberId || urls.length === 0) return;
     this.#callers.set(id, urls);
-    if (!this.#links.has(id)) this.configure(this.#members);
+    if (areCurrent) this.#moved.set(id, { from: this.#urlsOf(id)?.join(), to: urls });
+    if (areCurrent || !this.#links.has(id)) this.configure(this.#members);
+  }
+
+  #urlsOf(id: bigint): readonly string[] | undefined {
+    return this.#members.find((m) => m.id === id)?.peerUrls;
   }
 
   #connect(module: typeof import("./link.ts")): void {
     const wanted = new Map(this.#callers);
     for (const { id, peerUrls } of this.#members) {
-      if (id !== this.#identity.memberId && peerUrls.length > 0) wanted.set(id, peerUrls);
+      if (this.#moved.get(id)?.from !== peerUrls.join()) this.#moved.delete(id);
+      if (id !== this.#identity.memberId && peerUrls.length > 0) wanted.set(id, this.#moved.get(id)?.to ?? peerUrls);
     }
     for (const [id, link] of this.#links) {
       if (wanted.get(id)?.join() === link.options.urls.join()) continue;
@@ -183,7 +194,10 @@ export class Transport implements Network {
       urls,
       tls: this.#tls,
       idleTimeout: this.#idleTimeout,
-      headers: identityHeaders(this.#identity, id, this.#members.find((m) => m.id === this.#identity.memberId)?.peerUrls),
+      headers: {
+        ...identityHeaders(this.#identity, id, this.currentUrls ?? this.#urlsOf(this.#identity.memberId)),
+        ...(this.currentUrls && { [URLS_ARE_CURRENT]: "true" }),
+      },
       unreachable: () => this.#events.unreachable(id),
       roundTrip: (seconds) => this.#metrics.observeRoundTrip(id, seconds),
       refused: (error: RpcError) => {

@@ -135,13 +135,14 @@ export class StoreMember implements Component {
     }
     const { current } = this.#certificate;
     const tls = { ...current, clientCa: pki.ca.cert, requireClientCert: true };
+    const peerUrls = [httpsUrl(address, ports.peer)];
     return {
       name,
       listen: [...new Set([address, "127.0.0.1"])].map((host) => ({ host, port: ports.client })),
       tls,
       advertiseClientUrls: [httpsUrl(address, ports.client)],
-      peerUrls: [httpsUrl(address, ports.peer)],
-      peer: { listen: [{ host: address, port: ports.peer }], tls, clientTls: { ...current, ca: pki.ca.cert } },
+      peerUrls,
+      peer: { listen: [{ host: address, port: ports.peer }], currentUrls: peerUrls, tls, clientTls: { ...current, ca: pki.ca.cert } },
     };
   }
 
@@ -190,8 +191,9 @@ export class StoreMember implements Component {
       const known = membership.get(id);
       if (!known || known.peerUrls.join() === peerUrls.join()) return;
       const others = membership.members.filter((other) => other.id !== id && !membership.isLearner(other.id));
-      // The leader's messages go to the old address, so it has to be asked from outside.
-      if (others.length > 0) await this.#remote(others.flatMap((other) => other.clientUrls)).update(id, peerUrls[0]!);
+      // A leader of an earlier version sends its messages to the old address, so it has to be asked from outside.
+      if (others.length > 0 && member.consensus.leader === 0n)
+        await this.#remote(others.flatMap((other) => other.clientUrls)).update(id, peerUrls[0]!);
       else await member.propose({ type: "memberUpdate", id, peerUrls });
     });
   }
