@@ -23,6 +23,9 @@ export interface BgpNodeOptions extends Partial<Settings<typeof bgpOptions>>, Co
 /** Marks routes as this speaker's (rtm_protocol); a number that no routing daemon has in iproute2's rt_protos. */
 export const PROTOCOL = 108;
 
+/** In milliseconds. */
+const RETRY_DELAY = 2000;
+
 export class BgpNode implements Component {
   readonly name = "calico-bgp";
   readonly #o: BgpNodeOptions & Settings<typeof bgpOptions>;
@@ -35,15 +38,14 @@ export class BgpNode implements Component {
   #queue: Promise<void> = Promise.resolve();
   /** The settings that need a restart to change. */
   #identity = "";
+  #retry: ReturnType<typeof setTimeout> | undefined;
 
   constructor(options: BgpNodeOptions) {
     this.#o = { ...options, ...withDefaults(bgpOptions, options) };
   }
 
   async start(): Promise<void> {
-    const resources = await this.#o.source.open((next) => {
-      this.#queue = this.#queue.then(() => this.#configure(next));
-    });
+    const resources = await this.#o.source.open((next) => this.#enqueue(next));
     this.#queue = this.#run(this.#compile(resources));
     await this.#queue;
   }
@@ -64,6 +66,7 @@ export class BgpNode implements Component {
   async stop(): Promise<void> {
     await this.#o.source.close();
     await this.#queue.catch(() => {});
+    clearTimeout(this.#retry);
     await this.#end();
   }
 
@@ -77,11 +80,12 @@ export class BgpNode implements Component {
   }
 
   async #run(compiled: Compiled): Promise<void> {
-    this.#identity = identityOf(compiled);
+    this.#identity = "";
     const { port, listen } = compiled;
     this.#bgp = new Bgp({ config: compiled, port, ...(listen ? { listen } : {}), protocol: this.#o.protocol ?? PROTOCOL });
     await this.#bgp.start();
     if (this.#o.controlSocket !== "") this.#control = await serveControl(this.#o.controlSocket, this.#bgp.controlContext());
+    this.#identity = identityOf(compiled);
   }
 
   async #end(): Promise<void> {
@@ -90,7 +94,12 @@ export class BgpNode implements Component {
     this.#control = this.#bgp = undefined;
   }
 
+  #enqueue(resources: Resources): void {
+    this.#queue = this.#queue.then(() => this.#configure(resources));
+  }
+
   async #configure(resources: Resources): Promise<void> {
+    clearTimeout(this.#retry);
     try {
       const compiled = this.#compile(resources);
       if (identityOf(compiled) === this.#identity) this.#bgp?.configure(compiled);
@@ -101,8 +110,11 @@ export class BgpNode implements Component {
       }
       this.#error = undefined;
     } catch (error) {
-      this.#error = (error as Error).message;
-      this.#log.error("Failed to apply BGP configuration; keeping the previous configuration", error);
+      const { message } = error as Error;
+      if (message !== this.#error) this.#log.error("Failed to apply BGP configuration; keeping the previous configuration", error);
+      this.#error = message;
+      // The speaker did not start, as when its address is missing for a moment.
+      if (this.#identity === "") this.#retry = setTimeout(() => this.#enqueue(resources), RETRY_DELAY);
     }
   }
 }

@@ -37,6 +37,11 @@ const DEFAULT_PRIORITY = 1024;
 const MAX_PATHS = 64;
 const SECOND = 1000;
 const HOLD_TIME = 90 * SECOND;
+/**
+ * Between nodes, a session that is down cuts pods off. After a power cut of the passive side, the other still has its old
+ * session, and would not connect before its next keepalive fails.
+ */
+const nodeTimers = { passiveTime: 5 * SECOND, idleHoldTime: [SECOND, 5 * SECOND] } as const;
 /** Seconds. */
 const RESTART_TIME = 120;
 
@@ -145,6 +150,7 @@ function neighbor(p: Peering, self: BgpNode, spec: NonNullable<BgpConfiguration[
     ...{ name: p.name, address: p.address, remoteAs: p.as, families: p.families, passive: p.passive },
     ...(peer.localASNumber ? { localAs: parseAs(peer.localASNumber) } : {}),
     ...{ holdTime: HOLD_TIME, connectRetryTime: 3 * SECOND, delayOpenTime: 0, idleHoldTime: [SECOND, 60 * SECOND] as const },
+    ...(p.isNode && nodeTimers),
     ...(peer.keepaliveTime ? { keepaliveTime: milliseconds(peer.keepaliveTime) } : {}),
     restartTime: restart ? Math.round(milliseconds(restart) / SECOND) : RESTART_TIME,
     // A reflector's clients are its iBGP peers, except for reflectors with the same cluster ID.

@@ -21,6 +21,8 @@ export interface Peering {
   clusterId?: string;
   /** Waits for the other side, so that two nodes don't connect at once. */
   passive: boolean;
+  /** Set if it was selected as a node of this cluster. */
+  isNode?: true;
   password?: Password;
   peer?: NonNullable<BgpPeer["spec"]>;
 }
@@ -70,6 +72,7 @@ function peeringsWith(self: BgpNode, node: BgpNode, kind: "Mesh" | "Global" | "N
         },
         ...(node.clusterId ? { clusterId: node.clusterId } : {}),
         passive: other.value > own.value,
+        isNode: true,
       },
     ];
   });

@@ -61,6 +61,16 @@ test("with DelayOpen the peer's OPEN is answered, or the own one sent when the t
   expect(run([start, connected, expired("delayOpen")], late).slice(1)).toEqual(["Connect", "OPEN → OpenSent"]);
 });
 
+test("a passive session connects once its passive time is over", () => {
+  const settings = { holdTime: 90_000, connectRetryTime: 3000, delayOpenTime: 0, passive: true, passiveTime: 5000 };
+  const fsm = new Fsm(settings, { connect() {}, disconnect() {} } as never, new Backoff([250, 30_000]), () => 0);
+  fsm.handle(start, 0);
+  fsm.tick(4999);
+  expect(fsm.state).toBe("Active");
+  fsm.tick(5000);
+  expect(fsm.state).toBe("Connect");
+});
+
 test("a passive session waits for the peer", () => {
   expect(run([start, expired("idleHold"), connected], { passive: true })).toEqual(["Active", "Active", "OPEN → OpenSent"]);
 });

@@ -17,6 +17,8 @@ export interface FsmSettings {
   delayOpenTime: number;
   /** Waits for the peer to connect. */
   passive: boolean;
+  /** Milliseconds after which a passive session connects after all. */
+  passiveTime?: number;
 }
 
 /** Milliseconds that a peer has to send its OPEN (RFC 4271 section 8.2.2 suggests 4 minutes). */
@@ -92,6 +94,8 @@ export class Fsm {
     if (event.type === "start" && event.after) return this.timers.start("idleHold", now, event.after);
     if (this.#settings.passive || (event.type === "start" && event.passive)) this.#state = "Active";
     else this.#connect(now);
+    const { passive, passiveTime } = this.#settings;
+    if (passive && passiveTime) this.timers.start("connectRetry", now, passiveTime);
   }
 
   #connect(now: number): void {

@@ -15,6 +15,8 @@ export interface NeighborConfig {
   localAs?: number;
   families: readonly Family[];
   passive: boolean;
+  /** Milliseconds after which a passive session connects after all. */
+  passiveTime?: number;
   /** Milliseconds. */
   holdTime: number;
   keepaliveTime?: number;
