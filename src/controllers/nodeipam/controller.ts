@@ -20,7 +20,7 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
   for (const text of services) for (const set of sets) set.occupy(parseNetwork(text.trim()));
 
   const sink = ctx.events("cidrAllocator");
-  const all = ctx.informers.for(nodes);
+  const all = ctx.informers.for(nodes).addIndex("podCIDR", cidrsOf);
   /** Each node's CIDRs, to release when the node is deleted. */
   const held = new Map<string, string[]>();
 
@@ -31,8 +31,12 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
     for (const text of cidrs) for (const set of sets) set.occupy(parseNetwork(text));
   };
   const release = (name: string) => {
-    for (const text of held.get(name) ?? []) for (const set of sets) set.release(parseNetwork(text));
+    const cidrs = held.get(name) ?? [];
     held.delete(name);
+    for (const text of cidrs) {
+      // A Node can register with the CIDR of another, and deleting one of them is the remedy.
+      if (all.lister.byIndex("podCIDR", text).length === 0) for (const set of sets) set.release(parseNetwork(text));
+    }
   };
 
   const queue = new WorkQueue(
