@@ -85,14 +85,14 @@ export const calicoNetwork: PodNetwork = {
     const transport = node.transport();
     const protocol = protocolFor(clusterId, networksOf(node), await routesHere());
     let current: CalicoNode | undefined;
-    const daemon = ({ link, address }: Uplink): CalicoNode => {
+    const daemon = ({ link, address, mtu = node.mtu }: Uplink): CalicoNode => {
       current = new CalicoNode({
         ...{ transport, nodeName: name, uplink: link, address, protocol, controlSocket: join(runDir, "calico.ctl") },
         overlay: {
           links: linksOf(clusterId),
           tableName: tableOf(clusterId),
           vni: vniOf(node.networkId),
-          uplinkMtu: node.mtu,
+          uplinkMtu: Math.min(node.mtu, mtu),
           wireguard: { ...wireguardOf(clusterId), keyFile: node.wireguardKeyFile },
         },
         // Network namespaces reach the first node's address by their default route, and other machines need one of Calico.

@@ -191,7 +191,8 @@ export class Flannel implements Component {
       return [];
     };
     const common = { clock: this.#clock, period: withDefaults(flannelOptions, this.#options).resyncPeriod };
-    const routes = new Resync({ ...common, changed: () => events.changed() }, () => this.#syncPart("routes", syncRoutes), signal);
+    const failed = (): boolean => this.#lastErrors.has("routes");
+    const routes = new Resync({ ...common, failed, changed: () => events.changed() }, () => this.#syncPart("routes", syncRoutes), signal);
     const tables = new Resync(
       { ...common, changed: () => session.traffic.changed() },
       async () => {

@@ -85,7 +85,7 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
         : undefined;
     },
     async join(node) {
-      await prepareBridge(node);
+      const wiring = await prepareBridge(node);
       if (backend !== "wireguard" && existsSync(node.wireguardKeyFile)) await removeWireGuardDevices(node.clusterId);
       const { clusterId, clusterPodCidr, clusterPodCidrV6, name, transport, runDir } = node;
       const subnetFile = join(runDir, "flannel/subnet.env");
@@ -114,6 +114,7 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
         });
       return {
         daemon,
+        wiring,
         plugins: () => {
           const { mtu } = readSubnetFile(subnetFile);
           return [bridgePlugin({ ...node, ...(mtu ? { mtu } : {}) })];

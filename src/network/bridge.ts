@@ -6,8 +6,9 @@ import { dirname } from "node:path";
 import { familyOf } from "../api/rules/ip.ts";
 import type { CniPlugin } from "./cni.ts";
 import { IpRoute } from "./iproute.ts";
+import { routeCommand, type Wiring } from "./kernel/links.ts";
 import { OVERLAY_PORT, overlayLink, overlayOverhead, removeOverlay, syncOverlay } from "./machine-overlay.ts";
-import { type NetworkNode, overUdp, type PodNetwork } from "./pod-network.ts";
+import { type NetworkNode, overUdp, type PodNetwork, type Uplink } from "./pod-network.ts";
 
 /** Each node has this bridge. On the machine it also holds the first node's address, and exists before any pod. */
 export const bridgeName = (clusterId: string) => `kb-${clusterId}`;
@@ -51,11 +52,13 @@ export async function prepareBridge({
   podCidr,
   clusterPodCidr,
   ipamDir,
-}: Pick<NetworkNode, "podCidr" | "clusterPodCidr" | "ipamDir">): Promise<void> {
+}: Pick<NetworkNode, "podCidr" | "clusterPodCidr" | "ipamDir">): Promise<Wiring> {
   mkdirSync(dirname(ipamDir), { recursive: true });
   const ip = new IpRoute();
+  const route = { type: "unreachable", dst: podCidr, metric: METRIC } as const;
   // Earlier versions also added unreachable routes for absent nodes.
-  await ip.must("ip", [...(await deleteUnreachableRoutes(ip, clusterPodCidr)), `route replace unreachable ${podCidr} metric ${METRIC}`]);
+  await ip.must("ip", [...(await deleteUnreachableRoutes(ip, clusterPodCidr)), routeCommand("replace", route)]);
+  return { routes: [route] };
 }
 
 export const bridge: PodNetwork = {
@@ -66,10 +69,14 @@ export const bridge: PodNetwork = {
   links: () => [],
   routes: (others) => others.map(({ podCidr, address }) => ({ to: podCidr, via: address })),
   async join(node) {
-    await prepareBridge(node);
+    const wiring = await prepareBridge(node);
     // Pods of the first machine may be older than the overlay. Their host reports its smaller MTU to them.
-    const mtu = node.mtu - (node.hasJoined ? overlayOverhead(node) : 0);
-    return { plugins: () => [bridgePlugin({ ...node, mtu })], connect: (uplink, peers) => syncOverlay(node, uplink, peers) };
+    const mtu = (uplink?: Uplink): number => Math.min(node.mtu, uplink?.mtu ?? node.mtu) - (node.hasJoined ? overlayOverhead(node) : 0);
+    return {
+      wiring,
+      plugins: (uplink) => [bridgePlugin({ ...node, mtu: mtu(uplink) })],
+      connect: (uplink, peers) => syncOverlay(node, uplink, peers),
+    };
   },
   async remove({ clusterId, clusterPodCidr }) {
     await removeOverlay(clusterId);

@@ -49,6 +49,9 @@ export type CniProgram = (call: CniCall) => Promise<CniResult | undefined>;
 /** In-process plugins by their `type`. */
 export type CniPrograms = ReadonlyMap<string, CniProgram>;
 
+/** The name of the network in the configurations that kubun writes. */
+export const NETWORK_NAME = "kubun";
+
 /** Runtimes use the first file in name order. Each cluster has its own directory. */
 const FILE = "10-kubun.conflist";
 
@@ -57,7 +60,7 @@ export const CNI_VERSION = "0.4.0";
 
 export function writeCniConfig(confDir: string, plugins: readonly CniPlugin[]): void {
   mkdirSync(confDir, { recursive: true });
-  const config: CniConfig = { cniVersion: CNI_VERSION, name: "kubun", plugins: [...plugins] };
+  const config: CniConfig = { cniVersion: CNI_VERSION, name: NETWORK_NAME, plugins: [...plugins] };
   writeAtomic(join(confDir, FILE), `${JSON.stringify(config, null, 2)}\n`);
 }
 

@@ -1,12 +1,15 @@
 // Applies the scripts of table.ts with the nft program. Set and map elements go directly over netlink.
+
 import { SystemError } from "../platform/ffi.ts";
 import { inNamespace } from "../platform/linux/netns.ts";
 import { changeNftables } from "../platform/linux/nft-batch.ts";
+import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
+import { countRules } from "../platform/linux/nft-rules.ts";
 import { run as runProgram } from "../platform/process.ts";
 import { elementCommands, type SetChange } from "./commands.ts";
 import { describeError, type ElementMessage, elementMessages } from "./element-messages.ts";
 import { setTypeOf } from "./set-type.ts";
-import type { NftScript, NftTableId } from "./table.ts";
+import type { NftScript, NftTable, NftTableId } from "./table.ts";
 
 async function run(command: string[], input?: string): Promise<string> {
   const { code, stdout, stderr } = await runProgram(command, input === undefined ? {} : { input }).catch((e: NodeJS.ErrnoException) => {
@@ -84,6 +87,17 @@ export class Nft {
       if (error instanceof SystemError) return false;
       throw error;
     }
+  }
+
+  /** Changes with any table. Undefined with a command prefix. */
+  generation(): number | undefined {
+    return this.#prefix.length === 0 ? nftablesGeneration() : undefined;
+  }
+
+  /** Whether a table was deleted or flushed. Unlike a comparison of listings, it is cheap and needs no baseline. False with a command prefix. */
+  isFlushed({ id, appliedHooks }: NftTable): boolean {
+    const count = (chain: string): number => countRules(id.family, id.name, chain) ?? Number.POSITIVE_INFINITY;
+    return this.#prefix.length === 0 && appliedHooks.some(({ name, rules }) => count(name) < rules.length);
   }
 
   /** What `nft --version` prints, such as "nftables v1.0.6 (Lester Gooch #5)". */

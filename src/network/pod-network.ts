@@ -2,9 +2,11 @@
 //
 // Start here. bridge.ts is the default implementation. The rest of this package is shared by the pod networks and
 // kube-proxy: nftables (table.ts, nft.ts), iproute2 (iproute.ts, kernel/), CNI and the host's firewall.
+
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import type { CniPlugin, CniPrograms } from "./cni.ts";
+import type { Wiring } from "./kernel/links.ts";
 
 /** The interface that leads to the other hosts. */
 export interface Uplink {
@@ -13,6 +15,8 @@ export interface Uplink {
   address?: string | undefined;
   /** Only beside an IPv4 `address`. */
   addressV6?: string | undefined;
+  /** Set with `address`. */
+  mtu?: number | undefined;
 }
 
 /** A node as its pod network knows it. */
@@ -51,8 +55,10 @@ export interface NodeNetwork {
   daemon?(uplink: Uplink): Component;
   /** Programs the routes to other machines, for a network without a daemon. */
   connect?(uplink: Uplink, peers: readonly PeerMachine[]): Promise<void>;
-  /** The CNI plugin chain. Valid once the daemon has started. */
-  plugins(): readonly CniPlugin[];
+  /** The CNI plugin chain. Valid once the daemon has started. Called again when the uplink changes. */
+  plugins(uplink?: Uplink): readonly CniPlugin[];
+  /** What `join` has added to the kernel, and the node has to restore. */
+  readonly wiring?: Wiring;
   /** The plugins that run in the runtime's process. */
   readonly programs?: CniPrograms;
   /** Whether the network masquerades pod egress itself, so that kube-proxy does not. */

@@ -46,7 +46,7 @@ test("it syncs at the start, within a second of a change, on request, and after 
   expect(seconds).toEqual([0, 11, 15, 75]);
 });
 
-test("a slow sync delays the next one for a change, but not for a request", async () => {
+test("a slow sync delays the next one for a change by up to three seconds, but not for a request", async () => {
   const seconds = await syncTimes(1000, async (clock, at, resync) => {
     await pass(clock, 3000);
     at.changed = true;
@@ -57,5 +57,5 @@ test("a slow sync delays the next one for a change, but not for a request", asyn
     resync.now();
     await pass(clock, 2000);
   });
-  expect(seconds).toEqual([0, 10, 13, 16]);
+  expect(seconds).toEqual([0, 4, 13, 16]);
 });

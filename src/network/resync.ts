@@ -5,6 +5,8 @@ export interface ResyncOptions {
   clock: Clock;
   /** Whether something has changed since the last call. Polled every second. */
   changed: () => boolean;
+  /** Whether the last sync failed, and has to be repeated. */
+  failed?: () => boolean;
   /** The maximum number of milliseconds between syncs. */
   period: number;
 }
@@ -12,6 +14,8 @@ export interface ResyncOptions {
 const POLL_INTERVAL = 1000;
 /** Unless it is requested, the next sync waits this many times as long as the last took. Syncing thousands of routes is slow. */
 const DELAY_FACTOR = 9;
+/** The limit of that delay, and the delay after a failure. Drift has to be repaired within five seconds. */
+const MAX_DELAY = 3000;
 
 /** Calls `sync` at the start, after each `now()`, and after possible changes, one call at a time, until the signal aborts. */
 export class Resync {
@@ -19,15 +23,16 @@ export class Resync {
   #wanted = true;
   #wake = () => {};
 
-  constructor({ clock, changed, period }: ResyncOptions, sync: () => Promise<void>, signal: AbortSignal) {
+  constructor({ clock, changed, failed, period }: ResyncOptions, sync: () => Promise<void>, signal: AbortSignal) {
     this.ended = (async () => {
       while (!signal.aborted) {
         this.#wanted = false;
         const began = clock.elapsed();
         await sync();
         const ended = clock.elapsed();
-        const notBefore = ended + DELAY_FACTOR * (ended - began);
-        const isDue = () => clock.elapsed() >= notBefore && (changed() || clock.elapsed() >= ended + period);
+        const notBefore = ended + Math.min(MAX_DELAY, DELAY_FACTOR * (ended - began));
+        const notAfter = ended + (failed?.() ? MAX_DELAY : period);
+        const isDue = () => clock.elapsed() >= notBefore && (changed() || clock.elapsed() >= notAfter);
         while (!signal.aborted && !this.#wanted && !isDue()) {
           const woken = new AbortController();
           this.#wake = () => woken.abort();

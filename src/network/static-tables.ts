@@ -27,7 +27,7 @@ export class StaticTables {
     const done: string[] = [];
     for (const entry of this.#tables) {
       const { table } = entry;
-      if (entry.listing !== undefined && (await this.#nft.list(table.id)) === entry.listing) continue;
+      if (entry.listing !== undefined && !this.#nft.isFlushed(table) && (await this.#nft.list(table.id)) === entry.listing) continue;
       table.invalidate();
       const script = table.script()!;
       await this.#nft.apply(script.text);

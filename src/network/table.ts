@@ -122,6 +122,11 @@ export class NftTable {
     else this.#owners[kind].delete(name);
   }
 
+  /** The base chains that the kernel must have. None while its state is unknown or changing. */
+  get appliedHooks(): NftBase["chains"] {
+    return this.#applied && !this.#pending ? this.#base.chains.filter(({ hook }) => hook !== undefined) : [];
+  }
+
   /** Replaces the base. The next script recreates the table. */
   rebase(base: NftBase): void {
     this.#base = base;

@@ -37,3 +37,11 @@ export interface ComponentStatus {
   /** On the first component of a process that keeps exiting: how often, and why. */
   crashLoop?: string;
 }
+
+/** A background task that already runs, as a member of a group. */
+export const running = (name: string, stop: () => Promise<void>): Component => ({
+  name,
+  start: async () => {},
+  notReady: () => undefined,
+  stop,
+});

@@ -126,6 +126,13 @@ export class FamilyTable {
     return script.changes;
   }
 
+  /** If the table was deleted or flushed, the next `apply` recreates it. */
+  isFlushed(nft: Nft): boolean {
+    const isFlushed = nft.isFlushed(this.#table);
+    if (isFlushed) this.#invalidate();
+    return isFlushed;
+  }
+
   list(nft: Nft): Promise<string | undefined> {
     return nft.list(this.#table.id, this.isLarge);
   }
@@ -137,7 +144,13 @@ export class FamilyTable {
   matchesBaseline(found: string | undefined): boolean {
     this.#baseline ??= found;
     if (found !== undefined && found === this.#baseline) return true;
-    this.#table.invalidate();
+    this.#invalidate();
     return false;
+  }
+
+  /** A UDP flow that began without the table would stay without NAT for as long as its client sends. */
+  #invalidate(): void {
+    this.#table.invalidate();
+    for (const [key, ports] of this.#ports) if (ports.some((p) => p.protocol === "udp")) this.#udpChanged.add(key);
   }
 }

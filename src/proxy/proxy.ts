@@ -1,4 +1,4 @@
-// The sync loop: watches Services and EndpointSlices, and updates nftables at a bounded frequency. A periodic resync
+// The sync loop: watches Services and EndpointSlices, and updates nftables at a bounded frequency. It also
 // repairs changes by other programs.
 
 import { networkInterfaces } from "node:os";
@@ -22,7 +22,6 @@ import { backoffDelay } from "../platform/backoff.ts";
 import { type Clock, realClock, type Timer } from "../platform/clock.ts";
 import type { Component } from "../platform/component.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
-import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import type { HttpServer } from "../platform/runtime/serve-http.ts";
 import { TokenBucket } from "../platform/token-bucket.ts";
@@ -86,8 +85,8 @@ const DEBOUNCE = 3;
 const BURST = 2;
 const retryBackoff = { initial: 100, max: 30_000 };
 const LIST_DELAY = 2_000;
-/** Milliseconds between checks of the host's routes. */
-const ROUTE_PERIOD = 1_000;
+/** Milliseconds between checks of the host's routes and nftables generation. */
+const POLL_PERIOD = 1_000;
 /** Milliseconds between attempts to get a port that another cluster has. */
 const CONFLICT_PERIOD = 2_000;
 
@@ -124,10 +123,11 @@ export class KubeProxy implements Component, Status {
   #failures = 0;
   #baselineTimer: Timer | undefined;
   #routed: readonly string[] = [];
-  #routeTimer: Timer | undefined;
+  #pollTimer: Timer | undefined;
   #networksDirty = false;
   /** The nftables ruleset generation at the last drift check. */
   #checkedGeneration: number | undefined;
+  #polledGeneration: number | undefined;
   #started = false;
   #stopped = false;
 
@@ -200,7 +200,7 @@ export class KubeProxy implements Component, Status {
     if (this.#options.informers === undefined) this.#informers.start();
     await Promise.all([serviceInformer.synced, sliceInformer.synced, nodeInformer.synced, this.#adaptToNft()]);
     if (this.#stopped) return;
-    this.#pollRoutes();
+    this.#poll();
     this.#started = true;
     if (this.#options.status) this.#status = serveStatus(this, this.#options.status, this.#log);
     await this.#run();
@@ -232,7 +232,7 @@ export class KubeProxy implements Component, Status {
     this.#timer?.cancel();
     this.#resync?.cancel();
     this.#baselineTimer?.cancel();
-    this.#routeTimer?.cancel();
+    this.#pollTimer?.cancel();
     this.#conflictTimer?.cancel();
     for (const remove of this.#removeHandlers) remove();
     if (this.#options.informers === undefined) await this.#informers.stop();
@@ -395,7 +395,28 @@ export class KubeProxy implements Component, Status {
     // For a large table, leave this to the periodic resync.
     if (this.#tables.some((t) => t.isLarge)) return;
     this.#baselineTimer?.cancel();
-    this.#baselineTimer = this.#clock.after(LIST_DELAY, () => void this.resync());
+    this.#baselineTimer = this.#clock.after(LIST_DELAY, () => {
+      this.#baselineTimer = undefined;
+      void this.resync();
+    });
+  }
+
+  #poll(): void {
+    this.#pollRoutes();
+    if (this.#started && !this.#busy) this.#pollTables();
+    this.#pollTimer = this.#clock.after(POLL_PERIOD, () => this.#poll());
+  }
+
+  #pollTables(): void {
+    try {
+      const generation = this.#nft.generation();
+      if (generation === this.#polledGeneration) return;
+      if (this.#tables.filter((t) => t.isFlushed(this.#nft)).length > 0) void this.#repair();
+      else if (!this.#baselineTimer) this.#scheduleBaseline();
+      this.#polledGeneration = generation;
+    } catch (error) {
+      this.#log.error("Failed to check the nftables table", error, { table: this.#options.tableName });
+    }
   }
 
   /** Polls the host's routes that overlap the Service CIDRs. */
@@ -412,7 +433,6 @@ export class KubeProxy implements Component, Status {
     } catch (error) {
       this.#log.error("Failed to list host routes", error);
     }
-    if (!this.#stopped) this.#routeTimer = this.#clock.after(ROUTE_PERIOD, () => this.#pollRoutes());
   }
 
   #scheduleResync(): void {
@@ -428,8 +448,7 @@ export class KubeProxy implements Component, Status {
     if (this.#listeners.size > 0) await this.#syncListeners();
     await this.#busy;
     const before = this.#syncCount;
-    // The generation is per network namespace, so it is useless with a command prefix.
-    const generation = this.#options.commandPrefix?.length ? undefined : nftablesGeneration();
+    const generation = this.#nft.generation();
     if (generation !== undefined && generation === this.#checkedGeneration) return;
     try {
       const tables = this.#tables.filter((t) => t.needed);
@@ -445,6 +464,10 @@ export class KubeProxy implements Component, Status {
       this.#log.error("Failed to check the nftables table", error, { table: this.#options.tableName });
       return;
     }
+    await this.#repair();
+  }
+
+  async #repair(): Promise<void> {
     this.#log.warn("Another program changed the nftables table; recreating it", { table: this.#options.tableName });
     this.metrics.repaired();
     await this.#run();

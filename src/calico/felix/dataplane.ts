@@ -16,6 +16,12 @@ export interface DataplaneOptions extends BaseOptions {
   log: Logger;
 }
 
+function firstDifference(known: string, listing: string): string {
+  const [expected, found] = [known.split("\n"), listing.split("\n")];
+  const at = expected.findIndex((line, i) => line !== found[i]);
+  return `expected '${expected[at]?.trim()}', found '${found[at]?.trim()}'`;
+}
+
 export class Dataplane {
   readonly #nft: Nft;
   readonly #policies: readonly PolicyTable[];
@@ -95,22 +101,28 @@ export class Dataplane {
     }
   }
 
-  /** Returns whether the tables are unchanged. If not, the next apply() recreates them. */
-  async check(): Promise<boolean> {
-    const before = this.#generation;
+  /** Describes how the tables have drifted, if they have. The next apply() then recreates them. */
+  async check(): Promise<string | undefined> {
     const tables = [...this.#listings.keys()];
+    const drift = tables.some((table) => this.#nft.isFlushed(table)) ? "rules are missing" : await this.#compareListings(tables);
+    if (drift !== undefined) for (const table of tables) table.invalidate();
+    return drift;
+  }
+
+  async #compareListings(tables: readonly NftTable[]): Promise<string | undefined> {
+    const version = (): string => `${this.#generation} ${this.#nft.generation()}`;
+    const before = version();
     const found = await Promise.all(tables.map((t) => this.#nft.list(t.id)));
-    // The listing raced with a change.
-    if (this.#generation !== before) return true;
-    let isIntact = true;
-    tables.forEach((table, i) => {
-      const known = this.#listings.get(table) ?? found[i];
+    // nft reads a table with several requests, so a listing that overlaps any transaction proves nothing.
+    if (version() !== before || tables.some((table) => table.appliedHooks.length === 0)) return undefined;
+    for (const [i, table] of tables.entries()) {
+      const listing = found[i];
+      if (listing === undefined) return "a table is missing";
+      const known = this.#listings.get(table) ?? listing;
       this.#listings.set(table, known);
-      if (found[i] !== undefined && found[i] === known) return;
-      table.invalidate();
-      isIntact = false;
-    });
-    return isIntact;
+      if (listing !== known) return firstDifference(known, listing);
+    }
+    return undefined;
   }
 
   /** Deletes the tables until the next apply(). */

@@ -48,7 +48,7 @@ export class Endpoints {
     const relabelAccount = (account: coreV1.ServiceAccount) => {
       const { name, namespace, labels } = account.metadata;
       this.#accounts.set(keyOf(account), accountLabels(name!, labels));
-      for (const pod of podInformer.lister.list(namespace)) if (pod.spec.serviceAccountName === name) this.#put(pod);
+      for (const pod of podInformer.lister.list(namespace)) if ((pod.spec.serviceAccountName || "default") === name) this.#put(pod);
       this.#changed();
     };
     this.#unsubscribers.push(
@@ -60,7 +60,10 @@ export class Endpoints {
       accountInformer.on({
         add: (account) => account.metadata.labels && relabelAccount(account),
         update: (before, now) => isRelabelled(before, now) && relabelAccount(now),
-        delete: (account) => void this.#accounts.delete(keyOf(account)),
+        delete: (account) => {
+          if (account.metadata.labels) relabelAccount({ metadata: { ...account.metadata, labels: {} } });
+          this.#accounts.delete(keyOf(account));
+        },
       }),
       podInformer.on({ add: (pod) => this.#update(pod), update: (_, pod) => this.#update(pod), delete: (pod) => this.#remove(pod) }),
     );

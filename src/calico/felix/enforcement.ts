@@ -2,7 +2,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
-import type { InformerFactory } from "../../client/informer.ts";
+import type { Informer, InformerFactory } from "../../client/informer.ts";
 import { endpointSlices, keyOf } from "../../client/resources.ts";
 import { Conntrack } from "../../network/conntrack.ts";
 import { Resync } from "../../network/resync.ts";
@@ -64,6 +64,7 @@ export class Enforcement {
   #failures = 0;
   #problem: string | undefined = "waiting for the pod cache to sync";
   #flows: Promise<void> | undefined;
+  #slices: Informer<discoveryV1.EndpointSlice> | undefined;
   #resync: Resync | undefined;
 
   constructor(options: EnforcementOptions) {
@@ -82,7 +83,6 @@ export class Enforcement {
     this.ready = (async () => {
       const known = Promise.all([
         this.#endpoints.start(),
-        this.#services,
         watchClusterDns(this.#o.informers, (backends) => {
           this.#hostBackends = backends;
           for (const [name, policy] of this.#policies) this.setPolicy(name, policy);
@@ -132,16 +132,15 @@ export class Enforcement {
 
   /** EndpointSlices are numerous, so they are only watched once a rule names a Service. */
   #followServices(): void {
-    if (this.#services) return;
+    if (this.#slices) return;
     const set = (slice: discoveryV1.EndpointSlice, member: Member | undefined) => {
       this.#graph.setMember(`slice ${keyOf(slice)}`, member);
       this.#changed();
     };
     const informer = this.#o.informers.for(endpointSlices);
     informer.on({ add: (s) => set(s, memberOfSlice(s)), update: (_, s) => set(s, memberOfSlice(s)), delete: (s) => set(s, undefined) });
-    this.#services = informer.synced;
+    this.#slices = informer;
   }
-  #services: Promise<void> | undefined;
 
   setGuards(guards: PodGuards): void {
     this.#dataplane.setGuards(guards);
@@ -204,6 +203,8 @@ export class Enforcement {
       await this.#running;
       const backoff = this.#failures === 0 ? DEBOUNCE : backoffDelay(retryBackoff, this.#failures);
       await wait(this.#o.clock, backoff, this.#end.signal);
+      // Until its Service's endpoints are known, a Deny rule would let traffic through, and an Allow rule would end connections.
+      if (this.#slices?.hasSynced === false) await Promise.race([this.#slices.synced, this.#ended()]);
       this.#next = undefined;
       if (this.#end.signal.aborted) return;
       this.#running = this.#round();
@@ -269,12 +270,13 @@ export class Enforcement {
     const check = async () => {
       try {
         await this.#running;
-        if (await this.#dataplane.check()) return;
+        const drift = await this.#dataplane.check();
+        if (drift === undefined) return;
+        log.warn("Another program changed the network policy nftables tables; recreating them", { table: tableName, drift });
       } catch (error) {
         log.error("Failed to check the network policy nftables tables", error, { table: tableName });
         return;
       }
-      log.warn("Another program changed the network policy nftables tables; recreating them", { table: tableName });
       metrics.repaired();
       await this.#sync();
     };

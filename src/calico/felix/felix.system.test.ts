@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as networkingV1 from "../../api/gen/networking/v1.ts";
-import { builtin, collection, endpointSlices, namespaces, networkPolicies, pods } from "../../client/resources.ts";
+import { builtin, collection, endpointSlices, namespaces, networkPolicies, pods, serviceAccounts } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
 import { sh, TestNode } from "../../proxy/testing.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
@@ -17,6 +17,7 @@ async function eventually(what: string, check: () => Promise<boolean> | boolean)
 describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the kernel", () => {
   const tableName = "felix-test";
   const inDefault = { namespace: "default" };
+  const calicoPolicies = collection("crd.projectcalico.org", "v1", "globalnetworkpolicies", "GlobalNetworkPolicy", "Cluster");
   let node: TestNode;
   let api: MemoryApi;
   let felix: Felix;
@@ -137,7 +138,6 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
   });
 
   test("a rule that names a Service allows its addresses until their EndpointSlice is deleted", async () => {
-    const calicoPolicies = collection("crd.projectcalico.org", "v1", "globalnetworkpolicies", "GlobalNetworkPolicy", "Cluster");
     const slice = {
       metadata: { name: "client-1", labels: { "kubernetes.io/service-name": "client" } },
       addressType: "IPv4",
@@ -156,11 +156,33 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     await eventually("pod 0 is isolated", async () => (await tables()).includes(tableName) && !(await reaches(1, node.podIP(0))));
     await api.create({ ...endpointSlices, ...inDefault }, slice);
     await api.create(calicoPolicies, fromService);
+    const [asked, listed, list] = [Promise.withResolvers<void>(), Promise.withResolvers<void>(), api.list.bind(api)];
+    using _ = spyOn(api, "list").mockImplementation(async (target, options) => {
+      if (target.resource !== "endpointslices") return list(target, options);
+      asked.resolve();
+      return listed.promise.then(() => list(target, options));
+    });
+    const rules = () => node.in("node", "nft", "-s", "list", "table", "ip", tableName);
+    const before = await rules();
     await api.create(builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), crd);
+    // The rule does not apply until the Service's endpoints are known.
+    await asked.promise;
+    expect([await reaches(1, node.podIP(0)), await rules()]).toEqual([false, before]);
+    listed.resolve();
     await eventually("pod 1 is allowed", () => reaches(1, node.podIP(0)));
     expect(await reaches(2, node.podIP(0))).toBe(false);
 
     await api.delete({ ...endpointSlices, ...inDefault, name: "client-1" });
+    await eventually("pod 1 is denied", async () => !(await reaches(1, node.podIP(0))));
+  });
+
+  test("pods lose the labels of a deleted ServiceAccount", async () => {
+    const account = { ...serviceAccounts, ...inDefault, name: "default" };
+    const ingress = [{ action: "Allow", source: { serviceAccounts: { selector: "has(trusted)" } } }];
+    await api.create(calicoPolicies, { metadata: { name: "from-account" }, spec: { selector: "app == 'web'", ingress } });
+    await api.create(account, { metadata: { name: "default", labels: { trusted: "yes" } } });
+    await eventually("pod 1 is allowed", () => reaches(1, node.podIP(0)));
+    await api.delete(account);
     await eventually("pod 1 is denied", async () => !(await reaches(1, node.podIP(0))));
   });
 

@@ -136,6 +136,11 @@ export class Felix implements Component {
     return this.#stopped ? "stopped" : (this.#problem ?? this.#informers.trouble ?? this.#enforcement?.trouble);
   }
 
+  /** Whether policies apply to the traffic of hosts, too. */
+  get hasHostEndpoints(): boolean {
+    return this.#hostEndpoints.size > 0;
+  }
+
   /** The tables stay in effect until cleanup(). */
   async stop(): Promise<void> {
     if (this.#stopped) return;

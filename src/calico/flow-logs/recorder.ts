@@ -38,7 +38,7 @@ const MAX_PER_READ = 500;
 const UNKNOWN_DELAY = 2_000;
 const MAX_WAITING = 1_000;
 /** Milliseconds between checks that the tables are still there. */
-const CHECK_PERIOD = 10_000;
+const CHECK_PERIOD = 3000;
 
 interface Seen {
   connection: Connection;
@@ -94,7 +94,7 @@ export class FlowRecorder {
     const generation = nftablesGeneration();
     if (generation !== undefined && generation === this.#generation) return;
     for (const table of this.#tables) {
-      if ((await this.#nft.list(table.id, true)) === undefined) table.invalidate();
+      if (this.#nft.isFlushed(table) || (await this.#nft.list(table.id, true)) === undefined) table.invalidate();
       const script = table.script();
       if (!script) continue;
       await this.#nft.apply(script.text);

@@ -1,20 +1,18 @@
 // calico-node without policy enforcement: it publishes the node's address, and runs BGP, the overlay and IPAM garbage collection.
 
-import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseAddress } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
-import { Informer } from "../../client/informer.ts";
-import { nodes, resource } from "../../client/resources.ts";
+import { resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { BgpNode, ClusterSource } from "../bgp/mod.ts";
 import { Collector, Ipam } from "../ipam/mod.ts";
-import { addressesOf, annotate, listInterfaces } from "../model/annotations.ts";
 import { Overlay, type OverlayOptions } from "../overlay/overlay.ts";
 import { kubeControllersConfigurations, leakGracePeriod } from "../resources/kube-controllers.ts";
 import type { ReportClass } from "../resources/node-status.ts";
+import { Publisher } from "./publisher.ts";
 import { Reporter } from "./reporter.ts";
 
 export interface CalicoNodeOptions {
@@ -49,6 +47,7 @@ export class CalicoNode implements Component {
   readonly #ipam: Ipam;
   readonly #overlay: Overlay;
   readonly #reporter: Reporter;
+  readonly #publisher: Publisher;
   readonly #end = new AbortController();
   #collecting: Promise<void> = Promise.resolve();
   #problem: string | undefined = "waiting for the node to be registered";
@@ -70,15 +69,14 @@ export class CalicoNode implements Component {
     });
     const report = (classes: readonly ReportClass[]) => this.#bgp.report(classes);
     this.#reporter = new Reporter({ transport, nodeName, report, clock: this.#clock, log: this.#log });
+    // The blocks of a deleted Node are released.
+    const registered = async () => options.announced && this.#ipam.claimBlockOf(parseAddress(options.announced)!, nodeName);
+    this.#publisher = new Publisher({ ...options, registered, clock: this.#clock, log: this.#log });
   }
 
   async start(): Promise<void> {
-    const { transport, nodeName, uplink, address, announced } = this.#o;
-    const node = await this.#registered();
-    if (!node) return;
-    const [{ IPv4 = null, IPv6 = null }, interfaces] = await Promise.all([addressesOf(uplink, address), listInterfaces()]);
-    if (announced) await this.#ipam.claimBlockOf(parseAddress(announced)!, nodeName);
-    await annotate(transport, node, { IPv4Address: IPv4, IPv6Address: IPv6, Interfaces: interfaces });
+    await this.#publisher.start();
+    if (this.#end.signal.aborted) return;
     await Promise.all([this.#bgp.start(), this.#overlay.start()]);
     this.#problem = undefined;
     this.#reporter.start();
@@ -86,7 +84,7 @@ export class CalicoNode implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#problem ?? this.#overlay.notReady() ?? this.#bgp.notReady();
+    return this.#publisher.problem ?? this.#problem ?? this.#overlay.notReady() ?? this.#bgp.notReady();
   }
 
   /** The pods' MTU. */
@@ -102,23 +100,8 @@ export class CalicoNode implements Component {
   async stop(): Promise<void> {
     this.#end.abort();
     this.#problem = "stopped";
-    await Promise.all([this.#bgp.stop(), this.#overlay.stop(), this.#reporter.stop()]);
+    await Promise.all([this.#bgp.stop(), this.#overlay.stop(), this.#reporter.stop(), this.#publisher.stop()]);
     await this.#collecting;
-  }
-
-  /** Waits for the kubelet to create the Node. Resolves with undefined if this is stopped first. */
-  async #registered(): Promise<coreV1.Node | undefined> {
-    const { signal } = this.#end;
-    const found = Promise.withResolvers<coreV1.Node | undefined>();
-    signal.addEventListener("abort", () => found.resolve(undefined), { once: true });
-    await using informer = new Informer<coreV1.Node>(this.#o.transport, nodes, {
-      clock: this.#clock,
-      fieldSelector: `metadata.name=${this.#o.nodeName}`,
-    });
-    informer.on({ add: (node) => found.resolve(node) });
-    informer.start();
-    // Awaited here, for the informer ends with the function.
-    return await found.promise;
   }
 
   async #leakGracePeriod(): Promise<number | undefined> {

@@ -106,6 +106,7 @@ export class Overlay {
       this.#informers.for(of as typeof nodes).on({ add: resync, update: resync, delete: resync });
     this.#informers.start();
     await this.#informers.synced();
+    if (this.#end.signal.aborted) return;
     const { clock } = this.#o;
     const events = new RouteEvents();
     this.#events = events;
@@ -115,7 +116,7 @@ export class Overlay {
       await this.#sync();
       first.resolve();
     };
-    this.#resync = new Resync({ clock, changed, period: PERIOD }, sync, this.#end.signal);
+    this.#resync = new Resync({ clock, changed, failed: () => this.#problem !== undefined, period: PERIOD }, sync, this.#end.signal);
     await first.promise;
   }
 
@@ -134,6 +135,7 @@ export class Overlay {
     await this.#informers.stop();
     await this.#resync?.ended;
     this.#events?.[Symbol.dispose]();
+    this.#events = undefined;
   }
 
   get #felix(): FelixSpec {
@@ -176,10 +178,11 @@ export class Overlay {
       }));
       const podPools = pools.filter((pool) => !isForLoadBalancers(pool));
       this.#podPools = podPools.map(({ spec }) => parseNetwork(spec.cidr));
+      // First, because the tunnels may need the API server.
+      done.push(...(await this.#syncNat(podPools)));
       const nodeNetworks = await this.#nodeNetworks();
       for (const family of families) done.push(...(await this.#syncWireGuard(family, nodeNetworks, problems)));
       for (const family of families) done.push(...(await this.#syncTunnels(family, nodeNetworks, problems)));
-      done.push(...(await this.#syncNat(podPools)));
     } catch (error) {
       problems.push((error as Error).message);
     }
@@ -277,7 +280,9 @@ export class Overlay {
     const names = annotationsOf[family];
     const handle = `${names.handle}-${nodeName}`;
     const inVxlan = pools.filter(({ vxlan }) => isOn(vxlan)).map(({ network }) => network);
-    const has = (await ipam.addressesOf(handle)).find((address) => inVxlan.some((network) => isUnder(hostNetwork(address), network)));
+    // While the API server is down, the device is repaired with the address that it had.
+    const assigned = await ipam.addressesOf(handle).catch((error: unknown) => (me.vtep ? [me.vtep.address] : Promise.reject(error)));
+    const has = assigned.find((address) => inVxlan.some((network) => isUnder(hostNetwork(address), network)));
     const address =
       has ??
       (await ipam.assign({

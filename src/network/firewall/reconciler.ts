@@ -1,17 +1,24 @@
-// Periodically restores a cluster's firewall rules and network settings, which other programs may reset at any time.
+// Restores a cluster's firewall rules and network settings, which other programs may reset at any time.
+
 import { type Clock, realClock, type Timer } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import type { Wiring } from "../kernel/links.ts";
 import type { StaticTables } from "../static-tables.ts";
+import { keepWiring } from "../watcher.ts";
 import { Firewall } from "./firewall.ts";
 
 const log = logger("firewall");
-/** Milliseconds. */
+/** Milliseconds between checks for changes, which start no process. */
+const CHECK_PERIOD = 2000;
+/** Milliseconds between syncs after a failure, and with legacy iptables, whose changes cannot be detected. */
 const SYNC_PERIOD = 10_000;
 
 export interface FirewallReconcilerOptions {
   /** Restores network settings that other programs have changed, and names them. Called in every sync but the first. */
   repair?: () => string[] | Promise<string[]>;
+  /** The links and routes to restore. */
+  wiring?: Wiring | undefined;
   /** Tables that the cluster adds to the machine's firewall. */
   tables?: Pick<StaticTables, "ensure">;
   clock?: Clock;
@@ -28,9 +35,10 @@ export class FirewallReconciler implements Component {
   #timer: Timer | undefined;
   #busy: Promise<void> | undefined;
   #stopped = false;
+  readonly #wiring: Wiring | undefined;
+  #unwatch: (() => Promise<void>) | undefined;
   #lastError: string | undefined;
-  /** The firewall's generation at the last successful sync. */
-  #syncedGeneration: number | undefined;
+  #lastSync: { generation: number | undefined; time: number } | undefined;
 
   /** `tag` identifies the rules for cleanup. `links` are the interfaces of the cluster's pods and hosts. */
   constructor(tag: string, links: readonly string[], options: FirewallReconcilerOptions = {}) {
@@ -38,14 +46,17 @@ export class FirewallReconciler implements Component {
     this.#links = links;
     this.#repair = options.repair ?? (() => []);
     this.#tables = options.tables;
+    this.#wiring = options.wiring;
     this.#clock = options.clock ?? realClock;
   }
 
   /** Resolves after the first sync, even if it fails, because many clusters work without the rules. */
   async start(): Promise<void> {
+    const wiring = this.#wiring;
+    this.#unwatch ??= wiring && keepWiring(() => wiring);
     this.#busy = this.#sync();
     await this.#busy;
-    if (!this.#stopped) this.#timer = this.#clock.after(SYNC_PERIOD, () => void this.start());
+    if (!this.#stopped) this.#timer = this.#clock.after(CHECK_PERIOD, () => void this.start());
   }
 
   notReady(): string | undefined {
@@ -56,7 +67,7 @@ export class FirewallReconciler implements Component {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
-    await this.#busy;
+    await Promise.all([this.#busy, this.#unwatch?.()]);
   }
 
   async #sync(): Promise<void> {
@@ -66,12 +77,13 @@ export class FirewallReconciler implements Component {
       if (undone.length > 0) log.info("Restored network settings that another program changed", { undone: undone.join(", ") });
       // Read the generation first, so that a change during the sync triggers another.
       const generation = this.#firewall.generation();
-      if (generation !== undefined && generation === this.#syncedGeneration) return;
-      this.#syncedGeneration = undefined;
-      const changed = await this.#firewall.open(this.#links);
+      const [last, time] = [this.#lastSync, this.#clock.elapsed()];
+      const isSettled = generation !== undefined && this.#lastError === undefined;
+      if (last && generation === last.generation && (isSettled || time - last.time < SYNC_PERIOD)) return;
+      this.#lastSync = { generation, time };
       await this.#tables?.ensure();
+      const changed = await this.#firewall.open(this.#links);
       this.#lastError = undefined;
-      this.#syncedGeneration = generation;
       if (changed.length > 0) log.info("Added host firewall rules to accept cluster traffic", { chains: changed.join(", ") });
     } catch (error) {
       const { message } = error as Error;

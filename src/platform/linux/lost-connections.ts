@@ -8,12 +8,16 @@ const AF_INET = 2;
 const AF_INET6 = 10;
 const SHUT_RDWR = 2;
 
-/** The socket's local IP; undefined if it is not a connected IP socket. */
-function localAddress(fd: number): string | undefined {
+/** One end of a socket; undefined if it has none, or is not an IP socket. */
+function endOf(fd: number, call: "getsockname" | "getpeername"): { ip: string; port: number } | undefined {
   const [address, length] = [Buffer.alloc(128), Uint32Array.of(128)];
-  if (libc().getpeername(fd, ptr(address), ptr(length)) !== 0) return undefined;
-  length[0] = 128;
-  if (libc().getsockname(fd, ptr(address), ptr(length)) !== 0) return undefined;
+  const ip = libc()[call](fd, ptr(address), ptr(length)) === 0 ? ipOf(address) : undefined;
+  return ip === undefined ? undefined : { ip, port: address.readUInt16BE(2) };
+}
+
+const familyOf = (ip: string): "ipv4" | "ipv6" => (ip.includes(":") ? "ipv6" : "ipv4");
+
+function ipOf(address: Buffer): string | undefined {
   const family = address.readUInt16LE(0);
   if (family === AF_INET) return address.subarray(4, 8).join(".");
   if (family !== AF_INET6) return undefined;
@@ -43,9 +47,19 @@ export function endLostConnections(): number {
   for (const { address, family } of Object.values(networkInterfaces()).flatMap((list) => list ?? []))
     own.addAddress(address, family === "IPv6" ? "ipv6" : "ipv4");
   const lost = sockets().filter((fd) => {
-    const address = localAddress(fd);
-    return address !== undefined && !own.check(address, address.includes(":") ? "ipv6" : "ipv4");
+    const local = endOf(fd, "getpeername") && endOf(fd, "getsockname");
+    return local !== undefined && !own.check(local.ip, familyOf(local.ip));
   });
   for (const fd of lost) libc().shutdown(fd, SHUT_RDWR);
   return lost.length;
+}
+
+/** Ends this process' connections to a server that has lost them, as in a power cut. */
+export function endConnectionsTo(ips: readonly string[], port: number): void {
+  const server = new BlockList();
+  for (const ip of ips) server.addAddress(ip, familyOf(ip));
+  for (const fd of sockets()) {
+    const peer = endOf(fd, "getpeername");
+    if (peer?.port === port && server.check(peer.ip, familyOf(peer.ip))) libc().shutdown(fd, SHUT_RDWR);
+  }
 }

@@ -10,8 +10,8 @@ const SOCK_NONBLOCK = 0o4000;
 const SOCK_CLOEXEC = 0o2000000;
 const NETLINK_NETFILTER = 12;
 
-/** Milliseconds after which an idle socket is closed, because it keeps its network namespace alive. */
-const IDLE = 1000;
+/** Milliseconds after which an idle socket is closed, because it keeps its network namespace alive. Drift checks come more often. */
+const IDLE = 2500;
 
 interface Socket {
   fd: number;

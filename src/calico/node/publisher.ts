@@ -1,0 +1,81 @@
+// Keeps the host's addresses in the annotations of its Node, also if they are removed or the Node is created again.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { Informer } from "../../client/informer.ts";
+import { nodes } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { Resync } from "../../network/resync.ts";
+import { watchAddresses } from "../../network/watcher.ts";
+import type { Clock } from "../../platform/clock.ts";
+import type { Logger } from "../../platform/log.ts";
+import { addressesOf, annotate, listInterfaces } from "../model/annotations.ts";
+
+export interface PublisherOptions {
+  transport: ApiTransport;
+  nodeName: string;
+  uplink: string;
+  address?: string | undefined;
+  /** Called for each new Node object of this name, and again if it throws. */
+  registered(): Promise<unknown>;
+  clock: Clock;
+  log: Logger;
+}
+
+export class Publisher {
+  readonly #o: PublisherOptions;
+  readonly #informer: Informer<coreV1.Node>;
+  readonly #end = new AbortController();
+  readonly #published = Promise.withResolvers<void>();
+  #resync: Resync | undefined;
+  #unwatch: (() => Promise<void>) | undefined;
+  #uid: string | undefined;
+  #problem: string | undefined;
+
+  constructor(options: PublisherOptions) {
+    this.#o = options;
+    this.#informer = new Informer(options.transport, nodes, { clock: options.clock, fieldSelector: `metadata.name=${options.nodeName}` });
+  }
+
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /** Resolves when the Node has the addresses, or this is stopped. Rejects if the uplink has none. */
+  async start(): Promise<void> {
+    const { clock, uplink } = this.#o;
+    await addressesOf(uplink);
+    if (this.#end.signal.aborted) return;
+    const options = { clock, changed: () => false, failed: () => this.#problem !== undefined, period: Number.POSITIVE_INFINITY };
+    const resync = new Resync(options, () => this.#sync(), this.#end.signal);
+    this.#resync = resync;
+    this.#unwatch = watchAddresses(() => resync.now());
+    this.#informer.on({ add: () => resync.now(), update: () => resync.now() });
+    this.#informer.start();
+    await this.#published.promise;
+  }
+
+  async stop(): Promise<void> {
+    this.#end.abort();
+    this.#published.resolve();
+    await Promise.all([this.#informer.stop(), this.#unwatch?.(), this.#resync?.ended]);
+  }
+
+  async #sync(): Promise<void> {
+    const { transport, nodeName, uplink, address, registered, log } = this.#o;
+    const node = this.#informer.lister.get(nodeName);
+    if (!node) return;
+    try {
+      const [{ IPv4 = null, IPv6 = null }, interfaces] = await Promise.all([addressesOf(uplink, address), listInterfaces()]);
+      if (node.metadata.uid !== this.#uid) await registered();
+      this.#uid = node.metadata.uid;
+      await annotate(transport, node, { IPv4Address: IPv4, IPv6Address: IPv6 });
+      // BGP does not need the interfaces, so a change of them does not keep it from starting without the API server.
+      this.#published.resolve();
+      await annotate(transport, node, { Interfaces: interfaces });
+      this.#problem = undefined;
+    } catch (error) {
+      const { message } = error as Error;
+      if (message !== this.#problem) log.warn("Failed to publish this node's addresses; will retry", { err: message });
+      this.#problem = message;
+    }
+  }
+}

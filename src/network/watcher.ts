@@ -1,0 +1,99 @@
+// The process's one watcher of the machine's interfaces, addresses, MTUs, routes and routing rules. While nothing
+// changes, it costs one read of a netlink socket per second.
+import { realClock } from "../platform/clock.ts";
+import { RouteEvents } from "../platform/linux/route-events.ts";
+import { logger } from "../platform/log.ts";
+import { runCommands } from "./host.ts";
+import { IpRoute } from "./iproute.ts";
+import { type ListedLink, type NetworkState, type Wiring, wiringChanges } from "./kernel/links.ts";
+import type { ListedRoute } from "./kernel/routes.ts";
+import { Resync } from "./resync.ts";
+
+const log = logger("network-watcher");
+
+/** Called after changes, and again for as long as it throws. It must not wait for the API server. */
+type Listener = (state: NetworkState) => unknown;
+
+export async function readNetwork(): Promise<NetworkState> {
+  const listings = await new IpRoute().list("ip", ["address show", "route show table all", "rule show"]);
+  const [links, routes, rules] = listings.map(({ rows }) => rows) as [ListedLink[], ListedRoute[], NetworkState["rules"]];
+  const failure = listings[0]!.failed ?? listings[1]!.failed;
+  if (failure !== undefined) throw new Error(`failed to list links and routes: ${failure}`);
+  return { links: new Map(links.map((link) => [link.ifname, link])), routes, rules };
+}
+
+class Watcher {
+  /** Each with its last error. */
+  readonly listeners = new Map<Listener, string | undefined>();
+  readonly end = new AbortController();
+  /** Set for a new listener. Its first call waits for the next poll, and so takes no time from a start. */
+  isDue = false;
+  notifying: Promise<void> | undefined;
+
+  constructor() {
+    const events = new RouteEvents();
+    const changed = (): boolean => events.changed() || this.isDue;
+    const failed = (): boolean => this.listeners.values().some((error) => error !== undefined);
+    const options = { clock: realClock, changed, failed, period: Number.POSITIVE_INFINITY };
+    void new Resync(options, () => (this.notifying = this.#notify()), this.end.signal).ended.finally(() => events[Symbol.dispose]());
+  }
+
+  async #notify(): Promise<void> {
+    this.isDue = false;
+    let state: Promise<NetworkState> | undefined;
+    for (const [listener, lastError] of [...this.listeners]) {
+      state ??= readNetwork();
+      const error = await state.then(listener).then(
+        () => undefined,
+        ({ message }: Error) => message,
+      );
+      if (error && error !== lastError) log.warn("Failed to follow a change of the machine's network; will retry", { err: error });
+      if (this.listeners.has(listener)) this.listeners.set(listener, error);
+    }
+  }
+}
+
+let shared: Watcher | undefined;
+
+/** Calls `listener` within about a second, and after every change. Returns a function that ends this, and waits for a call in progress. */
+export function watchNetwork(listener: Listener): () => Promise<void> {
+  shared ??= new Watcher();
+  const watcher = shared;
+  watcher.listeners.set(listener, undefined);
+  watcher.isDue = true;
+  return async () => {
+    if (watcher.listeners.delete(listener) && watcher.listeners.size === 0) {
+      watcher.end.abort();
+      shared = undefined;
+    }
+    await watcher.notifying;
+  };
+}
+
+/** Restores whatever other programs remove of the wiring, until the returned function is called. */
+export const keepWiring = (wiring: () => Wiring): (() => Promise<void>) =>
+  watchNetwork(async (state) => {
+    const wanted = wiring();
+    if (wiringChanges(wanted, state).length === 0) return;
+    const errors: string[] = [];
+    // The shared state may be older than the wiring, or than an earlier listener's repair.
+    const done = await runCommands(new IpRoute(), "ip", wiringChanges(wanted, await readNetwork()), errors);
+    if (done.length > 0) log.info("Restored links and routes that another program changed", { commands: done.join("; ") });
+    if (errors.length > 0) throw new Error(errors.join("; "));
+  });
+
+/** As `watchNetwork`, for changes of addresses, of their links and of gateways. Most others are the links of pods. */
+export function watchAddresses(listener: () => unknown): () => Promise<void> {
+  let known = "";
+  return watchNetwork(async ({ links, routes }) => {
+    const addresses = [...links.values()].flatMap(({ ifname, flags, addr_info }) =>
+      addr_info.filter(({ scope }) => scope === "global").map(({ local, prefixlen }) => [ifname, flags, local, prefixlen]),
+    );
+    const current = JSON.stringify([
+      addresses,
+      routes.filter(({ gateway }) => gateway).map(({ dst, gateway, dev }) => [dst, gateway, dev]),
+    ]);
+    if (current !== known) await listener();
+    known = current;
+  });
+}
