@@ -120,14 +120,15 @@ export class ApiServer implements Component {
     ];
   }
 
-  /** Listens on one more address, with the same port. */
-  listenAlso(host: string): Promise<void> {
+  /** Listens on one more address, with the same port. Resolves with a function that ends that. */
+  listenAlso(host: string): Promise<() => Promise<void>> {
     return this.#serving.listen({ host, port: 0 });
   }
 
   /** Shows new connections another certificate. Throws where it does not listen yet, or the key is not that one's. */
   async useCertificate(pair: KeyPair): Promise<void> {
     for (const listener of this.#serving.listeners) await listener.useCertificate(pair);
+    Object.assign(this.#serving.renewedTls, pair);
   }
 
   /** Presents another certificate in new connections to kubelets, or to extension API servers. */
@@ -138,6 +139,7 @@ export class ApiServer implements Component {
   /** Believes the certificates of other authorities to be users'. Throws where it does not listen yet. */
   async useClientCa(clientCa: string): Promise<void> {
     for (const listener of this.#serving.listeners) await listener.useClientCa(clientCa);
+    this.#serving.renewedTls.clientCa = clientCa;
     this.#clientCa = clientCa;
     this.#own?.trustChanged();
   }

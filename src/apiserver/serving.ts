@@ -33,6 +33,8 @@ export class Serving {
   readonly #loopback: () => ApiTransport;
   readonly #stalls = new StallMonitor();
   readonly #listeners: Listener[] = [];
+  /** What has replaced the options since the start, for listeners that are added later. */
+  readonly renewedTls: { cert?: string; key?: string; clientCa?: string } = {};
   #app: Promise<App> | undefined;
   #audit: Audit | undefined;
   #recorder: Recorder | undefined;
@@ -109,7 +111,7 @@ export class Serving {
   }
 
   /** Port 0 is the port of the first listener, or a free one for the first. */
-  async listen({ host, port }: { host: string; port: number }): Promise<void> {
+  async listen({ host, port }: { host: string; port: number }): Promise<() => Promise<void>> {
     const [app, { Listener, withConsole }] = await Promise.all([this.app(), import("./sockets.ts")]);
     const recorder = this.#recorderOf(app);
     const origins = this.#options.corsAllowedOrigins;
@@ -117,7 +119,7 @@ export class Serving {
     const listener = new Listener({
       host,
       port: port || Number(this.#address ? new URL(this.#address).port : 0),
-      tls: { ...this.#options.tls, ...tlsLimitsOf(this.#options) },
+      tls: { ...this.#options.tls, ...this.renewedTls, ...tlsLimitsOf(this.#options) },
       headers: [
         ...(hsts ? ["strict-transport-security", hsts] : []),
         ...(this.#options.generation ? [GENERATION_HEADER, String(this.#options.generation)] : []),
@@ -150,6 +152,9 @@ export class Serving {
     this.#listeners.push(listener);
     const local = host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host;
     this.#address ??= `https://${local.includes(":") ? `[${local}]` : local}:${bound}`;
+    return async () => {
+      if (this.#listeners.includes(listener)) await this.#listeners.splice(this.#listeners.indexOf(listener), 1)[0]!.close();
+    };
   }
 
   /** Whoever can ask for what was measured comes over a socket. */

@@ -1,4 +1,5 @@
 // How `up` and `join` run the main process of a data directory: in the foreground, or detached.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, readSync, writeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
@@ -16,8 +17,9 @@ import { type DataDir, isRunning } from "./model/data-dir.ts";
 import { remedy } from "./model/remedy.ts";
 import { SpecError } from "./model/spec-error.ts";
 import { impatient } from "./node/end-programs.ts";
+import { restartRequested } from "./processes/restart.ts";
 import { fetchStatus } from "./processes/status-socket.ts";
-import { supervise } from "./processes/supervisor.ts";
+import { type Supervised, supervise } from "./processes/supervisor.ts";
 import { Checklist } from "./progress/checklist.ts";
 import { type DetachedMessage, DetachedProgress, type Progress } from "./progress/progress.ts";
 import type { StartPlan } from "./steps/start.ts";
@@ -32,13 +34,17 @@ export interface MainProcess {
   onReady(): Promise<void>;
 }
 
+/** Carries the plan of a detached process that replaces itself during its start. */
+const PLAN_VARIABLE = "KUBUN_START_PLAN";
+
 /** Milliseconds that a process may take to answer, or to end after it was killed. */
 const ANSWER_TIMEOUT = 10_000;
 
 /** Whether the running cluster answers; false once its process, which may be dying, has ended. */
 export async function answers(cluster: ClusterFile): Promise<boolean> {
   const deadline = performance.now() + ANSWER_TIMEOUT;
-  while (isRunning(cluster)) {
+  // A process that has replaced itself finds its own ID on record.
+  while (isRunning(cluster) && cluster.pid !== process.pid) {
     const status = await fetchStatus(cluster.runDir).catch(() => undefined);
     if (status && !status.starting) return true;
     if (status && performance.now() > deadline)
@@ -76,6 +82,9 @@ export function preloadDetached(dir: DataDir, verbosity: number): Preloaded {
 
 /** In a detached process: blocks until its parent closes standard input. Undefined if that sent no plan. */
 export function receivePlan(): StartPlan | undefined {
+  const inherited = process.env[PLAN_VARIABLE];
+  delete process.env[PLAN_VARIABLE];
+  if (inherited) return JSON.parse(inherited) as StartPlan;
   const chunks: Buffer[] = [];
   const buffer = Buffer.alloc(65_536);
   for (let length = readSync(0, buffer); length > 0; length = readSync(0, buffer)) chunks.push(Buffer.from(buffer.subarray(0, length)));
@@ -177,6 +186,13 @@ async function announce(server: string, { command, onReady }: MainProcess, progr
   process.stdout.write(`\nCtrl-C stops the ${nouns[command]} and its containers.\n`);
 }
 
+/** Starts again with the same process ID, which a terminal or a service manager waits for. Without execve, the latter restarts it. */
+function replaceProcess({ command, dir, plan }: MainProcess, isDetached: boolean): never {
+  const argv = isDetached ? detachedCommand(command, dir, plan.verbosity) : selfCommand(...process.argv.slice(2));
+  process.execve?.(argv[0]!, argv, { ...process.env, ...(isDetached && { [PLAN_VARIABLE]: JSON.stringify(plan) }) });
+  process.exit(1);
+}
+
 async function runUntilSignal(main: MainProcess, progress: Progress): Promise<number> {
   interpretUntilReady();
   const stop = ended();
@@ -187,6 +203,12 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   });
   const { dir, plan } = main;
   const stored = dir.read()!;
+  let supervised: Supervised | undefined;
+  void restartRequested.then(() => {
+    if (interrupt.signal.aborted) return;
+    if (supervised) supervised.restart();
+    else replaceProcess(main, progress instanceof DetachedProgress);
+  });
   const left = progress instanceof DetachedProgress ? leaveSession(stored) : Promise.resolve();
   // A process that is spawned earlier would stay in the login session.
   const [, { startMachine }] = await Promise.all([left, import("./start.ts")]);
@@ -197,7 +219,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   markReady();
   if (progress instanceof Checklist) progress.close();
   const command = detachedCommand(main.command, dir, plan.verbosity);
-  const supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: stored.runDir, command }) : undefined;
+  supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: stored.runDir, command }) : undefined;
   if (running) {
     keepRotatingLogs(dir);
     await announce(running.server, main, progress);

@@ -1,4 +1,5 @@
 // `kubun node`: the process of one node of `up`.
+
 import { readFileSync } from "node:fs";
 import { ServerPool } from "../client/failover.ts";
 import type { LeafSpec } from "../cluster/certificates/pki.ts";
@@ -13,6 +14,7 @@ import { firstHost, namespaceHost } from "../cluster/node/host.ts";
 import { machineHost } from "../cluster/node/machine-host.ts";
 import { type RunningNode, startNode } from "../cluster/node/node.ts";
 import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/process-file.ts";
+import { restartRequested } from "../cluster/processes/restart.ts";
 import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
 import { currentSettings } from "../cluster/tokens/published.ts";
 import { type PartStart, partCommand } from "./part.ts";
@@ -66,6 +68,12 @@ export default partCommand({
     const rows = () => componentRows(node.components, node.name);
     undo.adopt(serveControl(processDir(dir, cluster, index), rows), (control) => control.stop());
     const running = undo.move();
-    return { server: file.server, kubeconfig: cluster.kubeconfig, rows: rows(), stop: () => running.disposeAsync() };
+    return {
+      server: file.server,
+      kubeconfig: cluster.kubeconfig,
+      rows: rows(),
+      broken: restartRequested,
+      stop: () => running.disposeAsync(),
+    };
   },
 });

@@ -216,6 +216,7 @@ export class Kubelet implements Component {
       taints: o.registerWithTaints,
       unschedulable: !o.registerSchedulable,
       podCIDR: o.podCIDR,
+      isPodCidrFree: o.isPodCidrFree,
       register: o.registerNode,
       maxPods: o.maxPods,
       rootDir: o.rootDir,
@@ -429,6 +430,11 @@ export class Kubelet implements Component {
       trouble: () => this.#runtimeTrouble,
       log: this.#log,
     });
+  }
+
+  /** A hint that the Node was deleted or changed: it is registered or updated now, not with the next period. */
+  syncNode(): void {
+    if (this.#node?.node) void this.#node.update();
   }
 
   /** A hint that a container or a sandbox has ended or is about to: its pod is looked at now, not with the next list. */

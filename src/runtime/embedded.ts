@@ -14,6 +14,7 @@ import { realPath } from "../platform/real-path.ts";
 import { VERSION } from "../platform/version.ts";
 import { waitAtMost } from "../platform/wait.ts";
 import { createRpcServer, type RpcListener } from "../rpc/server.ts";
+import { keepAttachments } from "./cni/attachments.ts";
 import { InstalledPlugins, type InstalledPluginsOptions } from "./cni/installed-plugins.ts";
 import { Containers } from "./container/containers.ts";
 import { StatsCollector } from "./container/stats.ts";
@@ -59,6 +60,7 @@ interface Running {
   streaming: StreamingServer;
   listener: RpcListener;
   plugins: InstalledPlugins | undefined;
+  stopRepairs(): Promise<void>;
 }
 
 export class EmbeddedRuntime implements Component {
@@ -165,7 +167,7 @@ export class EmbeddedRuntime implements Component {
     rmSync(o.socketPath, { force: true });
     const listener = await server.listen({ unix: o.socketPath });
     chmodSync(o.socketPath, 0o600);
-    return { lock, images, containers, streaming, listener, plugins };
+    return { lock, images, containers, streaming, listener, plugins, stopRepairs: keepAttachments(o.clusterId, sandboxes) };
   }
 
   async stop(): Promise<void> {
@@ -175,7 +177,7 @@ export class EmbeddedRuntime implements Component {
     this.#problem = "stopped";
     running.containers.close();
     running.plugins?.stop();
-    await Promise.all([running.listener.close(), running.streaming.stop()]);
+    await Promise.all([running.listener.close(), running.streaming.stop(), running.stopRepairs()]);
     await waitAtMost(running.images.settled(), DISK_PATIENCE);
     rmSync(this.#options.socketPath, { force: true });
     closeSync(running.lock);

@@ -38,6 +38,8 @@ export const departedConfigMap = { namespace: "kube-system", name: "kubun-depart
 export const MACHINE_LABEL = "kubun.dev/machine";
 /** On a Node: the IPv4 address at which other machines reach its machine, and after a comma any of IPv6. */
 export const MACHINE_ADDRESS = "kubun.dev/machine-address";
+/** The reason of the condition NetworkUnavailable on a Node whose pods do not reach the other machines. */
+export const POD_NETWORK_BROKEN = "PodNetworkBroken";
 /** On a Node: it asks to be removed from the cluster. */
 export const LEAVING = "kubun.dev/leaving";
 

@@ -16,13 +16,7 @@ export const adminSpec: LeafSpec = { name: "admin", commonName: "kubernetes-admi
 const frontProxyPki = (dir: DataDir): Pki => Pki.renewable(dir.file("pki/front-proxy"), "front-proxy-ca");
 
 /** @param addresses those of this machine and of the control plane replicas that clients connect to */
-export function issueApiServerCertificates(
-  renewal: Renewal,
-  pki: Pki,
-  dir: DataDir,
-  cluster: ClusterFile,
-  addresses: readonly string[],
-): PlanePki {
+export function servingSpec(cluster: ClusterFile, addresses: readonly string[]): LeafSpec {
   const names = ["kubernetes", "kubernetes.default", "kubernetes.default.svc", `kubernetes.default.svc.${cluster.clusterDomain}`];
   const hosts = [
     ...new Set([
@@ -35,11 +29,21 @@ export function issueApiServerCertificates(
       ...(cluster.tlsSans ?? []),
     ]),
   ];
+  return { name: "apiserver", commonName: "kube-apiserver", hosts };
+}
+
+export function issueApiServerCertificates(
+  renewal: Renewal,
+  pki: Pki,
+  dir: DataDir,
+  cluster: ClusterFile,
+  addresses: readonly string[],
+): PlanePki {
   const proxy = frontProxyPki(dir);
   return {
     ca: pki.ca,
     serviceAccountKeys: pki.serviceAccountKeys(),
-    serving: renewal.issue(pki, { name: "apiserver", commonName: "kube-apiserver", hosts }),
+    serving: renewal.issue(pki, servingSpec(cluster, addresses)),
     kubeletClient: renewal.issue(pki, {
       name: "apiserver-kubelet-client",
       commonName: "kube-apiserver-kubelet-client",

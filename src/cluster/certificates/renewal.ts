@@ -19,6 +19,7 @@ export class Certificate {
   #outdated = new Set<Consumer>();
   #current: KeyPair;
   #expiry: number;
+  #isInvalid = false;
   #failure: string | undefined;
 
   constructor(path: string, load: () => KeyPair) {
@@ -42,10 +43,16 @@ export class Certificate {
     this.#consumers.push(use);
   }
 
+  /** Has the next check load it again, because its names have changed. */
+  invalidate(): void {
+    this.#isInvalid = true;
+  }
+
   /** Renews it if that is due. Logs a failure, once. */
   async check(): Promise<void> {
     try {
-      if (this.#expiry - Date.now() < RENEW_BEFORE) this.#reload();
+      if (this.#isInvalid || this.#expiry - Date.now() < RENEW_BEFORE) this.#reload();
+      this.#isInvalid = false;
       const updates = [...this.#outdated].map(async (use) => {
         await use(this.#current);
         this.#outdated.delete(use);
@@ -74,12 +81,25 @@ export class Certificate {
 /** The certificates of one process. Each file has one process that issues it; others follow it. */
 export class Renewal {
   readonly certificates: Certificate[] = [];
+  /** Of those that this process issues, by file. */
+  readonly #specs = new Map<string, LeafSpec>();
   readonly #timer = setInterval(() => void this.check(), INTERVAL).unref();
   #checking: Promise<unknown> | undefined;
 
   /** A certificate that this process issues. */
   issue(pki: Pki, spec: LeafSpec): Certificate {
-    return this.#add(new Certificate(pki.certFile(spec.name), () => pki.leaf(spec)));
+    const path = pki.certFile(spec.name);
+    this.#specs.set(path, spec);
+    return this.#add(new Certificate(path, () => pki.leaf(this.#specs.get(path)!)));
+  }
+
+  /** Issues one of them again, with other names. A failure is logged and retried, as that of a renewal. */
+  async reissue(pki: Pki, spec: LeafSpec): Promise<void> {
+    const path = pki.certFile(spec.name);
+    this.#specs.set(path, spec);
+    await this.#checking;
+    for (const certificate of this.certificates) if (certificate.path === path) certificate.invalidate();
+    await this.check();
   }
 
   /** A certificate that the cluster's main process issues. */

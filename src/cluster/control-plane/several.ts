@@ -4,6 +4,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Features, featuresOf } from "../../api/features/gates.ts";
+import type { Wiring } from "../../network/kernel/links.ts";
+import { keepWiring } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { transportWith } from "../certificates/client.ts";
@@ -43,10 +45,11 @@ class ControlPlanes implements Component {
   readonly name = "control planes";
   readonly #front: BalancerProcess;
   readonly #group: ProcessGroup;
-  readonly #hosts: () => Promise<void>;
+  readonly #hosts: () => Promise<Wiring>;
+  #unwatch: (() => Promise<void>) | undefined;
   readonly #indexes: readonly number[];
 
-  constructor(front: BalancerProcess, group: ProcessGroup, indexes: readonly number[], hosts: () => Promise<void>) {
+  constructor(front: BalancerProcess, group: ProcessGroup, indexes: readonly number[], hosts: () => Promise<Wiring>) {
     this.#front = front;
     this.#group = group;
     this.#indexes = indexes;
@@ -56,7 +59,8 @@ class ControlPlanes implements Component {
   /** Makes their hosts, and goes on with what a kubun that was killed left behind. */
   async start(): Promise<void> {
     await this.#front.find();
-    await Promise.all([this.#hosts(), ...this.#indexes.map((index) => this.#group.adopt(index))]);
+    const [wiring] = await Promise.all([this.#hosts(), ...this.#indexes.map((index) => this.#group.adopt(index))]);
+    this.#unwatch = keepWiring(() => wiring);
   }
 
   notReady(): string | undefined {
@@ -64,7 +68,7 @@ class ControlPlanes implements Component {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#front.stop(), this.#group.stop()]);
+    await Promise.all([this.#front.stop(), this.#group.stop(), this.#unwatch?.()]);
   }
 
   /** What runs in these processes, which tell of themselves. */

@@ -37,7 +37,7 @@ export interface ControlPlane {
   /** Not started yet. Absent for replicas in namespaces, which no other machine can join. */
   machine?: ControlPlaneMachine;
   /** Has the API server listen on one more address. Absent for replicas in namespaces. */
-  listenAlso?(host: string): Promise<void>;
+  listenAlso?(host: string): Promise<() => Promise<void>>;
 }
 
 export function inUse(e: unknown, port: number): unknown {

@@ -1,6 +1,8 @@
 // Problems that keep nodes from starting pods.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
+import { MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts";
 import { type Problem, problem } from "../model/problems.ts";
 
 /** Conditions whose taints keep all ordinary pods off a node. */
@@ -24,9 +26,23 @@ function sandboxProblem(node: string, pods: readonly core.Pod[], failures: Reado
   return problem(workloads.size > 1 && !hasSucceeded ? "NodeCannotStartPods" : "PodSandboxFailing", node, why);
 }
 
+function notReadyProblem(node: core.Node): Problem {
+  const ready = condition(node, "Ready");
+  const found = problem("NodeNotReady", node.metadata.name!, ready?.message ?? "its kubelet has not reported yet");
+  if (ready?.status !== "Unknown" || !node.metadata.labels?.[MACHINE_LABEL]) return found;
+  return {
+    ...found,
+    remedy:
+      "start that machine, or run 'kubun status' there; if this machine has a new address, run 'kubun join URL --detach' there with the new URL",
+  };
+}
+
 function nodeProblem(node: core.Node, pods: readonly core.Pod[], failures: ReadonlyMap<unknown, string>): Problem | undefined {
   const name = node.metadata.name!;
-  if (!isReady(node)) return problem("NodeNotReady", name, condition(node, "Ready")?.message ?? "its kubelet has not reported yet");
+  if (!isReady(node)) return notReadyProblem(node);
+  const network = condition(node, "NetworkUnavailable");
+  if (network?.reason === POD_NETWORK_BROKEN)
+    return problem(network.status === "True" ? "PodNetworkDown" : "PodNetworkFailing", name, network.message);
   const blocking = node.status?.conditions?.find((c) => c.status === "True" && blockingConditions.includes(c.type));
   if (blocking) return problem("NodeCannotStartPods", name, `it has the condition ${blocking.type}`);
   const limit = Number(node.status?.allocatable?.pods);

@@ -5,6 +5,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { familyOf } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
+import { routeCommand, type Wiring } from "../../network/kernel/links.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { mustRun } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -31,8 +32,10 @@ const namespaceExists = (name: string) => existsSync(`/run/netns/${name}`);
 /** The interface of host `index` that leads to the others. */
 export const uplinkOf = (clusterId: string, index: number) => (index === 0 ? hostBridge(clusterId) : "eth0");
 
+const withPrefix = (address: string): string => `${address}/${familyOf(address) === "IPv4" ? 24 : 64}`;
+
 const addressCommand = (address: string, link: string): string =>
-  familyOf(address) === "IPv4" ? `addr replace ${address}/24 dev ${link}` : `addr replace ${address}/64 dev ${link} nodad`;
+  `addr replace ${withPrefix(address)} dev ${link}${familyOf(address) === "IPv4" ? "" : " nodad"}`;
 
 export interface NamespaceHost {
   index: number;
@@ -41,13 +44,16 @@ export interface NamespaceHost {
   podCidrV6?: string | undefined;
 }
 
-/** Makes what is missing of the bridge and the hosts, and the routes to pods that their network asks for. Idempotent: what is there keeps running. */
+/**
+ * Makes what is missing of the bridge and the hosts, and the routes to pods that their network asks for. Idempotent: what is there keeps running.
+ * @returns the machine's side of it
+ */
 export async function makeHosts(
   { id: clusterId, linkMtu = DEFAULT_MTU }: Pick<ClusterFile, "id" | "linkMtu">,
   net: HostNetwork,
   hosts: readonly NamespaceHost[],
   network?: Pick<PodNetwork, "routes">,
-): Promise<void> {
+): Promise<Wiring> {
   if (hosts.length > 0 && which("nsenter") === undefined)
     throw new Error("nsenter not found, which --nodes and --control-planes need: install the package util-linux");
   const bridge = hostBridge(clusterId);
@@ -58,8 +64,9 @@ export async function makeHosts(
       ...(podCidr ? [{ podCidr, address: net.address(index) }] : []),
       ...(podCidrV6 && net.v6 ? [{ podCidr: podCidrV6, address: net.v6.address(index) }] : []),
     ]);
-    return network?.routes(withPods).map(({ to, via }) => `route replace ${to} via ${via}`) ?? [];
+    return network?.routes(withPods).map(({ to, via }) => ({ dst: to, via })) ?? [];
   };
+  const routes = routesTo(hosts).map((route) => ({ ...route, dev: bridge }));
   const fresh = hosts.filter(({ index }) => !there.has(outsideLink(clusterId, index)));
   for (const { index } of hosts) {
     const ns = hostNamespace(clusterId, index);
@@ -81,7 +88,7 @@ export async function makeHosts(
       ];
     }),
     ...hosts.map(({ index }) => `link set ${outsideLink(clusterId, index)} mtu ${linkMtu}`),
-    ...routesTo(hosts).map((route) => `${route} dev ${bridge}`),
+    ...routes.map((route) => routeCommand("replace", route)),
   ]);
   for (const { index } of hosts) {
     await new IpRoute(insideHost(clusterId, index)).must("ip", [
@@ -90,9 +97,14 @@ export async function makeHosts(
       ...nets.map(({ address }) => addressCommand(address(index), "eth0")),
       "link set eth0 up",
       ...nets.map(({ gateway }) => `route replace ${familyOf(gateway) === "IPv4" ? "default" : "::/0"} via ${gateway}`),
-      ...routesTo(hosts.filter((h) => h.index !== index)),
+      ...routesTo(hosts.filter((h) => h.index !== index)).map((route) => routeCommand("replace", route)),
     ]);
   }
+  return {
+    bridges: [{ name: bridge, mac: macAddress(clusterId, 0), addresses: nets.map(({ gateway }) => withPrefix(gateway)) }],
+    ports: hosts.map(({ index }) => ({ name: outsideLink(clusterId, index), bridge })),
+    routes,
+  };
 }
 
 const namespaces = (clusterId: string) => {

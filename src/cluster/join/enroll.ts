@@ -8,7 +8,7 @@ import { isAlreadyExists } from "../../api/status.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
 import { type Claim, machineClaims } from "../machine/claims.ts";
-import { uplinkWith } from "../machine/uplink.ts";
+import { chooseAddress, uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type ClusterSettings, machinesProblem } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -20,7 +20,7 @@ import { SpecError } from "../model/spec-error.ts";
 import { createNode } from "../node/registration.ts";
 import { bearerOf, caHashOf, type JoinToken } from "../tokens/text.ts";
 import { type Discovered, discover } from "./discovery.ts";
-import { chooseAddress, nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
+import { nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
 
 /** What the user chose for this machine. */
 export type WorkerChoices = NodeFlags & Pick<ClusterFile, "owner" | "mtu"> & { runtime?: "embedded" | "containerd" };

@@ -1,19 +1,22 @@
 // The certificates of a node that has no CA key: the first comes by TLS bootstrap with a token, and the others,
 // and all renewals, with that one.
+
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { AGENT_GROUP, AGENT_PREFIX, NODE_REQUEST_LABEL } from "../../api/rules/node-join.ts";
 import type { HttpTransport } from "../../client/http.ts";
+import { waitToRetry } from "../../client/retry-now.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { after, duePart, writePrivate } from "../../kubelet/certificates/keeping.ts";
 import { CertificateRefused, type CertificateRequest, kubeletRequest, requestCertificate } from "../../kubelet/certificates/request.ts";
-import { Backoff, reflectorBackoff } from "../../platform/backoff.ts";
+import { Backoff } from "../../platform/backoff.ts";
 import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import { orStored } from "../model/offline.ts";
 import { SpecError } from "../model/spec-error.ts";
 import type { NodeCredentials, RenewedCertificate } from "../node/credentials.ts";
 import type { ClusterConnection } from "./connection.ts";
@@ -24,6 +27,8 @@ const log = logger("kubun");
 const INTERVAL = 2000;
 /** Milliseconds that the control plane has to issue a certificate, which includes a leader election. */
 const ISSUE_TIMEOUT = 60_000;
+/** Each refusal leaves a CertificateSigningRequest for an hour. */
+const retries = { initial: 250, max: 20_000, factor: 1.5, jitter: 0.25 } as const;
 
 /** A certificate and its key in one file, so that they change together. */
 class RequestedCertificate implements RenewedCertificate {
@@ -31,6 +36,8 @@ class RequestedCertificate implements RenewedCertificate {
   readonly #request: CertificateRequest;
   readonly #consumers: ((pair: KeyPair) => unknown)[] = [];
   readonly #duePart = duePart();
+  /** It is used until it is replaced, which the cluster may refuse until other nodes have published their new addresses. */
+  #isForOtherAddress: boolean;
   #state: { pair: KeyPair; from: number; due: number; expiry: number } | undefined;
 
   constructor(path: string, request: CertificateRequest) {
@@ -39,7 +46,8 @@ class RequestedCertificate implements RenewedCertificate {
     const key = readText(path) ?? "";
     const [cert] = certificatesIn(key);
     const address = request.hosts?.[1];
-    if (cert && (address === undefined || new X509Certificate(cert).checkIP(address))) this.#use({ cert, key });
+    if (cert) this.#use({ cert, key });
+    this.#isForOtherAddress = cert !== undefined && address !== undefined && !new X509Certificate(cert).checkIP(address);
   }
 
   get exists(): boolean {
@@ -55,7 +63,7 @@ class RequestedCertificate implements RenewedCertificate {
   }
 
   isValid(now: number): boolean {
-    return this.#state !== undefined && now >= this.#state.from && now < this.#state.expiry;
+    return this.#state !== undefined && !this.#isForOtherAddress && now >= this.#state.from && now < this.#state.expiry;
   }
 
   isDue(now: number): boolean {
@@ -75,6 +83,7 @@ class RequestedCertificate implements RenewedCertificate {
     });
     writePrivate(this.path, pair.cert + pair.key);
     this.#use(pair);
+    this.#isForOtherAddress = false;
     log.info("Obtained a certificate", { file: this.path, expires: new Date(this.expiry).toISOString() });
     await Promise.all(this.#consumers.map((use) => use(pair)));
   }
@@ -133,9 +142,10 @@ export class NodeIdentity implements NodeCredentials, Component {
     return [this.kubeletCertificate, this.agentCertificate, this.serving];
   }
 
-  /** Needs the API server only if a certificate is missing or has expired. Throws a UsageError if the cluster refuses one. */
+  /** Needs the API server only if a certificate is missing. Throws a UsageError if the cluster refuses one. */
   async start(): Promise<void> {
-    await this.#renew((certificate) => !certificate.exists || certificate.expiry <= this.#clock.now());
+    const renewed = this.#renew((certificate) => !certificate.exists || certificate.expiry <= this.#clock.now());
+    await (this.certificates.every(({ exists }) => exists) && !this.#bootstrap ? orStored<unknown>(renewed, null) : renewed);
     this.#renewing = this.#keepRenewing();
   }
 
@@ -170,7 +180,7 @@ export class NodeIdentity implements NodeCredentials, Component {
 
   async #keepRenewing(): Promise<void> {
     const { signal } = this.#end;
-    const backoff = new Backoff(reflectorBackoff);
+    const backoff = new Backoff(retries);
     while (!signal.aborted) {
       try {
         await this.#renew((certificate) => certificate.isDue(this.#clock.now()));
@@ -181,7 +191,7 @@ export class NodeIdentity implements NodeCredentials, Component {
         const { message } = error as Error;
         if (message !== this.#failure) log.error("Failed to renew a node certificate; will retry", error);
         this.#failure = message;
-        await wait(this.#clock, backoff.next(), signal);
+        await waitToRetry(this.#clock, backoff.next(), signal);
       }
       await wait(this.#clock, INTERVAL, signal);
     }

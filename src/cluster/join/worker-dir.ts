@@ -1,10 +1,6 @@
 // The data directory of a worker machine. It has no CA key, no store and no kubeconfig.
 
-import { lookup } from "node:dns/promises";
-import { type Family, familyOf } from "../../api/rules/ip.ts";
 import { SERVERS_FILE, ServerList } from "../control-plane/machines/server-list.ts";
-import { nodeAddress } from "../machine/address.ts";
-import { uplinkTo, uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile, Worker } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -32,15 +28,6 @@ export const nodeSettingsOf = ({ worker, runtime = "embedded", runtimeEndpoint =
   kubeletArgs: own.kubeletArgs,
   proxyArgs: own.proxyArgs,
 });
-
-/** The address of before while the machine has it, else that of the route to the API server, else that of the default route. */
-export async function chooseAddress(server: string, family: Family, before?: string): Promise<string | undefined> {
-  if (before !== undefined && (await uplinkWith(before))) return before;
-  const resolved = await lookup(new URL(server).hostname.replace(/^\[|\]$/g, ""), family === "IPv4" ? 4 : 6).catch(() => undefined);
-  return (
-    (resolved && familyOf(resolved.address) === family ? (await uplinkTo(resolved.address))?.address : undefined) ?? nodeAddress(family)
-  );
-}
 
 export interface Session extends AsyncDisposable {
   servers: ServerList;

@@ -1,15 +1,20 @@
 // Starts the node of a worker machine from its data directory alone.
 
+import { join } from "node:path";
 import { featuresOf } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { familyOf } from "../../api/rules/ip.ts";
+import { StatusError } from "../../api/status.ts";
+import { withLastKnown } from "../../client/last-known.ts";
 import { nodes, pods } from "../../client/resources.ts";
 import { waitFor } from "../../client/wait-for.ts";
+import { watchAddresses } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { logger } from "../../platform/log.ts";
 import { startFetch } from "../../platform/runtime/start-fetch.ts";
+import { pollUntil, retry, withTimeout } from "../../platform/wait.ts";
 import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
 import { certificateProblems, diskProblems } from "../health/data-dir.ts";
 import { nodeProblems } from "../health/nodes.ts";
@@ -17,25 +22,29 @@ import { componentProblem, nodeRows } from "../health/report.ts";
 import { restrictionProblems } from "../health/restrictions.ts";
 import { claimNetworks } from "../machine/neighbours.ts";
 import { prepareForPods } from "../machine/prepare.ts";
+import { chooseAddress, nodeUplink, uplinkWith } from "../machine/uplink.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { orStored } from "../model/offline.ts";
 import { problem } from "../model/problems.ts";
 import { machineHost } from "../node/machine-host.ts";
 import { type RunningNode, startNode } from "../node/node.ts";
+import { requestRestart } from "../processes/restart.ts";
 import { type ClusterStatus, componentRows } from "../processes/status-socket.ts";
 import { restartProblems } from "../processes/supervisor.ts";
-import { Progress } from "../progress/progress.ts";
+import { Progress, type StepEvent } from "../progress/progress.ts";
 import { beginRun, saveSpec } from "../spec/save.ts";
+import { ApiMonitor } from "./api-monitor.ts";
 import { fetchNodeSettings } from "./discovery.ts";
 import type { NodeIdentity } from "./identity.ts";
 import { ApiTunnel } from "./tunnel.ts";
-import { chooseAddress, nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
+import { nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
 
 const log = logger("kubun");
 
 /** Milliseconds. */
 const READY_TIMEOUT = 300_000;
+const ADDRESS_TIMEOUT = 60_000;
 const STATUS_TIMEOUT = 3000;
 
 export interface RunningWorker {
@@ -45,20 +54,36 @@ export interface RunningWorker {
   stop(): Promise<void>;
 }
 
-/** For a start that goes on after the command has returned. */
-class Unobserved extends Progress {
-  step(): void {}
+/** Reports a start until the command returns, after which the start may go on. */
+class Observed extends Progress {
+  observer: Progress | undefined;
+
+  step(event: StepEvent): void {
+    this.observer?.step(event);
+  }
 }
 
-/** The machine may have another address than at its last start. */
-async function recordStart(dir: DataDir, stored: WorkerFile): Promise<WorkerFile> {
-  const family = familyOf(stored.podCidr);
-  const address = stored.nodeIp ?? (await chooseAddress(stored.server, family, stored.worker.address));
-  if (address === undefined) throw new Error(`this machine has no ${family} address besides loopback, and a node needs one`);
+/** Undefined while the machine has none that a node can use. */
+const currentAddress = async ({ nodeIp, server, podCidr, worker }: WorkerFile): Promise<string | undefined> =>
+  nodeIp ? (await uplinkWith(nodeIp))?.address : chooseAddress(server, familyOf(podCidr), worker.address);
+
+/** The machine may have another address than at its last start, and its DHCP server may still be booting too. */
+async function recordStart(dir: DataDir, stored: WorkerFile, progress: Progress): Promise<WorkerFile> {
+  const waitForAddress = async (): Promise<string> =>
+    (await pollUntil(() => currentAddress(stored), { interval: 500, timeout: ADDRESS_TIMEOUT })) ??
+    (await nodeUplink(stored.nodeIp ?? stored.worker.address)).address;
+  const address = (await currentAddress(stored)) ?? (await progress.run("node address", waitForAddress));
   const cluster = beginRun(dir, stored, { worker: { ...stored.worker, address } });
   claimNetworks(dir.path, { ...cluster, port: undefined });
   return cluster;
 }
+
+/** The kubelet, its certificate, and the pod network all have the address from their start. */
+const followAddress = (cluster: WorkerFile): (() => Promise<void>) =>
+  watchAddresses(async () => {
+    const [before, address] = [cluster.worker.address, await currentAddress(cluster)];
+    if (address && address !== before) requestRestart(`the machine's address has changed from ${before} to ${address}`);
+  });
 
 async function examine({ nodeName, kubelet }: NodeIdentity): Promise<Pick<ClusterStatus, "nodes" | "problems">> {
   const [node, { items }] = await Promise.all([
@@ -68,12 +93,17 @@ async function examine({ nodeName, kubelet }: NodeIdentity): Promise<Pick<Cluste
   return { nodes: nodeRows([node], items), problems: nodeProblems([node], items, []) };
 }
 
-async function statusOf(dir: DataDir, cluster: WorkerFile, identity: NodeIdentity, running: readonly Component[]): Promise<ClusterStatus> {
-  const failed = (why: string) => ({ nodes: [], problems: [problem("ComponentUnhealthy", "kube-apiserver", why)] });
-  const { nodes, problems = [] } = await orStored(examine(identity), failed(`${cluster.server} does not answer`), STATUS_TIMEOUT).catch(
-    (error: Error) => failed(error.message),
-  );
-  const components = componentRows(running, identity.nodeName);
+async function statusOf(dir: DataDir, cluster: WorkerFile, identity: NodeIdentity, members: readonly Component[]): Promise<ClusterStatus> {
+  const answer = withTimeout(examine(identity), STATUS_TIMEOUT, () => new Error("timed out"));
+  const { nodes, problems = [] } = await answer.catch((error: Error) => ({
+    nodes: [],
+    problems: [
+      error instanceof StatusError
+        ? problem("ComponentUnhealthy", "kube-apiserver", error.message)
+        : problem("ApiServerUnreachable", cluster.server, error.message),
+    ],
+  }));
+  const components = componentRows(members, identity.nodeName);
   return {
     id: cluster.id,
     ready: components.every(({ healthy }) => healthy) && nodes[0]?.ready === true,
@@ -85,14 +115,17 @@ async function statusOf(dir: DataDir, cluster: WorkerFile, identity: NodeIdentit
       ...(await restrictionProblems({ ...cluster, ...featuresOf(cluster.worker.settings) }, dir.path)),
       ...restartProblems(cluster),
       ...identity.certificates.flatMap(({ path, expiry }) => certificateProblems(path, expiry, Date.now())),
-      ...components.filter(({ healthy }) => !healthy).map(componentProblem),
       ...problems,
+      ...components.filter(({ healthy }) => !healthy).map(componentProblem),
     ],
   };
 }
 
-/** Reports what a firewall or NAT keeps from working. The node runs pods all the same. */
-async function checkPorts(node: RunningNode, { agent }: NodeIdentity, progress: Progress): Promise<void> {
+/** Waits until the node is Ready, and reports what a firewall or NAT keeps from working. The node runs pods all the same. */
+async function checkNode(node: RunningNode, { agent, kubelet: api }: NodeIdentity, progress: Progress): Promise<void> {
+  const untilReady = () => waitFor(api, nodes, node.name, isReady, { timeout: READY_TIMEOUT });
+  const isRetriable = (error: unknown): boolean => !(error instanceof StatusError);
+  await progress.run(`node ${node.name}`, () => retry(untilReady, { interval: 1000, timeout: READY_TIMEOUT, isRetriable }));
   const [name, started] = ["pod network", performance.now()];
   progress.step({ name, state: "starting", note: "", took: 0 });
   const problem = await node.checkNetwork();
@@ -105,22 +138,25 @@ async function checkPorts(node: RunningNode, { agent }: NodeIdentity, progress: 
 /** Resolves when the node is Ready, or once it is clear that the API server is down: the node then connects later. */
 export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Progress): Promise<RunningWorker> {
   await startFetch();
-  let cluster = await recordStart(dir, stored);
+  let cluster = await recordStart(dir, stored, progress);
   const session = openSession(dir, cluster);
   const { identity } = session;
   const group = new ComponentGroup(progress);
   const end = new AbortController();
+  const unwatch = followAddress(cluster);
   let node: RunningNode | undefined;
   const stop = async (): Promise<void> => {
     end.abort();
+    await unwatch();
     await node?.stop();
     await group.stop();
     await session[Symbol.asyncDispose]();
   };
-  const run = async (reporter: Progress): Promise<void> => {
+  const run = async (reporter: Progress, monitor: ApiMonitor): Promise<void> => {
     await prepareForPods(dir, cluster, await podNetwork(cluster), reporter);
     const host = await machineHost(dir, cluster, cluster.worker.address);
-    node = await startNode(identity, host, nodeSettingsOf(cluster), reporter, end.signal);
+    const agent = withLastKnown(identity.agent, { dir: join(host.dir, "last-known"), isDown: () => monitor.isDown });
+    node = await startNode({ ...identity, agent }, host, nodeSettingsOf(cluster), reporter, end.signal);
     cluster = { ...cluster, runtimeEndpoint: node.runtimeEndpoint };
     // The port in a worker's URL is another machine's.
     await saveSpec(dir, cluster, { worker: cluster.worker, runtimeEndpoint: node.runtimeEndpoint, port: undefined });
@@ -129,18 +165,18 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     await group.start(identity);
     session.servers.follow(identity.agent);
     await group.start(new ApiTunnel({ pool: session.servers.pool, ca: identity.ca, certificate: () => identity.agentCertificate.current }));
+    const monitor = new ApiMonitor(identity.agent, session.servers.pool, end.signal);
+    const reporter = new Observed();
+    reporter.observer = progress;
     const current = await orStored(fetchNodeSettings(identity.agent), null);
-    if (current) {
-      cluster = withSettings(cluster, current);
-      await run(progress);
-      await progress.run(`node ${identity.nodeName}`, () =>
-        waitFor(identity.kubelet, nodes, identity.nodeName, isReady, { timeout: READY_TIMEOUT }),
-      );
-      await checkPorts(node!, identity, progress);
-    } else {
+    if (current) cluster = withSettings(cluster, current);
+    const started = run(reporter, monitor);
+    const check = () => started.then(() => checkNode(node!, identity, reporter)).then(() => true);
+    if (!current || !(await progress.interruptible(Promise.race([check(), monitor.wentDown])))) {
+      reporter.observer = undefined;
       const note = `${cluster.server} does not answer; running pods are not affected, and the node connects when it is back`;
       progress.step({ name: "API server", state: "failed", note, took: 0 });
-      run(new Unobserved()).catch((error: unknown) => {
+      started.catch((error: unknown) => {
         if (end.signal.aborted) return;
         log.error("Failed to start the node", error);
         // Its supervisor starts it again.

@@ -11,7 +11,7 @@ const rowsOf = (file: string): string[][] =>
         .map((line) => line.split(/\s+/))
     : [];
 
-const defaultRouteLink = (family: Family): string | undefined =>
+export const defaultRouteLink = (family: Family): string | undefined =>
   family === "IPv4"
     ? rowsOf("/proc/net/route").find((c) => c[1] === "00000000" && c[7] === "00000000")?.[0]
     : rowsOf("/proc/net/ipv6_route").find((c) => c[1] === "00" && c[9] !== "lo")?.[9];
@@ -22,7 +22,7 @@ export function nodeAddress(family: Family = "IPv4"): string | undefined {
   const route = defaultRouteLink(family);
   const candidates = [
     ...(route ? (all[route] ?? []) : []),
-    ...Object.entries(all).flatMap(([link, a = []]) => (family === "IPv6" && CLUSTER_LINK.test(link) ? [] : a)),
+    ...Object.entries(all).flatMap(([link, a = []]) => (CLUSTER_LINK.test(link) ? [] : a)),
   ];
   return candidates.find((a) => a.family === family && !a.internal && !a.address.startsWith("fe80:"))?.address;
 }

@@ -1,16 +1,16 @@
 // The bridge of a machine's pods, which has an address of the node that stays.
 
-import { existsSync, readFileSync } from "node:fs";
-import { addressIn, familyOf, parseAddress } from "../../api/rules/ip.ts";
+import { addressIn, familyOf, formatNetwork, parseNetwork } from "../../api/rules/ip.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { IpRoute } from "../../network/iproute.ts";
+import { routeCommand, type Wiring, wiringChanges } from "../../network/kernel/links.ts";
+import { readNetwork } from "../../network/watcher.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { forwarding, forwardingV6, procFile, type Sysctls, setSysctl } from "./sysctls.ts";
 
 /** The routing table of a cluster, out of the range of those that people number. */
 const tableOf = (clusterId: string) => String((Number.parseInt(clusterId, 16) | 0x1000_0000) >>> 0);
 /** After the main table and the default one, so that every other route wins. */
-const LAST = "33000";
+const LAST = 33_000;
 
 /** Commands that delete the cluster's rules, of which earlier starts may have left some. */
 async function withoutRules(ip: IpRoute, clusterId: string): Promise<string[]> {
@@ -32,51 +32,35 @@ export interface BridgedNode {
 const gatewayOf = (podCidr: string, network: Cluster["network"]): string =>
   network?.name === "none" ? addressIn(podCidr, 1) : `${addressIn(podCidr, 1)}/${podCidr.split("/")[1]}`;
 
-/** Makes the bridge of the machine's pods. Services are reached through it where there is no default route. Idempotent. */
-export async function makeBridge(
-  { id: clusterId, serviceCidr, ipv6, network }: Cluster,
-  { address, podCidrs }: BridgedNode,
-): Promise<void> {
-  const ip = new IpRoute();
-  const bridge = bridgeName(clusterId);
-  const table = tableOf(clusterId);
-  const isV6 = familyOf(serviceCidr) === "IPv6";
-  const servicesV6 = isV6 ? serviceCidr : ipv6?.serviceCidr;
+/** The bridge of the machine's pods. Services are reached through it where there is no default route. */
+export function bridgeWiring({ id, serviceCidr, ipv6, network }: Cluster, { address, podCidrs }: BridgedNode): Wiring {
+  const [dev, table] = [bridgeName(id), tableOf(id)];
   // With an address of its own a bridge keeps it, whatever links it has.
-  const mac = ["02", "ff", ...clusterId.match(/../g)!].join(":");
-  await ip.must("ip", [
-    ...(existsSync(procFile(`net/ipv4/conf/${bridge}`)) ? [] : [`link add ${bridge} address ${mac} type bridge`]),
-    ...podCidrs.map((cidr) => `addr replace ${gatewayOf(cidr, network)} dev ${bridge}${cidr.includes(":") ? " nodad" : ""}`),
-    `link set ${bridge} up`,
-    ...(isV6
-      ? []
-      : [
-          `route replace ${serviceCidr} dev ${bridge} src ${address} table ${table}`,
-          ...(await withoutRules(ip, clusterId)),
-          `rule add priority ${LAST} to ${serviceCidr} lookup ${table}`,
-        ]),
-    // It goes with the bridge, and every other route to a part of it wins.
-    ...(servicesV6 ? [`route replace ${servicesV6} dev ${bridge}`] : []),
-  ]);
+  const mac = ["02", "ff", ...id.match(/../g)!].join(":");
+  const services = [serviceCidr, ipv6?.serviceCidr].flatMap((cidr) => (cidr ? [formatNetwork(parseNetwork(cidr))] : []));
+  return {
+    bridges: [{ name: dev, mac, addresses: podCidrs.map((cidr) => gatewayOf(cidr, network)) }],
+    // IPv6's route goes with the bridge, and every other route to a part of it wins.
+    routes: services.map((dst) => (familyOf(dst) === "IPv4" ? { dst, dev, src: address, table } : { dst, dev })),
+    rules: services.filter((cidr) => familyOf(cidr) === "IPv4").map((to) => ({ priority: LAST, to, table })),
+  };
 }
 
-/** Whether the machine takes in packets for this address: not where its link is down. */
-const isLocal = (address: string): boolean =>
-  familyOf(address) === "IPv4"
-    ? readFileSync("/proc/net/fib_trie", "latin1").includes(`|-- ${address}\n`)
-    : readFileSync("/proc/net/if_inet6", "latin1").includes(parseAddress(address)!.value.toString(16).padStart(32, "0"));
+/** Idempotent. */
+export async function makeBridge(cluster: Cluster, node: BridgedNode): Promise<void> {
+  const { routes = [], ...rest } = bridgeWiring(cluster, node);
+  // A route of an earlier start may have another source address.
+  await new IpRoute().must("ip", [...wiringChanges(rest, await readNetwork()), ...routes.map((route) => routeCommand("replace", route))]);
+}
 
-/**
- * Does again what scripts of VPNs and managers of networks undo: kernel settings,
- * and the bridge's address, if the machine has a node. Returns what was undone.
- */
-export async function mendNetwork(cluster: Cluster, node: (BridgedNode & { sysctls: Sysctls }) | undefined): Promise<string[]> {
-  const v6 = node && familyOf(cluster.serviceCidr) === "IPv6" ? forwardingV6() : {};
-  const undone = Object.entries({ ...forwarding, ...v6, ...node?.sysctls }).flatMap(([key, value]) => (setSysctl(key, value) ? [key] : []));
-  const gateway = node?.podCidrs[0] && addressIn(node.podCidrs[0], 1);
-  if (!node || !gateway || isLocal(gateway)) return undone;
-  await makeBridge(cluster, node);
-  return [...undone, `the address ${gateway}`];
+/** Disconnects the bridge's pods, which makes the runtime stop their sandboxes. */
+export async function disconnectPods(clusterId: string): Promise<void> {
+  const ports = (await readNetwork()).links.values().filter(({ master }) => master === bridgeName(clusterId));
+  await new IpRoute().apply(
+    "ip",
+    Array.from(ports, ({ ifname }) => `link del ${ifname}`),
+  );
+  await removeBridge(clusterId);
 }
 
 export async function removeBridge(clusterId: string): Promise<void> {

@@ -9,10 +9,10 @@ import { hasIPv6 } from "../model/dual-stack.ts";
 import { nodeHome, proxyTable } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import type { Progress } from "../progress/progress.ts";
-import { type BridgedNode, mendNetwork } from "./bridge.ts";
+import { type BridgedNode, bridgeWiring } from "./bridge.ts";
 import { delegateCgroupRoot } from "./cgroup-root.ts";
 import { mountRuntimeFs } from "./runtime-fs.ts";
-import { setSysctl } from "./sysctls.ts";
+import { forwarding, repairSysctls, setSysctl } from "./sysctls.ts";
 import { transitTables } from "./transit.ts";
 
 /** Prepares the kernel and the file system, before anything else is changed. */
@@ -26,14 +26,11 @@ export async function prepareForPods(dir: DataDir, cluster: ClusterFile, network
 }
 
 /** Lets the cluster's links through the machine's own firewall, and restores what other programs undo. */
-export async function firewallKeeper(
-  cluster: ClusterFile,
-  links: readonly string[],
-  node: (BridgedNode & Pick<PodNetwork, "sysctls">) | undefined,
-): Promise<Component> {
+export async function firewallKeeper(cluster: ClusterFile, links: readonly string[], node: BridgedNode | undefined): Promise<Component> {
   const { FirewallReconciler } = await import("../../network/firewall/reconciler.ts");
   return new FirewallReconciler(proxyTable(cluster.id), links, {
-    repair: () => mendNetwork(cluster, node),
+    repair: () => repairSysctls(forwarding, setSysctl),
+    wiring: node && bridgeWiring(cluster, node),
     tables: transitTables(hasIPv6(cluster)),
   });
 }

@@ -1,6 +1,8 @@
 // Kernel settings that a node needs.
+
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readText } from "../../platform/files.ts";
 import { notes } from "./changes.ts";
 import { loadModule } from "./modules.ts";
 
@@ -49,6 +51,13 @@ export function setSysctl(key: string, value: string): boolean {
   noted.add({ [key]: before });
   writeFileSync(file, value);
   return true;
+}
+
+/** Sets those again that another program has changed, and names them. A link's settings end with it. */
+export function repairSysctls(wanted: Sysctls, set: (key: string, value: string) => unknown): string[] {
+  const changed = Object.entries(wanted).filter(([key, value]) => (readText(procFile(key))?.trim() ?? value) !== value);
+  for (const [key, value] of changed) set(key, value);
+  return changed.map(([key]) => key);
 }
 
 /** A setting's value without any cluster's change; undefined if the kernel lacks the setting. */

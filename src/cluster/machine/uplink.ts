@@ -1,7 +1,12 @@
 // The interface by which this machine reaches the other machines of a cluster.
-import { familyOf } from "../../api/rules/ip.ts";
+
+import { lookup } from "node:dns/promises";
+import { isIP } from "node:net";
+import { type Family, familyOf } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { Uplink } from "../../network/pod-network.ts";
+import { remedy } from "../model/remedy.ts";
+import { defaultRouteLink, nodeAddress } from "./address.ts";
 
 export type MachineUplink = Uplink & { address: string; mtu: number };
 
@@ -21,9 +26,41 @@ export async function uplinkWith(address: string): Promise<MachineUplink | undef
   return link && { link: link.ifname, mtu: link.mtu, address, addressV6: familyOf(address) === "IPv4" ? v6?.local : undefined };
 }
 
+async function routeTo(destination: string): Promise<{ prefsrc?: string; gateway?: string }> {
+  const [routes] = await new IpRoute().list<object>("ip", [`route get ${destination}`]);
+  return routes!.rows[0] ?? {};
+}
+
 /** The interface of the route to an address. Undefined without a route, and for loopback. Sends no packet. */
 export async function uplinkTo(destination: string): Promise<MachineUplink | undefined> {
-  const [routes] = await new IpRoute().list<{ prefsrc?: string }>("ip", [`route get ${destination}`]);
-  const source = routes!.rows[0]?.prefsrc;
-  return source === undefined ? undefined : uplinkWith(source);
+  const { prefsrc } = await routeTo(destination);
+  return prefsrc === undefined ? undefined : uplinkWith(prefsrc);
+}
+
+/** The host of a URL, without the brackets of an IPv6 address. */
+export const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, "");
+
+/**
+ * The address by which other machines know this one: the source of the route to an API server, else that of the default
+ * route. The address of `before` stays while the machine has it, unless another interface is in the server's subnet.
+ */
+export async function chooseAddress(server: string | undefined, family: Family, before?: string): Promise<string | undefined> {
+  const kept = before === undefined ? undefined : await uplinkWith(before);
+  const host = server && hostOf(server);
+  // A DNS lookup can take seconds, and is not worth that to a machine that has its address.
+  const ip = !host || isIP(host) ? host : !kept && (await lookup(host, family === "IPv4" ? 4 : 6).catch(() => undefined))?.address;
+  const { prefsrc, gateway } = ip && familyOf(ip) === family ? await routeTo(ip) : {};
+  const routed = prefsrc === undefined ? undefined : await uplinkWith(prefsrc);
+  if (kept) return routed && !gateway && routed.link !== kept.link ? routed.address : before;
+  // Between two leases, the only address may be that of Docker's bridge.
+  return routed?.address ?? (before === undefined || defaultRouteLink(family) ? nodeAddress(family) : undefined);
+}
+
+/** As `uplinkWith`, for the node's own address. */
+export async function nodeUplink(address: string): Promise<MachineUplink> {
+  const uplink = await uplinkWith(address);
+  if (uplink) return uplink;
+  throw new Error(
+    `no interface of this machine has the node's address ${address}: restore it, or run ${remedy("down")} and choose another with --node-ip`,
+  );
 }

@@ -15,6 +15,7 @@ const freeSpace = (): string => `delete files on that file system, or pods and i
 const NEW_CLUSTER = "create a new cluster: the CA can't be renewed";
 const renewalFailed = (): string =>
   `${remedy("logs")} shows why it was not renewed; fix that, or run ${remedy("down")} and ${startRemedy()}`;
+const repairNetwork = (): string => "fix that cause; the node notices it within seconds";
 const rewrite = (file: string): string => `run ${remedy(["up", "--detach", "--kubeconfig", file])} to write it again`;
 
 export const problemKinds = {
@@ -42,7 +43,7 @@ export const problemKinds = {
     severity: "error",
     message: (reachable, why) => `etcd has no quorum, so nothing can be written: this machine reaches ${reachable} members, and ${why}`,
     remedy: () =>
-      "start the other control plane machines, or repair the network; if they are lost for good, see 'kubun machines recover --help'",
+      "start the other control plane machines, or repair the network; if all have new addresses, give one its old address back; if they are lost for good, see 'kubun machines recover --help'",
   },
   ControlPlaneDown: {
     severity: "warning",
@@ -164,6 +165,22 @@ export const problemKinds = {
     severity: "error",
     message: (node, why) => `node ${node} is not ready: ${why}`,
     remedy: (node) => `see ${remedy(`kubectl describe node ${node}`)} and ${remedy("logs kubelet")}`,
+  },
+  PodNetworkDown: {
+    severity: "error",
+    message: (node, why) => `the pods of node ${node} are cut off, so it takes no new ones: ${why}`,
+    remedy: repairNetwork,
+  },
+  PodNetworkFailing: {
+    severity: "warning",
+    message: (node, why) => `the pod network of node ${node} does not work: ${why}`,
+    remedy: repairNetwork,
+  },
+  ApiServerUnreachable: {
+    severity: "error",
+    message: (server, why) => `the API server ${server} does not answer: ${why}`,
+    remedy: (server) =>
+      `start its machine, or repair the network; if it has a new address, run ${remedy(`join https://ADDRESS:${new URL(server).port || 443} --detach`)}`,
   },
   NodeCannotStartPods: {
     severity: "error",

@@ -7,7 +7,7 @@ import { renameHost } from "../../platform/linux/netns.ts";
 import { uplinkOf } from "../hosts/namespaces.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { procFile, setSysctl } from "../machine/sysctls.ts";
-import { type MachineUplink, uplinkTo, uplinkWith } from "../machine/uplink.ts";
+import { type MachineUplink, nodeUplink, uplinkTo } from "../machine/uplink.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
@@ -57,7 +57,7 @@ export function firstHost(dir: DataDir, cluster: ClusterFile, hostNetworks: read
     ...hostBase(dir, cluster, 0),
     address: firstNodeAddress(cluster),
     uplink: { link: uplinkOf(cluster.id, 0) },
-    uplinkTo: (address) => (cluster.nodeIp ? uplinkWith(cluster.nodeIp) : uplinkTo(address)),
+    uplinkTo: (address) => (cluster.nodeIp ? nodeUplink(cluster.nodeIp) : uplinkTo(address)),
     podCidrs: firstPodCidrs(cluster),
     hostNetworks,
     setSysctl,

@@ -3,7 +3,7 @@ import { makeBridge } from "../machine/bridge.ts";
 import { firewallKeeper } from "../machine/prepare.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { setSysctl } from "../machine/sysctls.ts";
-import { uplinkWith } from "../machine/uplink.ts";
+import { nodeUplink } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type Host, hostBase } from "./host.ts";
@@ -13,20 +13,19 @@ import { type Host, hostBase } from "./host.ts";
  * @param address its address at which the other machines reach it
  */
 export async function machineHost(dir: DataDir, cluster: ClusterFile, address: string): Promise<Host> {
-  const uplink = await uplinkWith(address);
-  if (!uplink) throw new Error(`no interface of this machine has the node's address ${address}: choose another with --node-ip`);
+  const uplink = await nodeUplink(address);
   return {
     ...hostBase(dir, cluster, 0),
     address,
     uplink,
-    uplinkTo: async () => uplink,
+    uplinkTo: () => nodeUplink(address),
     mtu: cluster.mtu || uplink.mtu,
     hostNetworks: [],
     setSysctl,
     async prepare({ podCidrs, network }) {
       shareMounts();
       // Such a network may give any address of the node's pod CIDR to a pod of another node.
-      const node = { address, podCidrs: network.hasOwnIpam ? [] : podCidrs, sysctls: network.sysctls };
+      const node = { address, podCidrs: network.hasOwnIpam ? [] : podCidrs };
       await makeBridge(cluster, node);
       return [await firewallKeeper(cluster, [bridgeName(cluster.id), ...network.links(cluster.id)], node)];
     },

@@ -1,16 +1,18 @@
-// Connects the node of a machine with those of the cluster's other machines: publishes its address, and keeps
+// Connects the node of a machine with those of the cluster's other machines: follows its uplink, and keeps
 // routes and firewall in step with theirs. It does nothing on a first machine that is alone.
 
+import { join } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
-import { MACHINE_ADDRESS, MACHINE_LABEL, settingsConfigMap } from "../../api/rules/node-join.ts";
+import { MACHINE_LABEL, settingsConfigMap } from "../../api/rules/node-join.ts";
 import { Informer } from "../../client/informer.ts";
 import { configMaps, nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { Firewall } from "../../network/firewall/firewall.ts";
 import type { BetweenMachines, NodeNetwork, Uplink } from "../../network/pod-network.ts";
 import { Resync } from "../../network/resync.ts";
+import { watchNetwork } from "../../network/watcher.ts";
 import { realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
@@ -21,13 +23,19 @@ import { machinesTag } from "../model/node-layout.ts";
 import { readSettings } from "../tokens/published.ts";
 import type { Host } from "./host.ts";
 import { NetworkProbe } from "./network-probe.ts";
+import type { MachineFacts } from "./node-patch.ts";
 import { firewallOpenings, type Peer, peersOf } from "./peers.ts";
 import { podCidrsOf } from "./registration.ts";
 
 const log = logger("machine-network");
 
-/** Milliseconds between checks of the kernel's state. */
+/** Milliseconds between syncs without an event. Changes of legacy iptables cause none. */
 const PERIOD = 15_000;
+/**
+ * Milliseconds of an outage after which the Node reports it, and after which it takes no new pods. By then the probe's
+ * target is NotReady if the fault is that its machine is down.
+ */
+const outageDelays = { reported: 5000, certain: 45_000 } as const;
 /** Milliseconds that the first machine has to publish its address, and between checks for it. */
 const PUBLISH_TIMEOUT = 30_000;
 const POLL = 100;
@@ -41,6 +49,10 @@ export interface MachineLinksOptions {
   between: BetweenMachines;
   network: NodeNetwork;
   kubeletPort(): number;
+  /** Whether policies may drop the probe, which comes from the host, and let pods through. */
+  mayBlockProbes(): boolean;
+  /** Called when `facts` may have changed. */
+  synced(): void;
 }
 
 export class MachineLinks implements Component {
@@ -59,7 +71,14 @@ export class MachineLinks implements Component {
   #onUplink: (uplink: Uplink) => void = () => {};
   #opened: { rules: readonly string[]; generation: number | undefined } | undefined;
   #resync: Resync | undefined;
+  #unwatch: (() => Promise<void>) | undefined;
+  #connected: readonly Peer[] | undefined;
+  #isKnown = false;
+  #isKernelChanged = false;
   #trouble: string | undefined;
+  /** The part of `#trouble` that cuts pods off. */
+  #disconnection: string | undefined;
+  #outageSince: number | undefined;
 
   constructor(options: MachineLinksOptions) {
     this.#options = options;
@@ -74,12 +93,20 @@ export class MachineLinks implements Component {
       () => this.#peers.find(({ probe }) => probe),
       options.between.requirement,
       ({ name }) => isControlPlaneUp(options.transport, name),
+      join(options.host.dir, "pod-network-worked"),
     );
   }
 
   /** Whether it has anything to do. */
   get isActive(): boolean {
     return this.#uplink.address !== undefined || this.#trouble !== undefined;
+  }
+
+  /** What the Node has to say of the machine. Undefined until the other machines are known. Read it every second. */
+  get facts(): MachineFacts | undefined {
+    if (!this.#isKnown) return undefined;
+    const { address, addressV6 } = this.#uplink;
+    return { addresses: address && (addressV6 ? `${address},${addressV6}` : address), outage: this.#outage() };
   }
 
   /** Resolves with the interface that leads to the other nodes. The first machine's changes when another joins. */
@@ -112,16 +139,12 @@ export class MachineLinks implements Component {
     const onChange = (): void => {
       if (!this.#informer.hasSynced || this.#end.signal.aborted) return;
       const peers = this.#currentPeers();
-      if (this.#resync && deepEqual(peers, this.#peers) && this.#isPublished()) return;
+      if (this.#resync && deepEqual(peers, this.#peers)) return;
       this.#peers = peers;
-      this.#resync?.now();
+      if (this.#resync) this.#resync.now();
       // A first machine that is alone starts no loop, unless it had company at its last start.
-      if (peers.length === 0 && !this.#own && this.#uplink.address === undefined) return this.#known.resolve();
-      this.#resync ??= new Resync(
-        { clock: realClock, changed: () => this.#trouble !== undefined, period: PERIOD },
-        () => this.#look(),
-        this.#end.signal,
-      );
+      else if (peers.length === 0 && !this.#own && this.#uplink.address === undefined) this.#known.resolve();
+      else this.#startSyncing();
     };
     this.#informer.on({ add: onChange, update: onChange, delete: onChange });
     this.#informer.start();
@@ -143,20 +166,30 @@ export class MachineLinks implements Component {
     this.#end.abort();
     this.#known.resolve();
     this.#probe.stop();
-    await Promise.all([this.#informer.stop(), this.#settings?.stop(), this.#resync?.ended]);
+    await Promise.all([this.#informer.stop(), this.#settings?.stop(), this.#resync?.ended, this.#unwatch?.()]);
   }
 
   get #own(): core.Node | undefined {
     return this.#informer.lister.get(this.#options.nodeName);
   }
 
-  get #addresses(): string | undefined {
-    const { address, addressV6 } = this.#uplink;
-    return address && (addressV6 ? `${address},${addressV6}` : address);
+  #outage(): MachineFacts["outage"] {
+    const message = this.#disconnection ?? this.#probe.problem;
+    this.#outageSince = message === undefined ? undefined : (this.#outageSince ?? realClock.elapsed());
+    const age = realClock.elapsed() - (this.#outageSince ?? 0);
+    if (message === undefined || age < outageDelays.reported) return undefined;
+    const isLost = this.#probe.problem !== undefined && this.#probe.hasEverWorked && !this.#options.mayBlockProbes();
+    return { message, isCertain: isLost && age >= outageDelays.certain };
   }
 
-  #isPublished(): boolean {
-    return this.#own?.metadata.annotations?.[MACHINE_ADDRESS] === this.#addresses;
+  #startSyncing(): void {
+    this.#unwatch = watchNetwork(() => {
+      this.#isKernelChanged = true;
+      this.#resync?.now();
+    });
+    const changed = (): boolean => this.#firewall.generation() !== this.#opened?.generation && this.#trouble === undefined;
+    const options = { clock: realClock, changed, failed: () => this.#trouble !== undefined, period: PERIOD };
+    this.#resync = new Resync(options, () => this.#sync(), this.#end.signal);
   }
 
   #currentPeers(): Peer[] {
@@ -164,46 +197,43 @@ export class MachineLinks implements Component {
     return peersOf(this.#informer.lister.list(), { name, podCidrs }, this.#cluster);
   }
 
-  async #look(): Promise<void> {
+  async #sync(): Promise<void> {
     const peers = this.#peers;
-    const steps = [
-      () => this.#chooseUplink(peers),
-      () => this.#openFirewall(peers),
-      () => this.#options.network.connect?.(this.#uplink, peers),
-      () => this.#publish(),
-      () => this.#checkPodCidr(),
-    ];
-    const failures: string[] = [];
-    for (const step of steps) {
-      try {
-        await step();
-      } catch (error) {
-        failures.push((error as Error).message);
-      }
+    const failureOf = (work: Promise<void>): Promise<string | undefined> =>
+      work.then(
+        () => undefined,
+        ({ message }: Error) => message,
+      );
+    if (this.#isKernelChanged || this.#disconnection || peers !== this.#connected) {
+      this.#isKernelChanged = false;
+      this.#connected = peers;
+      this.#disconnection = await failureOf(this.#connect(peers));
     }
+    const failures = [this.#disconnection, await failureOf(this.#openFirewall(peers))].filter((failure) => failure !== undefined);
     this.#known.resolve();
+    this.#options.synced();
     if (peers.some(({ probe }) => probe)) this.#probe.start();
     const trouble = failures.join("; ") || undefined;
     if (trouble && trouble !== this.#trouble) log.warn("Failed to connect this node with the other machines; will retry", { err: trouble });
     this.#trouble = trouble;
   }
 
-  async #chooseUplink(peers: readonly Peer[]): Promise<void> {
+  async #connect(peers: readonly Peer[]): Promise<void> {
+    await this.#chooseUplink(peers);
+    this.#isKnown = true;
+    await this.#options.network.connect?.(this.#uplink, peers);
+    this.#checkPodCidr();
+  }
+
+  async #chooseUplink([peer]: readonly Peer[]): Promise<void> {
     const { host } = this.#options;
-    const uplink = peers[0] ? await host.uplinkTo!(peers[0].address) : host.uplink;
-    if (!uplink) throw new Error(`this machine has no route to ${peers[0]!.address}, the address of node ${peers[0]!.name}`);
+    const toward = peer?.address ?? host.uplink.address;
+    const uplink = toward === undefined ? host.uplink : await host.uplinkTo!(toward);
+    if (!uplink) throw new Error(`this machine has no route to ${toward}, the address of node ${peer?.name}`);
     if (deepEqual(uplink, this.#uplink)) return;
     log.info("Changed the interface that leads to the other nodes", { link: uplink.link, address: uplink.address });
     this.#uplink = uplink;
     this.#onUplink(uplink);
-  }
-
-  async #publish(): Promise<void> {
-    if (this.#isPublished()) return;
-    const addresses = this.#addresses ?? null;
-    const metadata = { labels: { [MACHINE_LABEL]: addresses && "true" }, annotations: { [MACHINE_ADDRESS]: addresses } };
-    // The agent may only change its Node's status, and metadata comes with that.
-    await resource(this.#options.transport, nodes).patch(this.#options.nodeName, "merge", { metadata }, { subresource: "status" });
   }
 
   async #openFirewall(peers: readonly Peer[]): Promise<void> {
@@ -226,7 +256,9 @@ export class MachineLinks implements Component {
   #checkPodCidr(): void {
     const { nodeName, podCidrs } = this.#options;
     const other = this.#informer.lister.list().find((node) => node.metadata.name !== nodeName && podCidrsOf(node).includes(podCidrs[0]!));
-    if (other)
-      throw new Error(`node ${other.metadata.name} has this node's pod CIDR ${podCidrs[0]} too: have one of them leave and join again`);
+    if (!other) return;
+    // Both nodes name the same one, which then registers with another pod CIDR. The first node cannot.
+    const moves = [nodeName, other.metadata.name].filter((name) => name !== this.#cluster.firstNode).sort()[0];
+    throw new Error(`node ${other.metadata.name} has this node's pod CIDR ${podCidrs[0]} too: run 'kubectl delete node ${moves}'`);
   }
 }

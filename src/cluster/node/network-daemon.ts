@@ -9,7 +9,7 @@ import { logger } from "../../platform/log.ts";
 const log = logger("kubun");
 
 /** Milliseconds between attempts to start a replacement. */
-const RETRY_INTERVAL = 5000;
+const RETRY_INTERVAL = 2000;
 
 export interface NetworkDaemonOptions {
   make(uplink: Uplink): Component;

@@ -1,12 +1,14 @@
 // Finds out whether the pod network leads to another machine. A blocked overlay has no other symptom on
 // the node: it is Ready, and its pods run without DNS.
 
+import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { realClock, wait } from "../../platform/clock.ts";
 import { canConnect } from "../../platform/runtime/can-connect.ts";
 import type { Peer } from "./peers.ts";
 
 /** Milliseconds. */
-const intervals = { working: 30_000, failing: 500, broken: 2000 } as const;
+const intervals = { working: 10_000, failing: 500, broken: 2000 } as const;
 /** Milliseconds of failures before they count: the other machine first has to learn of this one. */
 const GRACE = 20_000;
 
@@ -17,19 +19,27 @@ export class NetworkProbe {
   readonly #end = new AbortController();
   #first: PromiseWithResolvers<void> | undefined;
   #problem: string | undefined;
+  readonly #marker: string;
 
   /**
    * @param requirement what the pod network needs between machines, in words
    * @param isUp whether the peer responds outside the pod network, which is not at fault otherwise
+   * @param marker a file that is created at the first success
    */
-  constructor(peer: () => Peer | undefined, requirement: string, isUp: (peer: Peer) => Promise<boolean>) {
+  constructor(peer: () => Peer | undefined, requirement: string, isUp: (peer: Peer) => Promise<boolean>, marker: string) {
     this.#isUp = isUp;
+    this.#marker = marker;
     this.#peer = peer;
     this.#requirement = requirement;
   }
 
   get problem(): string | undefined {
     return this.#problem;
+  }
+
+  /** False for a node that has always been without it, as behind NAT. */
+  get hasEverWorked(): boolean {
+    return existsSync(this.#marker);
   }
 
   /** Idempotent. */
@@ -54,7 +64,10 @@ export class NetworkProbe {
     let failingSince: number | undefined;
     while (!signal.aborted) {
       const [peer, started] = [this.#peer(), realClock.elapsed()];
-      const works = !peer?.probe || (await canConnect(peer.probe)) || !(await this.#isUp(peer));
+      const isReached = peer?.probe && (await canConnect(peer.probe));
+      // On a full disk, the next success tries again.
+      if (isReached && !this.hasEverWorked) await writeFile(this.#marker, "").catch(() => undefined);
+      const works = !peer?.probe || isReached || !(await this.#isUp(peer));
       failingSince = works ? undefined : (failingSince ?? started);
       const isBroken = realClock.elapsed() - (failingSince ?? Number.POSITIVE_INFINITY) >= GRACE;
       this.#problem = isBroken ? `pods here cannot reach node ${peer!.name} at ${peer!.address}: ${this.#requirement}` : undefined;

@@ -7,8 +7,9 @@ import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { FlowsOnDemand } from "../../calico/flow-logs/on-demand.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { writeCniConfig } from "../../network/cni.ts";
+import type { Uplink } from "../../network/pod-network.ts";
 import { PortClaims } from "../../network/port-claims.ts";
-import type { Component } from "../../platform/component.ts";
+import { type Component, running } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { shareNewFiles } from "../../platform/files.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
@@ -16,7 +17,8 @@ import { logger } from "../../platform/log.ts";
 import { realPath } from "../../platform/real-path.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { Proxy as KubeProxy } from "../../proxy/mod.ts";
-import { hostPortPlugin } from "../../runtime/cni/hostport.ts";
+import { keepAttachments } from "../../runtime/cni/attachments.ts";
+import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { nodeAddons } from "../addons/table.ts";
 import { claimsWithin } from "../machine/claims.ts";
 import { forwarding, forwardingV6 } from "../machine/sysctls.ts";
@@ -26,14 +28,17 @@ import { cniConfDirOf, flowTable, policyTable, proxyTable } from "../model/node-
 import type { NodeSettings } from "../model/node-settings.ts";
 import { Access, share } from "../model/owner.ts";
 import { hasNodeArguments, isEnabled } from "../model/spec.ts";
+import { requestRestart } from "../processes/restart.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
 import { imageHooks } from "./image-hooks.ts";
+import { KernelKeeper } from "./kernel-keeper.ts";
 import { MachineLinks } from "./machine-links.ts";
 import { NetworkDaemon } from "./network-daemon.ts";
+import { NodeKeeper } from "./node-keeper.ts";
 import { kubeletPaths } from "./paths.ts";
-import { obtainPodCidrs } from "./registration.ts";
+import { canChangePodCidr, isPodCidrFree, obtainPodCidrs } from "./registration.ts";
 import { makeRuntime } from "./runtime.ts";
 
 export interface RunningNode {
@@ -60,21 +65,28 @@ export async function startNode(
   shareNewFiles();
   for (const dir of new Set([host.dir, host.runtimeDir])) makePrivateDirectory(dir);
   const group = new ComponentGroup(progress);
-  interrupt?.addEventListener("abort", () => void group.stop());
-  const { runtimeEndpoint, links } = await group.rollBackOnError(() => startComponents(group, credentials, host, settings, progress));
+  // Its members are no steps of the start, and `status` shows them only if they fail.
+  const background = new ComponentGroup();
+  const stop = (): Promise<void> => background.stop().then(() => group.stop());
+  interrupt?.addEventListener("abort", () => void stop());
+  const { runtimeEndpoint, links } = await group.rollBackOnError(() =>
+    background.rollBackOnError(() => startComponents(group, background, credentials, host, settings, progress)),
+  );
   return {
     name: credentials.nodeName,
     runtimeEndpoint,
     get components() {
-      return group.members.filter((member) => !(member instanceof FlowsOnDemand) && (member !== links || links.isActive));
+      const isShown = (member: Component): boolean => (member === links ? links.isActive : member.notReady() !== undefined);
+      return [...group.members.filter((member) => !(member instanceof FlowsOnDemand)), ...background.members.filter(isShown)];
     },
     checkNetwork: async () => links?.check(),
-    stop: () => group.stop(),
+    stop,
   };
 }
 
 async function startComponents(
   group: ComponentGroup,
+  background: ComponentGroup,
   credentials: NodeCredentials,
   host: Host,
   settings: NodeSettings,
@@ -84,9 +96,11 @@ async function startComponents(
   const { cluster } = settings;
   const podCidrs = host.podCidrs ?? (await obtainPodCidrs(credentials, host, settings));
   const [podCidr = "", podCidrV6] = podCidrs;
+  const isMovable = canChangePodCidr(host, settings);
   const podNet = await podNetwork(cluster);
+  const kernel = await background.start(new KernelKeeper(host.setSysctl, hasIPv6(cluster)));
   for (const [key, value] of Object.entries({ ...forwarding, ...podNet.sysctls, ...(hasIPv6(cluster) ? forwardingV6() : {}) }))
-    host.setSysctl(key, value);
+    kernel.setSysctl(key, value);
   const keepers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
   const network = await podNet.join({
     name: nodeName,
@@ -104,10 +118,11 @@ async function startComponents(
     mtu: host.mtu,
     transport: () => agent,
   });
+  kernel.wiring = network.wiring ?? {};
   // The embedded runtime opens host ports itself.
   const ports = settings.runtime === "containerd" ? [hostPortPlugin] : [];
   const cniConfDir = cniConfDirOf(host);
-  const connectPods = () => writeCniConfig(cniConfDir, [...network.plugins(), ...ports]);
+  const connectPods = (uplink?: Uplink) => writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
   // Without a pod network of ours, the user's plugin writes the CNI configuration and enforces policies.
   const isOurs = cluster.network?.name !== "none";
   if (isOurs && !network.daemon) connectPods();
@@ -138,15 +153,17 @@ async function startComponents(
     podNetworks: network.podLinks ? [] : podCidrs,
     bridge: podLinks,
     ipv4Only,
-    setSysctl: host.setSysctl,
+    setSysctl: kernel.setSysctl,
     ...(agent.host ? failsafePortsFor(agent.host, ownAddresses()) : {}),
   });
+  const nodeLabels = { ...own?.kubelet.options.nodeLabels, ...settings.labels };
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
     transport: credentials.kubelet,
     nodeName,
     // The pods' bridge has one of IPv6 from the start; what other networks make comes later, or has none.
     nodeIP: podCidrV6 && isOurs && !network.daemon ? `${host.address},${addressIn(podCidrV6, 1)}` : host.address,
     podCIDR: podCidrs.join(),
+    isPodCidrFree: isMovable ? () => isPodCidrFree(agent, podCidrs) : undefined,
     registerWithTaints: [...(settings.taints ?? [])],
     containerRuntimeEndpoint: runtime.endpoint,
     ...kubeletPaths(host, runtime.netnsDir),
@@ -168,7 +185,7 @@ async function startComponents(
     connected: isOurs ? admit : undefined,
     listFlows: isOurs ? (request) => flows.list(request) : undefined,
     ...own?.kubelet.options,
-    nodeLabels: { ...own?.kubelet.options.nodeLabels, ...settings.labels },
+    nodeLabels,
   });
   const metricsHosts = ["127.0.0.1", ...(isEnabled(cluster, "metrics-endpoints") ? [host.address] : [])];
   const proxyOptions: ProxyOptions = {
@@ -183,7 +200,7 @@ async function startComponents(
     serviceLoadBalancing: cluster.serviceLoadBalancing,
     portClaims: new PortClaims(host.id),
     routed: claimsWithin(cluster.serviceCidr, host.id),
-    setSysctl: host.setSysctl,
+    setSysctl: kernel.setSysctl,
     // By upstream's ports.
     status: {
       health: [host.address, "127.0.0.1"].map((host) => ({ host, port: 10256 })),
@@ -193,17 +210,31 @@ async function startComponents(
   const proxy = new KubeProxy(own?.proxy(proxyOptions) ?? proxyOptions);
   const between = host.uplinkTo && podNet.betweenMachines;
   const kubeletPort = () => Number(URL.parse(kubelet.address ?? "")?.port ?? 10250);
-  const links = between && new MachineLinks({ transport: agent, nodeName, podCidrs, host, cluster, between, network, kubeletPort });
-  if (links) {
-    // Not a step of the start: it works in the background.
-    group.adopt(links);
-    await links.start();
-  }
+  const links: MachineLinks | undefined =
+    between &&
+    new MachineLinks({
+      ...{ transport: agent, nodeName, podCidrs, host, cluster, between, network, kubeletPort },
+      mayBlockProbes: () => felix.hasHostEndpoints,
+      synced: () => nodeKeeper.syncNow(),
+    });
+  const nodeKeeper = new NodeKeeper({
+    transport: agent,
+    nodeName,
+    dir: host.dir,
+    labels: nodeLabels,
+    machine: () => links?.facts,
+    syncNode: () => kubelet.syncNode(),
+    assigned: (cidrs) => isMovable && cidrs.join() !== podCidrs.join() && requestRestart(`the node now has the pod CIDR ${cidrs}`),
+  });
+  await background.startTogether([nodeKeeper, ...(links ? [links] : [])]);
   const follow = links?.followUplink.bind(links);
+  // New pods get the uplink's current MTU.
+  if (!network.daemon) void follow?.(connectPods);
   const daemon = network.daemon && new NetworkDaemon({ make: network.daemon, uplink: host.uplink, follow, started: connectPods });
   const startRuntime = async (): Promise<void> => {
     if (!runtime.component) return progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });
     await group.start(runtime.component, () => `--runtime ${runtime.kind}`);
+    if (runtime.attachments) background.adopt(running("pod attachments", keepAttachments(host.id, runtime.attachments)));
     // For `kubun image`.
     share(realPath(host.runDir), host.owner, Access.search);
     share(realPath(runtime.endpoint), host.owner, Access.connect);

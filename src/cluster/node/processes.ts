@@ -3,6 +3,7 @@
 import { mkdirSync } from "node:fs";
 import { joinHostPort } from "../../api/rules/ip.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { keepWiring } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { hostNetwork } from "../hosts/addresses.ts";
 import { insideHost, makeHosts } from "../hosts/namespaces.ts";
@@ -39,6 +40,7 @@ export class NodeProcesses implements Component {
   readonly #options: NodeProcessOptions;
   readonly #group: ProcessGroup;
   readonly #tokens = new Map<number, string>();
+  #unwatch: (() => Promise<void>) | undefined;
 
   constructor(dir: DataDir, cluster: ClusterFile, options: NodeProcessOptions) {
     this.#dir = dir;
@@ -77,8 +79,8 @@ export class NodeProcesses implements Component {
     return this.#group.components();
   }
 
-  stop(): Promise<void> {
-    return this.#group.stop();
+  async stop(): Promise<void> {
+    await Promise.all([this.#group.stop(), this.#unwatch?.()]);
   }
 
   /** The routes between the hosts need the pod CIDRs. Nodes are registered in order, so that those ascend with the names. */
@@ -93,7 +95,13 @@ export class NodeProcesses implements Component {
       const [podCidr, podCidrV6] = await register(index, storedPodCidrs(nodeHome(this.#dir, cluster, index)));
       hosts.push({ index, podCidr, podCidrV6 });
     }
-    await makeHosts(cluster, hostNetwork(settings.cluster.hostCidr!, hostsV6(cluster.ipv6)), hosts, await podNetwork(cluster));
+    const wiring = await makeHosts(
+      cluster,
+      hostNetwork(settings.cluster.hostCidr!, hostsV6(cluster.ipv6)),
+      hosts,
+      await podNetwork(cluster),
+    );
+    this.#unwatch = keepWiring(() => wiring);
   }
 
   /** They do not expire: a node needs its token again if the machine was off for longer than its certificates last. */

@@ -1,4 +1,5 @@
 // A node's pod CIDRs, which the node IPAM controller assigns to its Node object.
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -8,6 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { waitFor } from "../../client/wait-for.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
+import { disconnectPods } from "../machine/bridge.ts";
 import { procFile } from "../machine/sysctls.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { orStored } from "../model/offline.ts";
@@ -17,6 +19,8 @@ import type { Host } from "./host.ts";
 
 /** Milliseconds that the controller has to assign pod CIDRs, which includes a leader election. */
 const ASSIGN_TIMEOUT = 60_000;
+
+export const ATTACH_DETACH = "volumes.kubernetes.io/controller-managed-attach-detach";
 
 export const podCidrsOf = ({ spec }: core.Node): readonly string[] => spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
 
@@ -29,11 +33,19 @@ export interface Registration extends Pick<NodeSettings, "labels" | "taints"> {
 /** Throws a StatusError if it exists. */
 export function createNode(api: ApiTransport, { name, labels, taints, podCidrs }: Registration): Promise<core.Node> {
   const node = {
-    metadata: { name, labels, annotations: { "volumes.kubernetes.io/controller-managed-attach-detach": "true" } },
+    metadata: { name, labels, annotations: { [ATTACH_DETACH]: "true" } },
     spec: { taints, podCIDR: podCidrs?.[0], podCIDRs: podCidrs },
   };
   return api.create<core.Node>(nodes, node);
 }
+
+/** @param reader may list all Nodes */
+export const isPodCidrFree = async (reader: ApiTransport, podCidrs: readonly string[]): Promise<boolean> =>
+  !(await resource(reader, nodes).list()).items.flatMap(podCidrsOf).some((cidr) => podCidrs.includes(cidr));
+
+/** Whether the node can move to another pod CIDR by itself. `up` routes to those of its own nodes, and other CNI plugins keep theirs. */
+export const canChangePodCidr = (host: Host, { cluster }: NodeSettings): boolean =>
+  host.index === 0 && !host.podCidrs && cluster.network?.name !== "none";
 
 /**
  * Creates the Node unless it exists, and returns its pod CIDRs. A Node that was deleted gets those of
@@ -43,12 +55,11 @@ export function createNode(api: ApiTransport, { name, labels, taints, podCidrs }
  */
 export async function registerNode(api: ApiTransport, reader: ApiTransport, registration: Registration): Promise<readonly string[]> {
   const { name, podCidrs: before } = registration;
-  const isTaken = async (cidr: string) => (await resource(reader, nodes).list()).items.some((other) => podCidrsOf(other).includes(cidr));
   const node = await resource(api, nodes)
     .get(name)
     .catch(async (error: unknown) => {
       if (!isNotFound(error)) throw error;
-      return createNode(api, { ...registration, podCidrs: before && !(await isTaken(before[0]!)) ? before : undefined });
+      return createNode(api, { ...registration, podCidrs: before && (await isPodCidrFree(reader, before)) ? before : undefined });
     })
     .catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
@@ -76,12 +87,14 @@ export const storedPodCidrs = (home: Pick<Host, "dir">): readonly string[] | und
 export async function obtainPodCidrs(
   { nodeName: name, kubelet, agent }: NodeCredentials,
   host: Host,
-  { labels, taints }: NodeSettings,
+  settings: NodeSettings,
 ): Promise<readonly string[]> {
+  const { labels, taints } = settings;
   const before = storedPodCidrs(host);
   const podCidrs = await orStored(registerNode(kubelet, agent, { name, labels, taints, podCidrs: before }), before);
   if (podCidrs.join() === before?.join()) return podCidrs;
-  if (before && existsSync(procFile(`net/ipv4/conf/${bridgeName(host.id)}`)))
+  if (before && canChangePodCidr(host, settings)) await disconnectPods(host.id);
+  else if (before && existsSync(procFile(`net/ipv4/conf/${bridgeName(host.id)}`)))
     throw new Error(
       `node ${name} now has the pod CIDR ${podCidrs}, and its pods use ${before}: run ${remedy("down")}, then start it again`,
     );

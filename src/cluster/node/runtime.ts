@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { CniPrograms } from "../../network/cni.ts";
 import type { Component } from "../../platform/component.ts";
 import { selfCommand } from "../../platform/program.ts";
+import type { AttachmentSource } from "../../runtime/cni/attachments.ts";
 import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.ts";
 import { programsDir } from "../../runtime/containerd/programs.ts";
 import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
@@ -24,6 +25,8 @@ export interface NodeRuntime {
   component?: Component;
   /** Where it pins the network namespaces of pods, unless it is external. */
   netnsDir?: string;
+  /** Of a runtime that does not keep its pods connected itself. */
+  attachments?: AttachmentSource;
 }
 
 /** Where a runtime looks for CNI plugins: first for those that run in this process and those that pods have installed. */
@@ -52,6 +55,11 @@ export const runtimeSocket = (cluster: Pick<ClusterFile, "runtime">, home: Pick<
 /** What of a node its runtime is made of. */
 export type RuntimeSpec = NodeHome & { clusterId: string; cniConfDir: string; runtime: RuntimeKind; externalEndpoint: string };
 
+async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void> {
+  const cri = await (await import("../../kubelet/cri/client.ts")).dial(endpoint);
+  await cri.runtime.stopPodSandbox({ podSandboxId }, { timeout: 30_000 }).finally(() => cri.close());
+}
+
 /**
  * @param cniPrograms plugins that run in the runtime's process, where that is this one
  * @param ended is told of containers that ended by runtimes that say so outside the CRI
@@ -73,13 +81,15 @@ export async function makeRuntime(
     const paths = containerdPaths(spec);
     const netnsDir = containerdNetnsDir(paths);
     const command = (socket: string) => selfCommand("calico", "cni", `--socket=${socket}`);
-    const { hostPortPlugin, hostPortProgram } = await import("../../runtime/cni/hostport.ts");
-    const programs = new Map([...(cniPrograms ?? []), [hostPortPlugin.type, hostPortProgram(spec.clusterId)]]);
+    const { AttachmentFile, hostPortPlugin, hostPortProgram } = await import("../../runtime/cni/hostport-plugin.ts");
+    const attachments = new AttachmentFile(join(spec.runDir, "attachments.json"));
+    const programs = new Map([...(cniPrograms ?? []), [hostPortPlugin.type, hostPortProgram(spec.clusterId, attachments)]]);
     return {
       kind: "containerd",
       endpoint: paths.socket,
       netnsDir,
       component: new Containerd({ ...paths, ...cni(netnsDir), ownPlugins: { dir, programs, command } }, ended),
+      attachments: { attachments: () => attachments.all, disconnected: (id) => stopSandbox(paths.socket, id) },
     };
   }
   const { EmbeddedRuntime } = await import("../../runtime/mod.ts");

@@ -69,8 +69,13 @@ export interface SuperviseOptions extends Cluster {
   command: readonly string[];
 }
 
+export interface Supervised extends Disposable {
+  /** Exits, which does not count towards a crash loop. */
+  restart(): never;
+}
+
 /** Has this process restarted if it exits or hangs, until the result is disposed. To be called once the process is ready. */
-export function supervise(options: SuperviseOptions): Disposable {
+export function supervise(options: SuperviseOptions): Supervised {
   const { dir, runDir, command } = options;
   let shell: ChildProcess | undefined;
   let retry: ReturnType<typeof setTimeout> | undefined;
@@ -102,6 +107,10 @@ export function supervise(options: SuperviseOptions): Disposable {
   const settled = setTimeout(forget, SETTLED).unref();
   armWatchdog();
   return {
+    restart() {
+      forget();
+      process.exit(0);
+    },
     [Symbol.dispose]() {
       clearTimeout(retry);
       clearTimeout(settled);

@@ -1,11 +1,15 @@
 // Starts the control plane in this process, or its replicas in processes of their own.
+
 import { familyOf } from "../../api/rules/ip.ts";
+import { running } from "../../platform/component.ts";
 import { JoinListener } from "../control-plane/join-listener.ts";
+import { followAddress } from "../control-plane/machine-address.ts";
 import { startControlPlanes } from "../control-plane/several.ts";
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { boundAddress, isWildcard, LOCAL, listenHosts } from "../model/bind-address.ts";
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
+import { nodeName } from "../model/node-layout.ts";
 import type { Machine } from "./machine.ts";
 import type { Start } from "./start.ts";
 
@@ -16,19 +20,23 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   if (several) await firewall;
   // The first is the one that pods are given, and stays.
   const family = familyOf(cluster.podCidr);
-  const ips = [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
+  const ips = () => [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
   const links = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
   const listen = listenHosts(cluster, cluster.runtime !== "none", links);
   const address = joinedAddress(cluster) ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
-  const starting =
-    several && hosts ? startControlPlanes(start, hosts, { ips, listen, address }) : startControlPlane(start, { ips, listen, address });
+  const addresses = { ips: ips(), listen, address };
+  const starting = several && hosts ? startControlPlanes(start, hosts, addresses) : startControlPlane(start, addresses);
+  let listener: JoinListener | undefined;
+  const followed = { address, ips, plane: starting, syncListeners: () => listener?.sync() };
+  // Without a node, the system need not be Linux, nor have iproute2.
+  if (nodeIp && !several) start.group.adopt(running("address watcher", followAddress(start, followed)));
   const plane = await starting;
   start.group.adopt(...plane.components);
   start.shown.push(...plane.components);
   if (plane.machine) start.group.adopt(plane.machine);
   if (plane.listenAlso && (cluster.bindAddress ?? LOCAL) === LOCAL && !listen.some(isWildcard)) {
     const api = plane.transport("system:kubun", "system:masters");
-    const listener = new JoinListener(api, listen, () => cluster.nodeIp ?? nodeAddress(family), plane.listenAlso);
+    listener = new JoinListener(api, nodeName(cluster, 0), listen, () => cluster.nodeIp ?? nodeAddress(family), plane.listenAlso);
     start.group.adopt(listener);
     await listener.start();
   }

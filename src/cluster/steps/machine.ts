@@ -52,7 +52,7 @@ export async function prepareMachine(start: Start): Promise<Machine> {
 
 /** Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports what it can't do. */
 async function openFirewall({ cluster, group, progress }: Start, network: PodNetwork | undefined, links: readonly string[]): Promise<void> {
-  const keeper = await firewallKeeper(cluster, links, network && { ...firstNode(cluster), sysctls: network.sysctls });
+  const keeper = await firewallKeeper(cluster, links, network && firstNode(cluster));
   group.adopt(keeper);
   await keeper.start();
   const trouble = keeper.notReady();

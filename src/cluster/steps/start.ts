@@ -4,12 +4,11 @@ import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { Renewal } from "../certificates/renewal.ts";
 import type { NodeArguments } from "../components/node.ts";
+import { memberAddress } from "../control-plane/machine-address.ts";
 import type { PlaneStart } from "../control-plane/single.ts";
 import { noteKubeconfig } from "../kubeconfig/kubeconfig.ts";
-import { nodeAddress } from "../machine/address.ts";
 import { prepareLinkMtu } from "../machine/mtu.ts";
 import { claimNetworks } from "../machine/neighbours.ts";
-import { uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { joinedAddress } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -47,7 +46,7 @@ export async function beginStart(dir: DataDir, previous: ClusterFile, { spec, ..
     encryptionKey: prepareEncryption(spec, dir),
     kubeconfigs: noteKubeconfig(previous, plan.kubeconfig).kubeconfigs,
     linkMtu: await prepareLinkMtu(dir, wanted),
-    joinedControlPlane: await currentAddress(wanted),
+    joinedControlPlane: await currentAddress(dir, wanted),
   });
   return {
     ...plan,
@@ -63,11 +62,9 @@ export async function beginStart(dir: DataDir, previous: ClusterFile, { spec, ..
 }
 
 /** A machine that joined may have another address than at its last start. */
-async function currentAddress(cluster: ClusterFile): Promise<{ address: string } | undefined> {
+async function currentAddress(dir: DataDir, cluster: ClusterFile): Promise<{ address: string } | undefined> {
   const before = joinedAddress(cluster);
-  return before === undefined
-    ? undefined
-    : { address: cluster.nodeIp ?? ((await uplinkWith(before)) ? before : (nodeAddress() ?? before)) };
+  return before === undefined ? undefined : { address: await memberAddress(dir, cluster, before) };
 }
 
 /** Saves the spec, with what the start came to, such as the port where any free one would do. */

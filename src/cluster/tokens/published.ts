@@ -36,12 +36,21 @@ async function apply(
   else if (!deepEqual(live, { ...live, ...fields })) await objects.patch(metadata.name, "merge", fields);
 }
 
+const namesIn = (certificate: string): string =>
+  (new X509Certificate(certificate).subjectAltName ?? "")
+    .split(", ")
+    .map((name) => name.replace(/^(DNS|IP Address):/, ""))
+    .join();
+
+/** After the machine has got another address, its old one is free for a node. */
+export async function publishApiNames(api: ApiTransport, apiCertificate: string): Promise<void> {
+  const data = { [API_NAMES_KEY]: namesIn(apiCertificate) };
+  await resource(api, configMaps, settingsConfigMap.namespace).patch(settingsConfigMap.name, "merge", { data }).catch(ignoreMissing);
+}
+
 /** @param apiCertificate PEM of the API server's certificate, whose names no node may have */
 export async function publishSettings(api: ApiTransport, settings: ClusterSettings, apiCertificate: string): Promise<void> {
-  const names = (new X509Certificate(apiCertificate).subjectAltName ?? "")
-    .split(", ")
-    .map((name) => name.replace(/^(DNS|IP Address):/, ""));
-  const data = { [SETTINGS_KEY]: JSON.stringify({ format: formatOf(settings), ...settings }), [API_NAMES_KEY]: names.join() };
+  const data = { [SETTINGS_KEY]: JSON.stringify({ format: formatOf(settings), ...settings }), [API_NAMES_KEY]: namesIn(apiCertificate) };
   await apply(api, configMaps, settingsConfigMap, { data });
 }
 

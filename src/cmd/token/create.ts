@@ -5,20 +5,23 @@ import { duration } from "../../api/options/option.ts";
 import { familyOf, joinHostPort } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
+import { configMaps, resource } from "../../client/resources.ts";
 import { CONTROL_PLANE_GROUP, newBundleKey, uploadBundle } from "../../cluster/control-plane/machines/bundle.ts";
 import { API_SERVER_NAME } from "../../cluster/join/connection.ts";
 import { bundleOf, checkGrowable, prepareForPeers } from "../../cluster/join/control-plane-token.ts";
 import { parseServer } from "../../cluster/join/discovery.ts";
-import { nodeAddress } from "../../cluster/machine/address.ts";
+import { isOwnAddress, nodeAddress } from "../../cluster/machine/address.ts";
+import { hostOf } from "../../cluster/machine/uplink.ts";
 import { boundAddress } from "../../cluster/model/bind-address.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { machinesProblem } from "../../cluster/model/cluster-settings.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
-import { fetchSettings, publishClusterInfo } from "../../cluster/tokens/published.ts";
+import { clusterInfo, fetchSettings, publishClusterInfo, readClusterInfo } from "../../cluster/tokens/published.ts";
 import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
 import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
+import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
 import { closedChains } from "../../network/firewall/firewall.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, optionalText, text, UsageError } from "../model/flags.ts";
@@ -32,12 +35,18 @@ const CONTROL_PLANE_TTL = 7_200_000;
 
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
 
-/** The API server's URL at an address of this machine that others can reach. */
-function ownServer(cluster: ClusterFile, { server }: RestConfig): string {
+/**
+ * The API server's URL at an address of this machine that others can reach.
+ * @param preferred URLs, of which the first with such an address counts
+ */
+function ownServer(cluster: ClusterFile, { server }: RestConfig, preferred: readonly (string | undefined)[] = []): string {
   if (cluster.bindAddress === "127.0.0.1")
     throw new UsageError("this cluster was started with --bind-address 127.0.0.1, so no other machine can reach it: start it with another");
   const family = familyOf(cluster.podCidr);
-  const address = boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family);
+  const own = preferred
+    .flatMap((url) => (url ? hostOf(url) : []))
+    .find((host) => isOwnAddress(host) && !["127.0.0.1", "::1"].includes(host));
+  const address = own ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family);
   if (address === undefined)
     throw new UsageError(`this machine has no ${family} address besides loopback, so no other machine can reach it`);
   return `https://${joinHostPort(address, new URL(server).port)}`;
@@ -101,7 +110,13 @@ export default command({
     }
     const problem = machinesProblem(await fetchSettings(api));
     if (problem) throw new UsageError(problem);
-    const server = ownServer(cluster, config);
+    const published = await resource(api, configMaps, clusterInfo.namespace).get(clusterInfo.name).then(readClusterInfo, ignoreMissing);
+    const isFixed = isControlPlane || (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
+    const server = ownServer(cluster, config, [shown, isFixed ? undefined : published?.server]);
+    if (isControlPlane && server !== ownServer(cluster, config))
+      note(
+        `etcd uses ${hostOf(ownServer(cluster, config))}. If the new machine cannot reach that, run ${remedy("down")} and ${remedy(`up --detach --node-ip ${hostOf(server)}`)} first.`,
+      );
     const wasListening = await answers(config, server);
     await publishClusterInfo(api, server, config.ca!);
     await untilAnswering(config, server);

@@ -68,7 +68,11 @@ function servingDenialReason(node: string, { dnsNames, ipAddresses }: Requested,
   const other = facts.nodes.find((other) => other.metadata.name !== node && addressesOf(other).includes(ip));
   // IPv4-mapped IPv6 addresses match certificates of IPv4 addresses.
   const network = [...facts.networks, "127.0.0.0/8", "::1/128", "::ffff:0:0/96"].find((cidr) => contains(parseNetwork(cidr), address));
-  const owner = other ? `node ${other.metadata.name}` : facts.apiNames.includes(ip) ? "the API server" : network;
+  if (other) {
+    const { name } = other.metadata;
+    return `the address ${ip} belongs to node ${name}: if that machine has lost it, start the machine or run 'kubectl delete node ${name}'; otherwise choose another address with --node-ip`;
+  }
+  const owner = facts.apiNames.includes(ip) ? "the API server" : network;
   return owner && `the address ${ip} belongs to ${owner}: choose another address of this machine with --node-ip`;
 }
 

@@ -38,6 +38,7 @@ export interface NodeAgentOptions {
   taints: readonly coreV1.Taint[];
   unschedulable?: boolean;
   podCIDR?: string;
+  isPodCidrFree?: (() => Promise<boolean>) | undefined;
   register: boolean;
   maxPods: number;
   rootDir: string;
@@ -237,7 +238,8 @@ export class NodeAgent {
       existing = await this.#get();
     } catch (error) {
       if (!isNotFound(error)) throw error;
-      return this.#o.transport.create<coreV1.Node>(nodes, nodeObject(this.#input())).catch((cause: unknown) => {
+      const podCIDR = (await this.#o.isPodCidrFree?.()) === false ? undefined : this.#o.podCIDR;
+      return this.#o.transport.create<coreV1.Node>(nodes, nodeObject({ ...this.#input(), podCIDR })).catch((cause: unknown) => {
         if (!isAlreadyExists(cause)) throw cause;
         return this.#createOrUpdate();
       });

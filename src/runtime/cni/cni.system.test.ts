@@ -7,7 +7,8 @@ import { run } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
 import { loadConfig, parseConfig } from "./config.ts";
-import { addHostPorts, hostPortPlugin, hostPortProgram, removeHostPorts } from "./hostport.ts";
+import { addHostPorts, removeHostPorts } from "./hostport.ts";
+import { hostPortPlugin, hostPortProgram } from "./hostport-plugin.ts";
 import { hostPortRules, parseHostPort } from "./hostport-rules.ts";
 import { addNetwork, addressesOf, type CniTarget, collectNetwork, delNetwork, negotiate, networkStatus } from "./invoke.ts";
 
@@ -140,7 +141,7 @@ test.skipIf(lacks("root", "nft"))("nft takes the rules of host ports, for IPv4 a
 test("the plugin for host ports hands on what connected the pod, with ports and without", async () => {
   const prevResult = { cniVersion: "1.0.0", interfaces: [{ name: "lo" }], ips: [{ address: "10.0.0.2/24" }] };
   const call = { containerId: "c1", netns: "/run/ns", ifName: "eth0", args: {} };
-  const program = hostPortProgram("test");
+  const program = hostPortProgram("test", new Map());
   // As containerd writes a port that the host does not have.
   const none = { HostPort: 0, ContainerPort: 80, Protocol: "tcp", HostIP: "" };
   for (const portMappings of [[], null, [none]])

@@ -54,3 +54,12 @@ export function hostPortRules(name: string, pod: Address, ports: readonly HostPo
 }
 `;
 }
+
+/** How many rules each chain of that table has. */
+export const ruleCounts = ({ family }: Address, { length }: readonly HostPort[]): Record<string, number> => ({
+  guard: family === "IPv4" ? 1 : 0,
+  ports: length,
+  prerouting: 1,
+  output: 1,
+  postrouting: length,
+});

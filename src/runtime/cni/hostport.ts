@@ -1,15 +1,17 @@
 // Host ports of pods, in an nftables table per pod, for networks whose plugins
 // don't do it (Debian's portmap plugin needs iptables).
+
 import { existsSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
-import type { CniPlugin, CniProgram } from "../../network/cni.ts";
+import { type Address, formatAddress, parseAddress } from "../../api/rules/ip.ts";
+import { baseCommands } from "../../network/commands.ts";
 import { Conntrack, type TrackedFlow } from "../../network/conntrack.ts";
 import { describeClaim, PortClaims } from "../../network/port-claims.ts";
+import { countRules } from "../../platform/linux/nft-rules.ts";
 import { logger } from "../../platform/log.ts";
 import { mustRun, run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { type HostPort, hostPortRules, parseHostPort, portsOf } from "./hostport-rules.ts";
+import { type HostPort, hostPortRules, parseHostPort, portsOf, ruleCounts } from "./hostport-rules.ts";
 import type { PortMapping } from "./invoke.ts";
 
 const conntrack = new Conntrack([], logger("cri-runtime"), "a UDP client of a host port may lose its pod when that is replaced");
@@ -47,8 +49,29 @@ function claimHostPorts(clusterId: string, sandboxId: string, ports: readonly Ho
   }
 }
 
+/** The pod's first address of each family that has a port. */
+function targetsOf(podIps: readonly string[], ports: readonly HostPort[]): Address[] {
+  const families = Map.groupBy(
+    podIps.flatMap((ip) => parseAddress(ip) ?? []),
+    ({ family }) => family,
+  );
+  return Array.from(families.values(), ([first]) => first!).filter((pod) => portsOf(pod, ports).length > 0);
+}
+
+const nftFamily = ({ family }: Address): "ip" | "ip6" => (family === "IPv4" ? "ip" : "ip6");
+
+/** Whether rules of `addHostPorts` are missing. */
+export function lacksHostPorts(clusterId: string, sandboxId: string, podIps: readonly string[], mappings: readonly PortMapping[]): boolean {
+  const ports = mappings.map(parseHostPort);
+  return targetsOf(podIps, ports).some((pod) =>
+    Object.entries(ruleCounts(pod, portsOf(pod, ports))).some(
+      ([chain, count]) => (countRules(nftFamily(pod), table(clusterId, sandboxId), chain) ?? count) < count,
+    ),
+  );
+}
+
 /**
- * Opens the ports of a pod behind these links of the host, for its first address of each family.
+ * Opens the ports of a pod behind these links of the host, for its first address of each family. Idempotent.
  * @throws Error for an invalid port, or with what nft says.
  */
 export async function addHostPorts(
@@ -59,11 +82,7 @@ export async function addHostPorts(
   mappings: readonly PortMapping[],
 ): Promise<void> {
   const ports = mappings.map(parseHostPort);
-  const families = Map.groupBy(
-    podIps.flatMap((ip) => parseAddress(ip) ?? []),
-    ({ family }) => family,
-  );
-  const pods = Array.from(families.values(), ([first]) => first!).filter((pod) => portsOf(pod, ports).length > 0);
+  const pods = targetsOf(podIps, ports);
   if (pods.length === 0) return;
   claimHostPorts(clusterId, sandboxId, ports);
   // Packets from loopback addresses may leave only by links where this is set; the table's guard makes it safe.
@@ -71,7 +90,10 @@ export async function addHostPorts(
     const file = `/proc/sys/net/ipv4/conf/${link}/route_localnet`;
     if (existsSync(file)) writeFileSync(file, "1");
   }
-  const tables = pods.map((pod) => hostPortRules(table(clusterId, sandboxId), pod, portsOf(pod, ports)));
+  const name = table(clusterId, sandboxId);
+  const tables = pods.map(
+    (pod) => baseCommands({ family: nftFamily(pod), name }, { chains: [] }) + hostPortRules(name, pod, portsOf(pod, ports)),
+  );
   await mustRun(["nft", "-f", "-"], { input: tables.join("") });
   await forgetUdpFlows(ports);
 }
@@ -85,31 +107,6 @@ export async function removeHostPorts(clusterId: string, sandboxId: string, mapp
   new PortClaims(clusterId).release(sandboxId);
   await forgetUdpFlows(mappings);
 }
-
-/** Go's plugins read names in any case, and containerd writes them with a capital. */
-function mappingOf(given: object): PortMapping {
-  const fields = Object.fromEntries(Object.entries(given).map(([name, value]) => [name.toLowerCase(), value]));
-  const { hostport = 0, containerport, protocol = "tcp", hostip } = fields;
-  return { hostPort: hostport, containerPort: containerport, protocol: `${protocol}`.toLowerCase(), hostIP: hostip };
-}
-
-/** Has another runtime open and close host ports: the last of its plugins. */
-export const hostPortPlugin: CniPlugin = { type: "kubun-hostport", capabilities: { portMappings: true } };
-
-/** What does it for that plugin. */
-export const hostPortProgram =
-  (clusterId: string): CniProgram =>
-  async ({ command, containerId, config }) => {
-    const { portMappings } = (config.runtimeConfig ?? {}) as { portMappings?: object[] | null };
-    const ports = (portMappings ?? []).map(mappingOf).filter((port) => port.hostPort > 0);
-    if (command === "DEL") await removeHostPorts(clusterId, containerId, ports);
-    if (command !== "ADD") return undefined;
-    const { ips = [], interfaces = [] } = config.prevResult ?? {};
-    const addresses = ips.map((ip) => ip.address.split("/")[0]!);
-    const links = interfaces.filter((link) => !link.sandbox).map((link) => link.name);
-    await addHostPorts(clusterId, containerId, addresses, links, ports);
-    return config.prevResult;
-  };
 
 /** Closes every port that pods of a cluster have. */
 export async function removeAllHostPorts(clusterId: string): Promise<void> {

@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
-import type { CniConfig } from "../../network/cni.ts";
+import { type CniConfig, NETWORK_NAME } from "../../network/cni.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { detachMount, MountFlag, mount } from "../../platform/linux/mount.ts";
@@ -25,6 +25,7 @@ import { bootId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { ContainerEventType, NamespaceMode, type PodSandboxConfig, Protocol } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
+import { type Attachment, type AttachmentSource, endsOf } from "../cni/attachments.ts";
 import { capabilitiesOf } from "../cni/capabilities.ts";
 import { loadConfig } from "../cni/config.ts";
 import { addHostPorts, removeHostPorts } from "../cni/hostport.ts";
@@ -76,7 +77,7 @@ function inNamespaces(pins: Partial<Record<NamespaceKind, string>>, visit: () =>
   )();
 }
 
-export class Sandboxes {
+export class Sandboxes implements AttachmentSource {
   readonly #options: SandboxOptions;
   readonly #all = new Map<string, SandboxRecord>();
   /** Teardowns under way: a second one waits for the first. */
@@ -145,6 +146,14 @@ export class Sandboxes {
 
   list(): SandboxRecord[] {
     return [...this.#all.values()];
+  }
+
+  attachments(): Attachment[] {
+    return this.list().flatMap((record) => (record.ready && record.network ? [attachmentOf(record)] : []));
+  }
+
+  disconnected(id: string): void {
+    this.close(this.get(id));
   }
 
   dir(record: SandboxRecord): string {
@@ -320,11 +329,8 @@ export class Sandboxes {
       record.network = { config, result };
       record.ips = addressesOf(result, IF_NAME);
       if (record.ips.length === 0) throw new Error(`network ${JSON.stringify(config.name)} returned no IP address`);
-      const byPlugin = config.plugins.some((p) => p.capabilities?.portMappings);
-      if (!byPlugin && target.portMappings.length > 0) {
-        const links = (result.interfaces ?? []).filter((i) => !i.sandbox).map((i) => i.name);
-        await addHostPorts(this.#options.clusterId, record.id, record.ips, links, target.portMappings);
-      }
+      const { links, hostPorts } = attachmentOf(record);
+      await addHostPorts(this.#options.clusterId, record.id, record.ips, links, hostPorts);
     } catch (error) {
       throw wrap(`failed to setup network for sandbox ${JSON.stringify(record.id)}`, error);
     }
@@ -385,6 +391,12 @@ export class Sandboxes {
     await releaseKernelState(this.#options, id);
     await removeTree(layout.sandboxDir(this.#options, id));
   }
+}
+
+function attachmentOf({ id, ips, network, config }: SandboxRecord): Attachment {
+  const { name, plugins } = network!.config;
+  const hostPorts = plugins.some((p) => p.capabilities?.portMappings) ? [] : portMappings(config);
+  return { sandboxId: id, addresses: ips, links: endsOf(network!.result).links, ownsLinks: name === NETWORK_NAME, hostPorts };
 }
 
 /** Lets go of the namespaces and the shared memory of a sandbox; fine if they are gone. */

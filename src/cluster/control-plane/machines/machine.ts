@@ -56,7 +56,7 @@ export interface MachineOptions extends MemberPlace {
 
 export class ControlPlaneMachine implements Component {
   readonly name = "control plane machine";
-  readonly #options: MachineOptions;
+  #options: MachineOptions;
   #member: StoreMember | undefined;
   #keeper: RecordKeeper | undefined;
   #dns: DnsEndpoint | undefined;
@@ -66,6 +66,11 @@ export class ControlPlaneMachine implements Component {
   constructor(options: MachineOptions) {
     this.#options = options;
     this.#member = options.store.member;
+  }
+
+  /** Only while it is dormant. */
+  useAddress(address: string): void {
+    this.#options = { ...this.#options, address };
   }
 
   /** Offers this machine's DNS server to the cluster. After a restart it has another port, so this does not wait for `start`. */

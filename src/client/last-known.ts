@@ -1,0 +1,147 @@
+// Keeps what a process's informers have seen on disk, and gives it to them at a start while the API server is down.
+// So a node restores its routes, Services and policies without any of its components knowing of the outage.
+import { createHash } from "node:crypto";
+import { mkdirSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { KubeList, KubeObject } from "../api/object.ts";
+import { gone } from "../api/status.ts";
+import { type Clock, realClock, type Timer } from "../platform/clock.ts";
+import { readJson, writeAtomic } from "../platform/files.ts";
+import { logger } from "../platform/log.ts";
+import { keyOf } from "./resources.ts";
+import type { ApiTransport, ListOptions, Target, WatchEvent, WatchOptions } from "./transport.ts";
+
+const log = logger("informer");
+
+/** The resource version of a list from disk. No watch can resume from it. */
+const STORED = "stored";
+/** Milliseconds between a change and its write. */
+const WRITE_DELAY = 500;
+/** Bytes per millisecond that one collection may write on average, so that large ones spare the CPU and flash memory. */
+const WRITE_RATE = 20;
+
+/** A CRD's schemas can take megabytes, which its informers drop too. */
+const essentials = (object: KubeObject): KubeObject =>
+  object.kind === "CustomResourceDefinition" ? ({ ...object, spec: undefined } as KubeObject) : object;
+
+function readObjects(file: string): KubeObject[] | undefined {
+  try {
+    return readJson<KubeObject[]>(file);
+  } catch (error) {
+    log.warn("Ignoring a damaged copy of API objects", { file, err: error });
+    return undefined;
+  }
+}
+
+/** One collection. Its objects are those that the informers hold anyway. */
+class Mirror {
+  /** One for each informer. */
+  readonly users = new Set<AbortSignal>();
+  readonly objects = new Map<string, KubeObject>();
+  readonly #file: string;
+  readonly #clock: Clock;
+  #timer: Timer | undefined;
+  #notBefore = 0;
+
+  constructor(file: string, clock: Clock) {
+    this.#file = file;
+    this.#clock = clock;
+  }
+
+  changed(): void {
+    this.#timer ??= this.#clock.after(Math.max(WRITE_DELAY, this.#notBefore - this.#clock.elapsed()), () => this.flush());
+  }
+
+  flush(): void {
+    if (!this.#timer) return;
+    this.#timer.cancel();
+    this.#timer = undefined;
+    const text = JSON.stringify(
+      Array.from(this.objects.values(), (o) => ({ ...o, metadata: { ...o.metadata, managedFields: undefined } })),
+    );
+    this.#notBefore = this.#clock.elapsed() + text.length / WRITE_RATE;
+    try {
+      writeAtomic(this.#file, text, 0o600);
+    } catch (error) {
+      log.info("Failed to save a copy of API objects", { file: this.#file, err: error }, 1);
+      // Without a copy, the kernel keeps its policies. An outdated one would replace them.
+      void rm(this.#file, { force: true }).catch((cause: unknown) => log.error("Failed to delete an outdated copy of API objects", cause));
+    }
+  }
+}
+
+export interface LastKnownOptions {
+  dir: string;
+  /** While it is true, requests that the disk cannot answer fail at once. */
+  isDown(): boolean;
+  clock?: Clock;
+}
+
+export function withLastKnown(inner: ApiTransport, { dir, isDown, clock = realClock }: LastKnownOptions): ApiTransport {
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  const mirrors = new Map<string, Mirror>();
+  const fileOf = ({ group, version, resource, namespace }: Target, { labelSelector, fieldSelector }: ListOptions): string => {
+    const hash = createHash("sha256").update(JSON.stringify([group, version, namespace, labelSelector, fieldSelector]));
+    return join(dir, `${resource}-${hash.digest("hex").slice(0, 12)}.json`);
+  };
+  const lastKnown = (file: string): KubeObject[] | undefined =>
+    isDown() ? (mirrors.get(file)?.objects.values().toArray() ?? readObjects(file)) : undefined;
+  const online = (): ApiTransport => {
+    if (isDown()) throw new Error("the API server is unreachable");
+    return inner;
+  };
+
+  async function list(target: Target, options: ListOptions = {}): Promise<KubeList<KubeObject>> {
+    // Only informers name a version: "0" for their first list, which may be stale.
+    if (options.resourceVersion === undefined || target.resource === "secrets") return online().list(target, options);
+    const file = fileOf(target, options);
+    const items = options.resourceVersion === "0" ? lastKnown(file) : undefined;
+    if (items) return { metadata: { resourceVersion: STORED }, items } as KubeList<KubeObject>;
+    const listed = await online().list(target, options);
+    const mirror = mirrors.getOrInsertComputed(file, () => new Mirror(file, clock));
+    mirror.objects.clear();
+    for (const object of listed.items) mirror.objects.set(keyOf(object), essentials(object));
+    mirror.changed();
+    return listed;
+  }
+
+  function use(file: string, signal: AbortSignal): Mirror | undefined {
+    const mirror = mirrors.get(file);
+    if (!mirror || mirror.users.has(signal)) return mirror;
+    mirror.users.add(signal);
+    signal.addEventListener("abort", () => {
+      mirror.users.delete(signal);
+      if (mirror.users.size === 0 && mirrors.delete(file)) mirror.flush();
+    });
+    return mirror;
+  }
+
+  async function* watch(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent> {
+    const mirror = use(fileOf(target, options), signal);
+    const api = online();
+    if (options.resourceVersion === STORED) throw gone("the last list came from disk");
+    for await (const event of api.watch(target, options, signal)) {
+      if (event.type === "DELETED") mirror?.objects.delete(keyOf(event.object));
+      else if (event.type !== "BOOKMARK") mirror?.objects.set(keyOf(event.object), essentials(event.object));
+      if (event.type !== "BOOKMARK") mirror?.changed();
+      yield event;
+    }
+  }
+
+  const get: ApiTransport["get"] = async (target, options) =>
+    (lastKnown(fileOf(target, { fieldSelector: `metadata.name=${target.name}` }))?.[0] as never) ?? online().get(target, options);
+
+  return {
+    host: inner.host,
+    get,
+    list: list as ApiTransport["list"],
+    watch: watch as ApiTransport["watch"],
+    create: async (...args) => online().create(...args),
+    update: async (...args) => online().update(...args),
+    patch: async (...args) => online().patch(...args),
+    delete: async (...args) => online().delete(...args),
+    deleteCollection: async (...args) => online().deleteCollection(...args),
+    raw: async (path) => online().raw(path),
+  };
+}

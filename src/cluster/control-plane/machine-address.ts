@@ -1,0 +1,61 @@
+// Makes a control plane follow the address of its machine.
+import { familyOf } from "../../api/rules/ip.ts";
+import { watchAddresses } from "../../network/watcher.ts";
+import { ADMIN, servingSpec } from "../certificates/api-server.ts";
+import { nodeAddress } from "../machine/address.ts";
+import { chooseAddress, hostOf, uplinkWith } from "../machine/uplink.ts";
+import { boundAddress } from "../model/bind-address.ts";
+import { type ClusterFile, joinedAddress } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { requestRestart } from "../processes/restart.ts";
+import { publishApiNames } from "../tokens/published.ts";
+import { readMembership } from "./machines/membership.ts";
+import { SERVERS_FILE, storedServers } from "./machines/server-list.ts";
+import type { ControlPlane, PlaneStart } from "./single.ts";
+
+/** The address that leads to the other control plane machines. `before`, if there is none. */
+export async function memberAddress(dir: DataDir, cluster: ClusterFile, before: string): Promise<string> {
+  const peer = storedServers(dir.file(SERVERS_FILE)).find((server) => hostOf(server) !== before);
+  return cluster.nodeIp ?? (await chooseAddress(peer, familyOf(cluster.podCidr), before)) ?? before;
+}
+
+export interface Followed {
+  /** That of the start. */
+  address: string;
+  /** The addresses that the API server's certificate needs now. */
+  ips(): readonly string[];
+  /** A member's start lasts until there is a quorum, which may need its new address. */
+  plane: Promise<ControlPlane>;
+  syncListeners(): unknown;
+}
+
+/**
+ * etcd's ports and the address of load balancers move by a restart. A control plane without them, as on a laptop that
+ * changes networks, only gets a new certificate. Returns a function that ends this.
+ */
+export function followAddress(
+  { dir, cluster, renewal }: PlaneStart,
+  { address, ips, plane, syncListeners }: Followed,
+): () => Promise<void> {
+  const family = familyOf(cluster.podCidr);
+  const isFixed = (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
+  let certified = ips().join();
+  const restartIfMoved = async (): Promise<void> => {
+    // The first machine starts with `nodeAddress`, so only a loss of that counts.
+    if (!joinedAddress(cluster) && (isFixed || !nodeAddress(family) || (await uplinkWith(address)))) return;
+    const current = await memberAddress(dir, cluster, address);
+    if (current !== address) requestRestart(`the machine's address has changed from ${address} to ${current}`);
+  };
+  return watchAddresses(async () => {
+    if (readMembership(dir) || cluster.loadBalancerAddress === "node") return restartIfMoved();
+    const [current, wanted] = [nodeAddress(family), ips()];
+    if (current === undefined || wanted.join() === certified) return;
+    const { pki, machine, transport } = await plane;
+    if (!isFixed) address = current;
+    machine?.useAddress(address);
+    await syncListeners();
+    await renewal.reissue(pki, servingSpec(cluster, wanted));
+    await publishApiNames(transport("system:kubun", ADMIN), pki.stored("apiserver").cert);
+    certified = wanted.join();
+  });
+}

@@ -1,0 +1,62 @@
+// Notices when a worker loses its API server, and when that is back. A connection with only watches sends nothing, so
+// it would outlast the server's power cut by minutes, and its informers would then wait out their back-offs.
+
+import { lookup } from "node:dns/promises";
+import { StatusError } from "../../api/status.ts";
+import type { ServerPool } from "../../client/failover.ts";
+import { retryNow } from "../../client/retry-now.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { endConnectionsTo } from "../../platform/linux/lost-connections.ts";
+import { logger } from "../../platform/log.ts";
+import { canConnect } from "../../platform/runtime/can-connect.ts";
+import { pollUntil, waitAtMost } from "../../platform/wait.ts";
+import { hostOf } from "../machine/uplink.ts";
+
+const log = logger("kubun");
+
+/** Milliseconds between checks. */
+const intervals = { up: 5000, down: 1000 } as const;
+/** Milliseconds for an answer, and then for a new connection. A server that accepts one is only slow. */
+const TIMEOUT = 4000;
+/** Checks after an outage that cut back-offs short. A watch may have to fail once more before it lists again. */
+const RECOVERY_CHECKS = 3;
+
+export class ApiMonitor {
+  readonly #api: Pick<ApiTransport, "raw">;
+  readonly #pool: Pick<ServerPool, "current">;
+  readonly #down = Promise.withResolvers<undefined>();
+  /** Resolves at the first outage. */
+  readonly wentDown: Promise<undefined> = this.#down.promise;
+  #successes = Number.POSITIVE_INFINITY;
+
+  /** Runs until the signal aborts. */
+  constructor(api: Pick<ApiTransport, "raw">, pool: Pick<ServerPool, "current">, signal: AbortSignal) {
+    this.#api = api;
+    this.#pool = pool;
+    void pollUntil(() => this.#check(signal), {
+      interval: () => (this.#successes < RECOVERY_CHECKS ? intervals.down : intervals.up),
+      signal,
+    });
+  }
+
+  get isDown(): boolean {
+    return this.#successes === 0;
+  }
+
+  async #check(signal: AbortSignal): Promise<undefined> {
+    const request = this.#api.raw("/version").then(Boolean, (error: unknown) => error instanceof StatusError);
+    const hasAnswered = await waitAtMost(request, TIMEOUT);
+    const server = this.#pool.current;
+    const [host, port] = [hostOf(server), Number(new URL(server).port || 443)];
+    if (hasAnswered ?? (await canConnect({ host, port }, TIMEOUT))) {
+      if (this.isDown) log.info("The API server is reachable again", { server });
+      if (this.#successes++ < RECOVERY_CHECKS) retryNow();
+    } else if (!signal.aborted && server === this.#pool.current) {
+      if (!this.isDown) log.warn("The API server is unreachable; keeping the last known network state", { server });
+      const ips = (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
+      endConnectionsTo(ips, port);
+      this.#successes = 0;
+      this.#down.resolve(undefined);
+    }
+  }
+}

@@ -1,0 +1,62 @@
+// Restores the sysctls and static routes of a node's components, which VPN scripts and network managers undo.
+import type { Wiring } from "../../network/kernel/links.ts";
+import { keepWiring, watchNetwork } from "../../network/watcher.ts";
+import type { Component } from "../../platform/component.ts";
+import { logger } from "../../platform/log.ts";
+import { forwardingV6, repairSysctls } from "../machine/sysctls.ts";
+import type { Host } from "./host.ts";
+
+const log = logger("network-watcher");
+
+/** Milliseconds between checks. The kernel does not report changes of most sysctls. */
+const PERIOD = 2000;
+
+export class KernelKeeper implements Component {
+  readonly name = "kernel settings";
+  wiring: Wiring = {};
+  readonly #set: Host["setSysctl"];
+  readonly #hasIPv6: boolean;
+  readonly #sysctls: Record<string, string> = {};
+  #timer: ReturnType<typeof setInterval> | undefined;
+  #unwatch: (() => Promise<void>)[] = [];
+  #failure: string | undefined;
+
+  constructor(set: Host["setSysctl"], hasIPv6: boolean) {
+    this.#set = set;
+    this.#hasIPv6 = hasIPv6;
+  }
+
+  /** Sets it, and keeps it so. */
+  readonly setSysctl: Host["setSysctl"] = (key, value) => {
+    this.#set(key, value);
+    // A network manager that handles router advertisements itself turns this off.
+    if (!key.endsWith("/accept_ra")) this.#sysctls[key] = value;
+  };
+
+  async start(): Promise<void> {
+    this.#timer = setInterval(() => this.#repair(), PERIOD);
+    this.#unwatch = [keepWiring(() => this.wiring)];
+    // A new interface needs its own settings.
+    if (this.#hasIPv6) this.#unwatch.push(watchNetwork(() => repairSysctls(forwardingV6(), this.#set)));
+  }
+
+  notReady(): string | undefined {
+    return this.#failure;
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#timer);
+    await Promise.all(this.#unwatch.map((unwatch) => unwatch()));
+  }
+
+  #repair(): void {
+    try {
+      const undone = repairSysctls(this.#sysctls, this.#set);
+      if (undone.length > 0) log.info("Restored network settings that another program changed", { undone: undone.join(", ") });
+      this.#failure = undefined;
+    } catch (error) {
+      if (!this.#failure) log.error("Failed to restore a sysctl; will retry", error);
+      this.#failure = (error as Error).message;
+    }
+  }
+}

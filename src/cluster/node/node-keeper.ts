@@ -1,0 +1,101 @@
+// Watches the node's own Node object, and restores it if it is deleted or loses what kubun has put on it.
+import { join } from "node:path";
+import { deepEqual } from "../../api/equal.ts";
+import type * as core from "../../api/gen/core/v1.ts";
+import { condition } from "../../api/rules/conditions.ts";
+import { Informer } from "../../client/informer.ts";
+import { nodes, resource } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { Resync } from "../../network/resync.ts";
+import { realClock } from "../../platform/clock.ts";
+import type { Component } from "../../platform/component.ts";
+import { readJson, writeDurable } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
+import { type MachineFacts, nodePatch, type UserMetadata, userMetadataOf } from "./node-patch.ts";
+import { podCidrsOf } from "./registration.ts";
+
+const log = logger("kubun");
+
+export interface NodeKeeperOptions {
+  transport: ApiTransport;
+  nodeName: string;
+  /** The node's directory. */
+  dir: string;
+  labels: Readonly<Record<string, string>> | undefined;
+  /** Undefined until they are known, and on a node that is not a machine. */
+  machine(): MachineFacts | undefined;
+  /** Has the kubelet register the Node, or correct its status. */
+  syncNode(): void;
+  /** Called with the Node's pod CIDRs, also if they are unchanged. */
+  assigned(podCidrs: readonly string[]): void;
+}
+
+export class NodeKeeper implements Component {
+  readonly name = "node object";
+  readonly #options: NodeKeeperOptions;
+  readonly #informer: Informer<core.Node>;
+  readonly #end = new AbortController();
+  readonly #file: string;
+  #saved: UserMetadata | undefined;
+  #machine: MachineFacts | undefined;
+  #resync: Resync | undefined;
+  #failure: string | undefined;
+
+  constructor(options: NodeKeeperOptions) {
+    this.#options = options;
+    this.#informer = new Informer(options.transport, nodes, { fieldSelector: `metadata.name=${options.nodeName}` });
+    this.#file = join(options.dir, "node-metadata.json");
+    this.#saved = readJson(this.#file);
+  }
+
+  async start(): Promise<void> {
+    const { machine, syncNode, assigned } = this.#options;
+    const changed = (): boolean => !deepEqual(machine(), this.#machine);
+    const options = { clock: realClock, changed, failed: () => this.#failure !== undefined, period: Number.POSITIVE_INFINITY };
+    this.#resync = new Resync(options, () => this.#sync(), this.#end.signal);
+    const onNode = (node: core.Node): void => {
+      if (podCidrsOf(node).length > 0) assigned(podCidrsOf(node));
+      if (condition(node, "Ready")?.status === "Unknown") syncNode();
+      this.syncNow();
+    };
+    this.#informer.on({ add: onNode, update: (_, node) => onNode(node), delete: syncNode });
+    this.#informer.start();
+  }
+
+  syncNow(): void {
+    this.#resync?.now();
+  }
+
+  notReady(): string | undefined {
+    return this.#failure;
+  }
+
+  async stop(): Promise<void> {
+    this.#end.abort();
+    await this.#informer.stop();
+  }
+
+  async #sync(): Promise<void> {
+    const { transport, nodeName, machine } = this.#options;
+    const node = this.#informer.lister.get(nodeName);
+    this.#machine = machine();
+    if (!node) return;
+    try {
+      const patch = nodePatch(node, this.#saved, this.#machine, realClock.now());
+      // The agent may only change its Node's status, and metadata comes with that.
+      if (patch) await resource(transport, nodes).patch(nodeName, "strategic", patch, { subresource: "status" });
+      else this.#save(userMetadataOf(node, this.#options.labels));
+      this.#failure = undefined;
+    } catch (error) {
+      const { message } = error as Error;
+      if (message !== this.#failure) log.warn("Failed to update this node's Node object; will retry", { err: message });
+      this.#failure = message;
+    }
+  }
+
+  #save(metadata: UserMetadata): void {
+    if (deepEqual(metadata, this.#saved ?? { uid: metadata.uid, labels: {}, annotations: {} })) return;
+    writeDurable(this.#file, JSON.stringify(metadata));
+    this.#saved = metadata;
+  }
+}

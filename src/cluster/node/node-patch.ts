@@ -1,0 +1,78 @@
+// What a node has to add to its Node object, besides what the kubelet writes. A core.
+import type * as core from "../../api/gen/core/v1.ts";
+import { condition } from "../../api/rules/conditions.ts";
+import { MACHINE_ADDRESS, MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts";
+import { timestamp } from "../../api/rules/time.ts";
+import { ATTACH_DETACH } from "./registration.ts";
+
+type Entries = Readonly<Record<string, string | undefined>>;
+
+/** What users have set on a Node and the pod network may depend on, such as the label of a route reflector. */
+export interface UserMetadata {
+  uid: string | undefined;
+  labels: Entries;
+  annotations: Entries;
+}
+
+const NOT_USERS = /(^|\.)(kubernetes\.io|k8s\.io|kubun\.dev)\//;
+const NETWORK_SETTINGS =
+  /^projectcalico\.org\/(ASNumber|RouteReflectorClusterID)$|^flannel\.alpha\.coreos\.com\/(node-public-ip|.*-overwrite$)/;
+
+const pick = (entries: Entries | undefined, keep: (key: string) => boolean): Entries =>
+  Object.fromEntries(Object.entries(entries ?? {}).filter(([key]) => keep(key)));
+
+/** @param flagged the labels of --node-label, which a new Node gets only while the flag has them */
+export const userMetadataOf = ({ metadata }: core.Node, flagged: Entries = {}): UserMetadata => ({
+  uid: metadata.uid,
+  labels: pick(metadata.labels, (key) => !NOT_USERS.test(key) && !Object.hasOwn(flagged, key)),
+  annotations: pick(metadata.annotations, (key) => NETWORK_SETTINGS.test(key)),
+});
+
+export interface MachineFacts {
+  /** The value of MACHINE_ADDRESS. Undefined on a machine that is alone. */
+  addresses: string | undefined;
+  /** Why pods are cut off. Only a certain outage keeps new pods away. */
+  outage: { message: string; isCertain: boolean } | undefined;
+}
+
+/** In the form of a merge patch. Undefined if there are none. */
+function changes(has: Entries | undefined, wanted: Entries): object | undefined {
+  const changed = Object.entries(wanted).filter(([key, value]) => has?.[key] !== value);
+  return changed.length > 0 ? Object.fromEntries(changed.map(([key, value]) => [key, value ?? null])) : undefined;
+}
+
+function networkCondition(node: core.Node, { outage }: MachineFacts, now: number): object | undefined {
+  const before = condition(node, "NetworkUnavailable");
+  if (!outage && before?.reason !== POD_NETWORK_BROKEN) return undefined;
+  const wanted = outage
+    ? { status: outage.isCertain ? "True" : "Unknown", reason: POD_NETWORK_BROKEN, message: outage.message }
+    : { status: "False", reason: "PodNetworkIsUp", message: "The pod network leads to the other machines" };
+  const stays = before?.status === wanted.status;
+  if (stays && before.message === wanted.message) return undefined;
+  return {
+    type: "NetworkUnavailable",
+    ...wanted,
+    lastHeartbeatTime: timestamp(now),
+    ...(!stays && { lastTransitionTime: timestamp(now) }),
+  };
+}
+
+/** A strategic merge patch, or undefined if the Node is complete. */
+export function nodePatch(
+  node: core.Node,
+  saved: UserMetadata | undefined,
+  machine: MachineFacts | undefined,
+  now: number,
+): object | undefined {
+  const { uid, labels: hasLabels, annotations: hasAnnotations } = node.metadata;
+  const lost = saved?.uid === uid ? undefined : saved;
+  const labels = changes(hasLabels, { ...lost?.labels, ...hasLabels, ...(machine && { [MACHINE_LABEL]: machine.addresses && "true" }) });
+  const annotations = changes(hasAnnotations, {
+    [ATTACH_DETACH]: "true",
+    ...lost?.annotations,
+    ...hasAnnotations,
+    ...(machine && { [MACHINE_ADDRESS]: machine.addresses }),
+  });
+  const network = machine && networkCondition(node, machine, now);
+  return (labels ?? annotations ?? network) && { metadata: { labels, annotations }, status: network && { conditions: [network] } };
+}

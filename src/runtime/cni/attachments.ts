@@ -1,0 +1,85 @@
+// Keeps running pods connected. CNI plugins run once, and a firewall reload or a network manager can undo their work.
+import { existsSync } from "node:fs";
+import type { CniResult } from "../../network/cni.ts";
+import type { Wiring } from "../../network/kernel/links.ts";
+import { Resync } from "../../network/resync.ts";
+import { keepWiring, watchNetwork } from "../../network/watcher.ts";
+import { realClock } from "../../platform/clock.ts";
+import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
+import { logger } from "../../platform/log.ts";
+import { addHostPorts, lacksHostPorts, removeHostPorts } from "./hostport.ts";
+import type { PortMapping } from "./invoke.ts";
+
+const log = logger("cri-runtime");
+
+/** The connection of a ready sandbox. */
+export interface Attachment {
+  sandboxId: string;
+  addresses: readonly string[];
+  /** On the host, in the order of the CNI result: any bridge, and then the pod's veth. */
+  links: readonly string[];
+  /** Whether one of kubun's pod networks made the links. Those of other plugins are left alone. */
+  ownsLinks: boolean;
+  /** Those that kubun has opened. */
+  hostPorts: readonly PortMapping[];
+}
+
+export const endsOf = ({ ips = [], interfaces = [] }: CniResult = {}): Pick<Attachment, "addresses" | "links"> => ({
+  addresses: ips.map(({ address }) => address.split("/")[0]!),
+  links: interfaces.filter(({ sandbox }) => !sandbox).map(({ name }) => name),
+});
+
+/** A pod without a bridge has a host route for each address. */
+const wiringOf = (attachments: readonly Attachment[]): Wiring => ({
+  ports: attachments.map(({ links }) => ({ name: links.at(-1)!, bridge: links.at(-2) })),
+  routes: attachments.flatMap(({ links, addresses }) => (links.length === 1 ? addresses.map((dst) => ({ dst, dev: links[0]! })) : [])),
+});
+
+export interface AttachmentSource {
+  /** A sandbox is left out from the moment that its teardown begins. */
+  attachments(): readonly Attachment[];
+  /** Makes a sandbox not ready, so that the kubelet replaces it. */
+  disconnected(sandboxId: string): unknown;
+}
+
+function keepHostPorts(clusterId: string, source: AttachmentSource, signal: AbortSignal): Promise<void> {
+  const published = (): Attachment[] => source.attachments().filter(({ hostPorts }) => hostPorts.length > 0);
+  let checked: number | undefined;
+  let failure: string | undefined;
+  const restore = async ({ sandboxId, addresses, links, hostPorts }: Attachment): Promise<void> => {
+    const isWanted = (): boolean => published().some((other) => other.sandboxId === sandboxId);
+    if (!lacksHostPorts(clusterId, sandboxId, addresses, hostPorts) || !isWanted()) return;
+    await addHostPorts(clusterId, sandboxId, addresses, links, hostPorts);
+    if (isWanted()) log.info("Restored host ports that another program removed", { podSandboxID: sandboxId });
+    else await removeHostPorts(clusterId, sandboxId, hostPorts);
+  };
+  const sync = async (): Promise<void> => {
+    const [pods, errors] = [published(), [] as string[]];
+    checked = pods.length > 0 ? nftablesGeneration() : undefined;
+    for (const pod of pods) await restore(pod).catch(({ message }: Error) => errors.push(message));
+    if (errors[0] && errors[0] !== failure) log.warn("Failed to restore host ports; will retry", { err: errors[0] });
+    failure = errors[0];
+  };
+  const changed = (): boolean => published().length > 0 && nftablesGeneration() !== checked;
+  // The period covers a flush between a sandbox's CNI call and its becoming ready.
+  return new Resync({ clock: realClock, changed, failed: () => failure !== undefined, period: 4000 }, sync, signal).ended;
+}
+
+/** Restores the pods' host ports, bridge ports and routes, until the returned function is called. */
+export function keepAttachments(clusterId: string, source: AttachmentSource): () => Promise<void> {
+  const linked = (): Attachment[] => source.attachments().filter(({ ownsLinks, links }) => ownsLinks && links.length > 0);
+  const findDisconnected = async (): Promise<void> => {
+    const lost = linked().filter(({ links }) => !existsSync(`/proc/sys/net/ipv4/conf/${links.at(-1)}`));
+    for (const { sandboxId, links } of lost) {
+      log.warn("The link of a pod was deleted; stopping its sandbox", { podSandboxID: sandboxId, link: links.at(-1) });
+      await source.disconnected(sandboxId);
+    }
+  };
+  const end = new AbortController();
+  const ended = keepHostPorts(clusterId, source, end.signal);
+  const watches = [keepWiring(() => wiringOf(linked())), watchNetwork(findDisconnected)];
+  return async () => {
+    end.abort();
+    await Promise.all([ended, ...watches.map((unwatch) => unwatch())]);
+  };
+}

@@ -1,0 +1,56 @@
+// The CNI plugin by which containerd opens host ports. It sees every pod's CNI result, and records it for repairs.
+import { mkdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { type CniPlugin, type CniProgram, NETWORK_NAME } from "../../network/cni.ts";
+import { readJson, writeAtomic } from "../../platform/files.ts";
+import { type Attachment, endsOf } from "./attachments.ts";
+import { addHostPorts, removeHostPorts } from "./hostport.ts";
+import type { PortMapping } from "./invoke.ts";
+
+/** Go's plugins read names in any case, and containerd writes them with a capital. */
+function mappingOf(given: object): PortMapping {
+  const fields = Object.fromEntries(Object.entries(given).map(([name, value]) => [name.toLowerCase(), value]));
+  const { hostport = 0, containerport, protocol = "tcp", hostip } = fields;
+  return { hostPort: hostport, containerPort: containerport, protocol: `${protocol}`.toLowerCase(), hostIP: hostip };
+}
+
+/** Has another runtime open and close host ports: the last of its plugins. */
+export const hostPortPlugin: CniPlugin = { type: "kubun-hostport", capabilities: { portMappings: true } };
+
+/** Attachments in a file that must not survive a reboot. */
+export class AttachmentFile {
+  readonly #path: string;
+  #all: readonly Attachment[];
+
+  constructor(path: string) {
+    this.#path = path;
+    this.#all = readJson<Attachment[]>(path) ?? [];
+  }
+
+  get all(): readonly Attachment[] {
+    return this.#all;
+  }
+
+  set(sandboxId: string, attachment: Attachment | undefined): void {
+    this.#all = this.#all.filter((other) => other.sandboxId !== sandboxId).concat(attachment ?? []);
+    mkdirSync(dirname(this.#path), { recursive: true, mode: 0o711 });
+    writeAtomic(this.#path, JSON.stringify(this.#all), 0o600);
+  }
+}
+
+/** The implementation of `hostPortPlugin`. */
+export const hostPortProgram =
+  (clusterId: string, attachments: Pick<AttachmentFile, "set">): CniProgram =>
+  async ({ command, containerId: sandboxId, config }) => {
+    const { portMappings } = (config.runtimeConfig ?? {}) as { portMappings?: object[] | null };
+    const hostPorts = (portMappings ?? []).map(mappingOf).filter((port) => port.hostPort > 0);
+    if (command === "DEL") {
+      attachments.set(sandboxId, undefined);
+      await removeHostPorts(clusterId, sandboxId, hostPorts);
+    }
+    if (command !== "ADD") return undefined;
+    const { addresses, links } = endsOf(config.prevResult);
+    await addHostPorts(clusterId, sandboxId, addresses, links, hostPorts);
+    attachments.set(sandboxId, { sandboxId, addresses, links, ownsLinks: config.name === NETWORK_NAME, hostPorts });
+    return config.prevResult;
+  };
