@@ -38,6 +38,8 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/dual-stack.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/components.test.ts", name: "over Debian's etcd", reason: SLOW },
   { file: "test/e2e/rootless.test.ts", name: "in test:all", reason: SLOW },
+  { file: "test/e2e/disturbances.test.ts", name: "in test:all", reason: SLOW },
+  { file: "test/e2e/machine-changes.test.ts", name: "on machines that change", reason: SLOW },
   { file: "test/e2e/join.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/configuration.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/nodes.test.ts", name: "silent for the grace period", reason: SLOW },

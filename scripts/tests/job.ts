@@ -49,7 +49,7 @@ export async function runJob(job: Job, { isVerbose, args, signal }: RunOptions):
   mkdirSync(join(root, ".cache/test-logs"), { recursive: true });
   rmSync(report, { force: true });
   // The differential tests take as long as their number of cases asks for.
-  const timeout = timeouts[job.files[0]!.startsWith("test/differential/") ? "machine" : job.tier];
+  const timeout = timeouts[/^test\/(differential\/|e2e\/disturbances)/.test(job.files[0]!) ? "machine" : job.tier];
   const command = [
     ...[process.execPath, "test", `--timeout=${timeout.test * 1000}`, "--reporter=junit", `--reporter-outfile=${report}`],
     ...args,

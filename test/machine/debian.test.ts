@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { type Registry, startRegistry } from "./support/registry.ts";
-import { ASK_HELLO, askFromPod, HELLO_TWICE, README_ENV, RUN_HELLO, runPod, trust, WAIT } from "./support/steps.ts";
+import { ASK_HELLO, askFromPod, CURL, HELLO_TWICE, README_ENV, RUN_HELLO, runPod, trust, WAIT } from "./support/steps.ts";
 import { TEST_TIMEOUT, VirtualMachine, virtualMachines } from "./support/virtual-machine.ts";
 
 setDefaultTimeout(TEST_TIMEOUT);
@@ -82,7 +82,8 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
 
   describe("booted without the memory controller, on a CPU without AVX", () => {
     const boot = () => vm.boot({ cpu: "Nehalem", kernelArgs: ["cgroup_disable=memory"], forwardedPorts: [registry.port] });
-    beforeAll(boot);
+    // It is still on if only these tests were selected.
+    beforeAll(() => vm.powerOff().then(boot));
 
     test("kubun install starts a cluster, and pods with a memory limit run", async () => {
       expect(await vm.root("grep -ow avx /proc/cpuinfo || true; grep -ow memory /sys/fs/cgroup/cgroup.controllers || true")).toBe("");
@@ -90,6 +91,36 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
       expect(await withService(RUN_HELLO)).toMatch(HELLO_TWICE);
       expect(await withService(askFromPod(registry, { resources: { limits: { memory: "64Mi" } } }))).toStartWith("Hello from hello-");
       expect(await withService("kubectl get events")).toContain("LimitNotEnforced");
+    });
+
+    const askHostPort = `${CURL} http://10.0.2.15:8000/hostname`;
+
+    test("Services, DNS and host ports survive a reload of Debian's nftables service", async () => {
+      await withService(`
+        kubectl run published --image=${registry.image} --port=80 --overrides='{"spec":{"containers":[{"name":"published","ports":[{"containerPort":80,"hostPort":8000}]}]}}' \\
+          --override-type=strategic --command -- busybox httpd -f -h /etc
+        kubectl wait pod/published --for=condition=Ready ${WAIT}
+        systemctl enable --now nftables
+        ${askHostPort}`);
+      const containers = await vm.root("pgrep -x conmon");
+      expect(await vm.root("nft add table ip witness; systemctl reload nftables; nft list tables")).not.toContain("witness");
+      expect(await withService(askHostPort)).toStartWith("published");
+      expect(await withService(ASK_HELLO)).toMatch(HELLO_TWICE);
+      expect(await withService("kubectl exec published -- wget -qO- http://hello.default.svc.cluster.local")).toStartWith("Hello from");
+      expect(await vm.root("pgrep -x conmon")).toBe(containers);
+    });
+
+    test("after a hard reset the service has every acknowledged write, its pods come back, and no address is leaked", async () => {
+      await withService("kubectl create configmap last-write");
+      await vm.cutPower();
+      await boot();
+      await withService("until kubectl get --raw /readyz; do sleep 5; done; kubectl get configmap last-write");
+      expect(await withService(ASK_HELLO)).toMatch(HELLO_TWICE);
+      expect(await withService(askHostPort)).toStartWith("published");
+      await withService(`
+        allocated() { find /var/lib/kubun -maxdepth 7 -path '*/cni/ipam/kubun/[0-9]*' -printf '%f\\n' | sort; }
+        used() { kubectl get pods --field-selector status.phase=Running -o jsonpath='{range .items[*]}{.status.podIP}{"\\n"}{end}' | sort; }
+        for _ in $(seq 12); do diff <(allocated) <(used) && systemctl is-active kubun && exit; sleep 5; done; false`);
     });
 
     test("the service does not delay a shutdown", async () => {

@@ -49,6 +49,8 @@ export interface HostOptions {
   subnet?: number;
   /** The router masquerades the host's connections, and lets none in. */
   behindNat?: boolean;
+  /** The last part of its addresses. By default, hosts count from 11. */
+  number?: number;
 }
 
 export class TestHost implements AsyncDisposable {
@@ -61,12 +63,12 @@ export class TestHost implements AsyncDisposable {
   /** The shell that is the host's PID 1, as the test sees it. */
   readonly pid: number;
   /** The process in the host's network namespace. */
-  readonly #inner: number;
+  readonly networkPid: number;
   readonly #end: () => Promise<void>;
 
   constructor(names: Record<"name" | "address" | "addressV6" | "dir", string>, pids: [number, number], end: () => Promise<void>) {
     ({ name: this.name, address: this.address, addressV6: this.addressV6, dir: this.dir } = names);
-    [this.pid, this.#inner] = pids;
+    [this.pid, this.networkPid] = pids;
     this.#end = end;
     this.install(program);
   }
@@ -89,7 +91,7 @@ export class TestHost implements AsyncDisposable {
     const enter = `for procs in /sys/fs/cgroup/${cgroup}/cgroup.procs; do echo 0 >"$procs"; done 2>/dev/null; exec nsenter --target=1 --cgroup -- "$@"`;
     return [
       "nsenter",
-      `--target=${this.#inner}`,
+      `--target=${this.networkPid}`,
       ...namespaces,
       `--wdns=${this.home}`,
       "--",
@@ -146,9 +148,8 @@ export class TestNetwork implements AsyncDisposable {
     return ok(["nsenter", `--target=${this.#router.pid}`, "--net", "--", "sh", "-ec", script]);
   }
 
-  /** Boots a host at 198.19.SUBNET.N and 2001:db8:SUBNET::N, with default routes. Its name has at most 15 characters. */
-  async host(name: string, { subnet = 0, behindNat }: HostOptions = {}): Promise<TestHost> {
-    const number = 11 + this.#count++;
+  /** Boots a host at 198.19.SUBNET.N and 2001:db8:SUBNET::N, with default routes. Its name has at most 15 characters, and keeps its disk. */
+  async host(name: string, { subnet = 0, behindNat, number = 11 + this.#count++ }: HostOptions = {}): Promise<TestHost> {
     const [v4, v6] = [`198.19.${subnet}.`, `2001:db8:${subnet + 1}::`];
     const dir = join(this.#dir, name);
     for (const part of ["home", "lib", "log", "bin"]) mkdirSync(join(dir, part), { recursive: true });

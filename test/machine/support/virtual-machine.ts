@@ -164,9 +164,14 @@ export class VirtualMachine implements AsyncDisposable {
     await this.#qemu?.exited;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** Whatever the system has not written to its disks is lost. */
+  async cutPower(): Promise<void> {
     this.#qemu?.kill("SIGKILL");
     await this.#qemu?.exited;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.cutPower();
     rmSync(this.dir, { recursive: true, force: true });
   }
 }
