@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type Membership, writeMembership } from "./control-plane/machines/membership.ts";
-import { checkDeletion, lossOf } from "./deletion.ts";
+import { checkDeletion, checkFewerNodes, lossOf } from "./deletion.ts";
 import type { ClusterFile, Worker } from "./model/cluster-file.ts";
 import { DataDir } from "./model/data-dir.ts";
 
@@ -62,4 +62,11 @@ test("kept volumes are all that a purge leaves, and only a join takes them over"
   ]);
   expect(() => dir.create(spec)).toThrow("is not empty");
   expect((await lossOf(dir, dir.create({ ...spec, ...worker }))).volumes).toEqual(["pvc-1"]);
+});
+
+test("a node of this machine is not removed with its volumes", () => {
+  const dir = stoppedMachine({ nodes: 2 });
+  expect(() => checkFewerNodes(dir, dir.read()!, 1)).not.toThrow();
+  mkdirSync(dir.file("node2/volumes/pvc-2"), { recursive: true });
+  expect(() => checkFewerNodes(dir, dir.read()!, 1)).toThrow("one-2 holds the data of the PersistentVolumes pvc-2");
 });

@@ -29,6 +29,15 @@ export function checkDeletion({ machine, peers, volumes }: Loss, advice: Partial
     throw new UsageError(`${machine} holds the data of the PersistentVolumes ${volumes.join(", ")}: ${advice.volumes}`);
 }
 
+/** Throws UsageError if a start with fewer nodes would delete volumes with the others. */
+export function checkFewerNodes(dir: DataDir, cluster: ClusterFile, nodes: number): void {
+  for (const home of nodeHomes(dir, cluster).filter(({ index }) => index >= nodes)) {
+    const path = join(home.dir, "volumes");
+    const loss = { machine: `the node ${nodeName(cluster, home.index)}`, peers: [], volumes: readableNames(path) };
+    checkDeletion(loss, { volumes: `before you remove it, delete their claims, or move the data out of ${path}` });
+  }
+}
+
 export const leaveFirst = (dir: DataDir): string => `run ${remedy("leave", dir)} first`;
 
 /** The names of the PersistentVolumes in a data directory. */

@@ -1,4 +1,5 @@
 // What can be known about a start beforehand. None of these checks changes the cluster, which may still be running.
+import { checkFewerNodes } from "../deletion.ts";
 import { existsSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { resolve } from "node:path";
@@ -82,6 +83,7 @@ function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: Resolve
 /** Checks the files, addresses and arguments that a spec names. Returns warnings, as templates of a SpecError; throws a UsageError. */
 export async function checkSpec(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec, request: SpecValues): Promise<string[]> {
   if (stored) checkMemberSpec(dir, stored, spec);
+  if (stored) checkFewerNodes(dir, stored, spec.nodes);
   checkEncryption(spec, stored, dir);
   checkAddress("bindAddress", boundAddress(spec), "local");
   checkAddress("nodeIp", spec.nodeIp, '"" for the default');
