@@ -1,4 +1,4 @@
-// Generated sequences of commands, with injected faults, against a model of what must stay true. See docs/testing.md.
+// Generated sequences of commands, with injected faults, against a model of what must stay true. See docs/internals/testing.md.
 import { test } from "bun:test";
 import fc from "fast-check";
 import { containers, hosts, isExhaustive, lacks } from "../../src/testing/needs.ts";

@@ -20,6 +20,7 @@ import { isControlPlaneUp } from "../control-plane/machines/records.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { rangesOf } from "../model/dual-stack.ts";
 import { machinesTag } from "../model/node-layout.ts";
+import { requestRestart } from "../processes/restart.ts";
 import { readSettings } from "../tokens/published.ts";
 import type { Host } from "./host.ts";
 import { NetworkProbe } from "./network-probe.ts";
@@ -150,6 +151,8 @@ export class MachineLinks implements Component {
     this.#informer.start();
     const onSettings = (configMap: core.ConfigMap): void => {
       this.#cluster = readSettings(configMap);
+      // The pod network's VNI follows from this ID.
+      if (this.#cluster.clusterId !== this.#options.cluster.clusterId) requestRestart("the cluster was restored");
       onChange();
     };
     this.#settings?.on({ add: onSettings, update: (_, configMap) => onSettings(configMap) });

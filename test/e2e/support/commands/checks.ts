@@ -29,7 +29,10 @@ async function checkProcess(part: Part): Promise<void> {
   assert(part.machine.read(`${part.dir}/cluster.json`), `${where(part)} was deleted`);
   const { pid } = recordOf(part);
   if (part.isRunning) {
-    assert(part.machine.read(`/proc/${pid}/cmdline`), `${where(part)} has stopped`);
+    const exists = () => assert(part.machine.read(`/proc/${recordOf(part).pid}/cmdline`), `${where(part)} has stopped`);
+    // A worker restarts by itself to follow a restored cluster.
+    if (part.role === "worker" && part.cluster.generation > 0) return eventually(exists);
+    exists();
     assert(pid === (part.pid ?? pid), `${where(part)} was restarted`);
   } else if (part.role !== "worker")
     await eventually(async () => {
@@ -77,6 +80,18 @@ export async function checkNodes(model: Model): Promise<void> {
       assertSame(renewed, own, `the nodes that report to ${where(server)}`);
     }
   });
+}
+
+/** The first node's address is in the pod network. */
+export async function checkPodNetwork(model: Model): Promise<void> {
+  for (const first of model.servers.filter(({ role }) => role === "first")) {
+    const node = await eventually(() => get<core.Node>(first, `/api/v1/nodes/${first.node}`));
+    const ping = `busybox ping -c1 -W1 ${node?.status?.addresses?.[0]?.address}`;
+    for (const { machine } of model.partsOf(first.cluster).filter(({ isRunning }) => isRunning))
+      await eventually(async () =>
+        assert((await machine.look(ping)).code === 0, `the pod network does not lead from ${machine.name} to ${where(first)}`),
+      );
+  }
 }
 
 export async function checkList(model: Model, machine: Machine): Promise<void> {

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { TestNetwork } from "../hosts.ts";
 import { root } from "../tools.ts";
 import { eventually, where } from "./api.ts";
-import { checkClusters, checkKubectl, checkList, checkNodes, checkStatus, checkVolumeData } from "./checks.ts";
+import { checkClusters, checkKubectl, checkList, checkNodes, checkPodNetwork, checkStatus, checkVolumeData } from "./checks.ts";
 import { start, stop } from "./cluster-actions.ts";
 import { Machine } from "./machine.ts";
 import { Model } from "./model.ts";
@@ -71,18 +71,22 @@ export class Sequence implements World {
   async step<T>(title: string, act: (step: Step) => Promise<T>, step = new Step(this, 0)): Promise<T> {
     const { model } = this;
     this.#script.push("", comment(title));
+    const processes = (): string => model.parts.map((part) => `${where(part)} ${part.isRunning}`).join();
+    const before = processes();
     const result = await act(step);
     model.settle();
     await checkClusters(model);
     await this.#checkNodesIfMoved();
     const { subject } = step;
-    if (subject) await checkList(model, subject.machine);
+    // `list` reads only the records and processes that were just checked.
+    if (subject && processes() !== before) await checkList(model, subject.machine);
     const target = model.parts.find((part) => subject && where(part) === where(subject));
     const witness = step.pick(model.parts.filter(({ machine, isRunning }) => isRunning && machine !== subject?.machine));
     for (const part of [target, witness]) if (part) await checkStatus(model, part);
     await writeEverywhere(model);
     // Every member has then applied the writes, so that a recovery may lose none.
-    await checkClusters(model);
+    if (this.#machines.size > 1) await checkClusters(model);
+    checkVolumeData(model);
     return result;
   }
 
@@ -92,7 +96,8 @@ export class Sequence implements World {
     const related = this.model.parts.filter(({ isRunning, cluster }) => isRunning && lineages.has(cluster.lineage));
     const layout = related.map((part) => `${where(part)} ${part.cluster.generation}`).join();
     // A node can only go astray to a cluster with the same CA.
-    if (layout !== this.#layout && related.some(({ cluster }) => cluster.generation > 0)) await checkNodes(this.model);
+    if (layout !== this.#layout && related.some(({ cluster }) => cluster.generation > 0))
+      await Promise.all([checkNodes(this.model), checkPodNetwork(this.model)]);
     this.#layout = layout;
   }
 
