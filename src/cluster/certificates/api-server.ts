@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { addressIn } from "../../api/rules/ip.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { type LeafSpec, Pki } from "./pki.ts";
+import { isCertificateHost, type LeafSpec, Pki } from "./pki.ts";
 import { type PlanePki, PROXY_NAME } from "./plane-pki.ts";
 import type { Renewal } from "./renewal.ts";
 
@@ -22,7 +22,7 @@ export function servingSpec(cluster: ClusterFile, addresses: readonly string[]):
     ...new Set([
       ...names,
       "localhost",
-      hostname(),
+      ...[hostname()].filter(isCertificateHost),
       "127.0.0.1",
       addressIn(cluster.serviceCidr, 1),
       ...addresses,

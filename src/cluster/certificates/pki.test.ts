@@ -73,3 +73,12 @@ test("what was made while the clock was ahead is good once it is right", async (
   for (const { cert } of [at.pki.ca, at.pki.leaf(spec)])
     expect(Date.parse(new X509Certificate(cert).validFrom)).toBeLessThan(Date.now() - 14 * HOUR);
 });
+
+test("a stored certificate with a name that Go rejects is replaced", () => {
+  const path = mkdtempSync(join(tmpdir(), "kubun-pki-"));
+  using _ = { [Symbol.dispose]: () => rmSync(path, { recursive: true }) };
+  const leaf = (...hosts: string[]) => Pki.open(path).leaf({ name: "apiserver", commonName: "a", hosts }).cert;
+  const [broken, replaced] = [leaf("localhost", "Jörgs-Laptop"), leaf("localhost")];
+  expect(replaced).not.toBe(broken);
+  expect(leaf("localhost")).toBe(replaced);
+});

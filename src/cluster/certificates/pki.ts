@@ -2,6 +2,7 @@
 // pki/apiserver.crt, …), made on the first start and renewed before they end.
 import { createPrivateKey, generateKeyPair, generateKeyPairSync, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { isIP } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { type CertificateSpec, issue, type KeyPair, newKeys, privatePem, publicPem } from "../../platform/crypto/certificate.ts";
@@ -38,6 +39,9 @@ export const expiryOf = (cert: string): number => Date.parse(new X509Certificate
 
 /** From a day ago: a clock that ran in local time may be set back by hours once the network tells it the time. */
 const lifetime = (days: number) => ({ notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + days * DAY) });
+
+/** Linux allows any bytes in a hostname, and Go clients reject a whole certificate for one name that is not valid. */
+export const isCertificateHost = (host: string): boolean => isIP(host) !== 0 || /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/.test(host);
 
 const authority = (commonName: string): CertificateSpec => ({ commonName, authority: true, hosts: [commonName], ...lifetime(3650) });
 
@@ -138,6 +142,8 @@ export class Pki {
     if (Date.parse(cert.validTo) - Date.now() < RENEW_BEFORE) return false;
     if (!cert.verify(new X509Certificate(this.ca.cert).publicKey)) return false;
     const names = new Set((cert.subjectAltName ?? "").split(", ").map((n) => n.replace(/^(DNS|IP Address):/, "")));
+    // Earlier releases put in any hostname.
+    if (cert.subjectAltName && !names.values().every(isCertificateHost)) return false;
     return (spec.hosts ?? []).every((h) => names.has(h));
   }
 
