@@ -2,7 +2,6 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isNotFound } from "../api/status.ts";
 import { HttpTransport } from "../client/http.ts";
-import { defaultConfig } from "../client/kubeconfig.ts";
 import { pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { parseConfig } from "../cluster/components/model/component-config.ts";
@@ -11,11 +10,13 @@ import { schedulerConfig } from "../cluster/components/upstream/scheduler.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { columns } from "../platform/text-table.ts";
 import type { Explanation } from "../scheduler/explain.ts";
-import { command, optionalText, text, UsageError } from "./model/flags.ts";
+import { anyClusterConfig } from "./model/api-config.ts";
+import { clusterFlags } from "./model/find-cluster.ts";
+import { command, optionalText, UsageError } from "./model/flags.ts";
 import { clusterConfig, output } from "./model/shared-flags.ts";
 
 /** A pod as the apiserver would take it from a file: of the pod there, or of a workload's template. */
-async function fromFile(api: ApiTransport, file: string, given: string | undefined): Promise<coreV1.Pod> {
+async function fromFile(api: ApiTransport, file: string, given: string | undefined, fallback: string): Promise<coreV1.Pod> {
   const wrong = (why: string) => new UsageError(`-f ${file}: ${why}`);
   let documents: { kind?: string; metadata?: coreV1.Pod["metadata"]; spec?: { template?: coreV1.PodTemplateSpec; jobTemplate?: never } }[];
   try {
@@ -28,7 +29,7 @@ async function fromFile(api: ApiTransport, file: string, given: string | undefin
   const found = documents.find((d) => isPod(d) && (given === undefined || d.metadata?.name === given));
   if (!found) throw wrong(`it contains no pod${given === undefined ? "" : ` or workload ${given}`}`);
   const { metadata, spec } = found.kind === "Pod" ? (found as coreV1.Pod) : found.spec!.template!;
-  const { name = "pod", namespace = "default" } = found.metadata ?? {};
+  const { name = "pod", namespace = fallback } = found.metadata ?? {};
   // Nothing is kept: the apiserver only fills in what its defaults and admission say.
   const { name: _, resourceVersion: __, uid: ___, ...rest } = metadata ?? {};
   const asked = { apiVersion: "v1", kind: "Pod", metadata: { ...rest, generateName: `${name}-`, namespace }, spec };
@@ -65,8 +66,9 @@ export default command({
   usage: "[POD]",
   maxArguments: 1,
   flags: {
+    ...clusterFlags,
     kubeconfig: clusterConfig,
-    namespace: { ...text("NAME", "default", "namespace of the pod"), short: "n" },
+    namespace: { ...optionalText("NAME", "namespace of the pod (default: that of the context)"), short: "n" },
     filename: {
       ...optionalText("FILE", "file with a pod or a workload to explain, instead of a pod in the cluster; - for standard input"),
       short: "f",
@@ -77,10 +79,11 @@ export default command({
   },
   async run(o, [name]) {
     if (name === undefined && !o.filename) throw new UsageError("explain-scheduling needs a pod: kubun explain-scheduling web, or -f FILE");
-    const api = new HttpTransport(await defaultConfig(o.kubeconfig || undefined));
-    const { namespace } = o;
+    const config = await anyClusterConfig(o.kubeconfig, o);
+    const api = new HttpTransport(config);
+    const namespace = o.namespace ?? (config.namespace || "default");
     const pod = o.filename
-      ? await fromFile(api, o.filename, name)
+      ? await fromFile(api, o.filename, name, namespace)
       : await api.get<coreV1.Pod>({ ...pods, namespace, name: name! }).catch((error: unknown) => {
           throw isNotFound(error) ? new UsageError(`pod ${name} not found in namespace ${namespace}`) : error;
         });

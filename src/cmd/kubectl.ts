@@ -2,13 +2,13 @@
 
 import { join } from "node:path";
 import { releaseOf } from "../api/version.ts";
-import { readableKubeconfig } from "../cluster/kubeconfig/admin.ts";
-import { currentContext } from "../cluster/kubeconfig/user-config.ts";
+import { isCurrentCluster, readableKubeconfig } from "../cluster/kubeconfig/admin.ts";
+import { currentContext, userKubeconfigs } from "../cluster/kubeconfig/user-config.ts";
 import { giveIfUsersDirectory, makeDirectories } from "../cluster/model/owner.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { writeAtomic } from "../platform/files.ts";
 import { cacheDir, findKubectl } from "./kubectl/find.ts";
-import { clusterFlags, findCluster } from "./model/find-cluster.ts";
+import { clusterFlags, findCluster, locateCluster } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 
 /** The value of KUBECONFIG that selects the cluster. Unlike --context, it also reaches kubectl's plugins. */
@@ -35,6 +35,14 @@ function needsNoCluster(args: readonly string[]): boolean {
   return isLocal || own.some((arg) => /^(--(kubeconfig|context|client|help)(=|$)|-h$)/.test(arg));
 }
 
+/** `kubectl config` works on the user's files. Only a cluster without a name, which is not in them, has its own edited. */
+async function isAboutUserConfig([verb, action = ""]: readonly string[]): Promise<boolean> {
+  if (verb !== "config") return false;
+  if (/^use(-context)?$/.test(action)) return true;
+  const cluster = (await locateCluster({}).catch(() => undefined))?.dir.read();
+  return cluster === undefined || (cluster.name !== undefined && !process.env.KUBUN_CLUSTER);
+}
+
 export default command({
   name: "kubectl",
   summary: "Runs a kubectl that fits the cluster, and downloads one if the machine has none",
@@ -48,8 +56,14 @@ export default command({
   maxArguments: Number.POSITIVE_INFINITY,
   passesOn: "flags too",
   async run(values, args, given) {
-    const found = given.size === 0 && needsNoCluster(args) ? undefined : await findCluster(values);
-    const selection = found ? { KUBECONFIG: await kubeconfigList(found) } : {};
+    const isImplicit = given.size === 0;
+    const editsContexts = isImplicit && (await isAboutUserConfig(args));
+    const found = editsContexts || (isImplicit && needsNoCluster(args)) ? undefined : await findCluster(values);
+    const follows = editsContexts || (isImplicit && found && (await isCurrentCluster(found.dir, found.cluster)));
+    // Under sudo, kubectl alone would read root's file.
+    const selection = follows
+      ? { KUBECONFIG: userKubeconfigs().join(":") || process.env.KUBECONFIG }
+      : found && { KUBECONFIG: await kubeconfigList(found) };
     const kubectl = await findKubectl(releaseOf(versionOf(found?.cluster)), (line) => process.stderr.write(`${line}\n`));
     // The terminal, signals and the exit code are then kubectl's own.
     process.execve!(kubectl, ["kubectl", ...args], { ...process.env, ...selection });

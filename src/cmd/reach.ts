@@ -1,12 +1,14 @@
 // `kubun reach POD POD:PORT`: whether policies let one pod reach another.
 
+import { optionalText } from "../api/options/option.ts";
 import type { Connection, PodName } from "../api/rules/connection.ts";
 import { parseAddress } from "../api/rules/ip.ts";
 import { StatusError } from "../api/status.ts";
 import { HttpTransport } from "../client/http.ts";
-import { defaultConfig } from "../client/kubeconfig.ts";
 import { explainers } from "../cluster/model/explainers.ts";
-import { choice, command, text, UsageError } from "./model/flags.ts";
+import { anyClusterConfig } from "./model/api-config.ts";
+import { clusterFlags } from "./model/find-cluster.ts";
+import { choice, command, UsageError } from "./model/flags.ts";
 import { clusterConfig } from "./model/shared-flags.ts";
 
 /** "[NAMESPACE/]NAME" */
@@ -27,8 +29,9 @@ export default command({
   usage: "[NAMESPACE/]POD [NAMESPACE/]POD:PORT",
   maxArguments: 2,
   flags: {
+    ...clusterFlags,
     kubeconfig: clusterConfig,
-    namespace: { ...text("NAME", "default", "namespace of pods that are named without one"), short: "n" },
+    namespace: { ...optionalText("NAME", "namespace of pods that are named without one (default: that of the context)"), short: "n" },
     protocol: choice(["TCP", "UDP", "SCTP"], "TCP", "protocol of the connection"),
   },
   async run(o, args) {
@@ -36,13 +39,15 @@ export default command({
     const [, where = "", port = ""] = /^(.+):([^:]+)$/.exec(target ?? "") ?? [];
     if (args.length !== 2 || where === "") throw new UsageError("reach needs two pods, the second with a port: kubun reach client web:80");
     const address = where.replace(/^\[(.*)\]$/, "$1");
+    const config = await anyClusterConfig(o.kubeconfig, o);
+    const namespace = o.namespace ?? (config.namespace || "default");
     const connection: Connection = {
-      from: placeOf(source!, o.namespace),
-      to: parseAddress(address) ? address : placeOf(where, o.namespace),
+      from: placeOf(source!, namespace),
+      to: parseAddress(address) ? address : placeOf(where, namespace),
       protocol: o.protocol as Connection["protocol"],
       port,
     };
-    const api = new HttpTransport(await defaultConfig(o.kubeconfig || undefined));
+    const api = new HttpTransport(config);
     const answer = await explainers.reachability(api, connection).catch((error: unknown) => {
       const isQuestion = error instanceof StatusError && (error.code === 400 || error.code === 404);
       throw isQuestion ? new UsageError(error.message) : error;

@@ -3,11 +3,12 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
+import { roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { startRemedy } from "../model/remedy.ts";
 import { type ClusterAccess, Entries } from "./entries.ts";
 import { addKubeconfig, adminAccess, contextName, kubeconfigText } from "./kubeconfig.ts";
-import { kubeconfigToExtend } from "./user-config.ts";
+import { currentContext, kubeconfigToExtend } from "./user-config.ts";
 
 /** The first kubeconfig that `up` wrote which this user can read, and the cluster's context in it. */
 export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Promise<{ file: string; context: string }> {
@@ -65,4 +66,14 @@ export async function addToUserKubeconfig(dir: DataDir, cluster: ClusterFile & R
       throw new Error(`${file} already has a cluster ${name}, at ${server}`);
   });
   return file;
+}
+
+/** Whether kubectl's current context leads to this cluster. Another cluster may have had the same URL. */
+export async function isCurrentCluster(dir: DataDir, cluster: ClusterFile): Promise<boolean> {
+  const context = await currentContext();
+  if (!context || context.server !== cluster.server) return false;
+  if (!context.ca || roleOf(cluster) === "worker") return true;
+  return Buffer.from(context.ca, "base64")
+    .toString()
+    .includes((await access(dir, cluster)).caPem.trim());
 }

@@ -1,7 +1,8 @@
 // The kubeconfig files that kubectl uses for the person who runs this command, also through sudo.
 import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { type Kubeconfig, readKubeconfig } from "../../client/kubeconfig.ts";
+import type { RestConfig } from "../../client/http.ts";
+import { defaultConfig, type Kubeconfig, parseKubeconfig, readKubeconfig } from "../../client/kubeconfig.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { invokingHome } from "../model/owner.ts";
 
@@ -10,6 +11,8 @@ export interface CurrentContext {
   /** The name of its cluster entry. */
   cluster: string;
   server: string;
+  /** In base64, if the entry holds it. */
+  ca?: string | undefined;
 }
 
 /** In kubectl's order of precedence. Devices such as /dev/null are left out. */
@@ -35,10 +38,26 @@ async function tryRead(file: string): Promise<Kubeconfig[]> {
 }
 
 /** Merged as kubectl does: the first file that has a value decides. */
-export async function currentContext(files: readonly string[] = userKubeconfigs()): Promise<CurrentContext | undefined> {
+async function merged(files: readonly string[]): Promise<Kubeconfig> {
   const configs = (await Promise.all(files.map(tryRead))).flat();
-  const name = configs.find((config) => config["current-context"])?.["current-context"];
-  const cluster = configs.flatMap((config) => config.contexts ?? []).find((c) => c.name === name)?.context?.cluster;
-  const server = configs.flatMap((config) => config.clusters ?? []).find((c) => c.name === cluster)?.cluster?.server;
-  return name && cluster && server ? { name, cluster, server } : undefined;
+  return {
+    "current-context": configs.find((config) => config["current-context"])?.["current-context"],
+    contexts: configs.flatMap((config) => config.contexts ?? []),
+    clusters: configs.flatMap((config) => config.clusters ?? []),
+    users: configs.flatMap((config) => config.users ?? []),
+  };
+}
+
+export async function currentContext(files: readonly string[] = userKubeconfigs()): Promise<CurrentContext | undefined> {
+  const { "current-context": name, contexts, clusters } = await merged(files);
+  const cluster = contexts?.find((c) => c.name === name)?.context?.cluster;
+  const { server, "certificate-authority-data": ca } = clusters?.find((c) => c.name === cluster)?.cluster ?? {};
+  return name && cluster && server ? { name, cluster, server, ca } : undefined;
+}
+
+/** What kubectl would use: the cluster, user and namespace of its current context, or a pod's service account. */
+export async function kubectlConfig(): Promise<RestConfig> {
+  const files = userKubeconfigs().filter((file) => existsSync(file));
+  const config = await merged(files);
+  return config["current-context"] ? parseKubeconfig(JSON.stringify(config), files[0]!) : defaultConfig();
 }

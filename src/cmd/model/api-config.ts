@@ -1,7 +1,8 @@
 // How a command that is a client of the API finds its cluster and its credentials.
 import type { RestConfig } from "../../client/http.ts";
-import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
-import { readableKubeconfig } from "../../cluster/kubeconfig/admin.ts";
+import { loadKubeconfig } from "../../client/kubeconfig.ts";
+import { isCurrentCluster, readableKubeconfig } from "../../cluster/kubeconfig/admin.ts";
+import { currentContext, kubectlConfig } from "../../cluster/kubeconfig/user-config.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { startRemedy } from "../../cluster/model/remedy.ts";
 import { type ClusterChoice, chosenCluster, locateCluster } from "./find-cluster.ts";
@@ -16,12 +17,13 @@ export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Prom
   const { dir } = await locateCluster(choice).catch(() => chosenCluster(choice));
   const cluster = dir.read();
   if (isRunning(cluster)) {
+    if (!isDirGiven && (await isCurrentCluster(dir, cluster))) return kubectlConfig();
     const { file, context } = await readableKubeconfig(dir, cluster);
     return loadKubeconfig(file, { context });
   }
   const notRunning = `no cluster is running in ${dir.path}`;
   if (isDirGiven) throw new Error(`${notRunning}; start it with ${startRemedy()}`);
-  return defaultConfig().catch((error: Error) => {
+  return kubectlConfig().catch((error: Error) => {
     throw new Error(
       `${notRunning}, and ${error.message}; start a cluster with ${startRemedy()}, or choose one with --data-dir or --kubeconfig`,
     );
@@ -31,11 +33,17 @@ export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Prom
 export const userKubeconfig = text(
   "FILE",
   "",
-  "kubeconfig file, whose user's permissions apply (default: $KUBECONFIG, or the cluster's admin)",
+  "kubeconfig file, whose user's permissions apply (default: $KUBECONFIG, kubectl's current context, or the cluster's admin)",
 );
 
 /** $KUBECONFIG comes before a cluster that was not named, since it says who the user is. */
 export function userConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
   const isChosen = kubeconfig || choice.name || choice["data-dir"] || process.env.KUBUN_CLUSTER;
-  return !isChosen && process.env.KUBECONFIG ? defaultConfig() : apiConfig(kubeconfig, choice);
+  return !isChosen && process.env.KUBECONFIG ? kubectlConfig() : apiConfig(kubeconfig, choice);
+}
+
+/** For a command that works with any Kubernetes cluster: without a flag, kubectl's current context comes first. */
+export async function anyClusterConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
+  const isChosen = kubeconfig || choice.name || choice["data-dir"];
+  return !isChosen && (await currentContext()) ? kubectlConfig() : userConfig(kubeconfig, choice);
 }
