@@ -1,13 +1,17 @@
 // `kubun run`: a command with a cluster of its own.
 import { constants } from "node:os";
 import { resolve } from "node:path";
+import { nodeNameOf } from "../api/rules/node-name.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
+import { encodeValues } from "../cluster/model/spec-values.ts";
 import { becomeUser, userEnvironment } from "../cluster/model/sudo-user.ts";
 import { findProgram, forwardedSignals, runForwardingSignals } from "../cluster/processes/foreground.ts";
+import { resolveSpec } from "../cluster/spec/resolve.ts";
 import { keep } from "../cluster/temporary/keeper.ts";
 import { Keeper } from "../cluster/temporary/keeper-client.ts";
 import { command, UsageError } from "./model/flags.ts";
-import { runFlags, upArguments } from "./run/flags.ts";
+import { runFlags, withRunDefaults } from "./run/flags.ts";
+import { withRequest } from "./up/request.ts";
 
 export default command({
   name: "run",
@@ -24,7 +28,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
   flags: runFlags,
   maxArguments: Number.POSITIVE_INFINITY,
   passesOn: true,
-  async run(values, [name, ...args]) {
+  async run(values, [name, ...args], given) {
     if (values.keeper) return keep();
     if (name === undefined) throw new UsageError("name the command to run: kubun run -- COMMAND");
     const user = values["as-user"] ? sudoUser() : undefined;
@@ -37,7 +41,17 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     const written = process.argv.slice(3);
     const underSudo = ["run", ...(values["as-user"] ? [] : ["--as-user"]), ...written];
     const artifacts = values["keep-on-failure"];
-    const keeper = new Keeper({ up: upArguments(written), underSudo, from: values.from, artifacts: artifacts && resolve(artifacts) });
+    // Not from `given`, which has the flags of a flag file instead of --config.
+    const hasShape = values.from !== undefined || written.slice(0, -args.length - 1).some((word) => /^--config(=|$)/.test(word));
+    const request = await withRequest({ values, given }, async (asked) => {
+      // A file from `kubun config` has the port of a cluster that may be running.
+      const all = withRunDefaults(given.has("port") ? asked : { ...asked, port: 0 }, hasShape);
+      // Here, an error can name the line of the file.
+      if (values.from === undefined) resolveSpec(undefined, all, { path: "", state: "stopped", nodeName: nodeNameOf() });
+      return encodeValues(all);
+    });
+    const options = { detach: true, verbosity: values.v, owner: values.owner };
+    const keeper = new Keeper({ request, options, underSudo, from: values.from, artifacts: artifacts && resolve(artifacts) });
     const interrupted = Promise.withResolvers<number>();
     for (const signal of forwardedSignals) process.on(signal, () => interrupted.resolve(128 + constants.signals[signal]));
     const started = await Promise.race([keeper.started, interrupted.promise]);

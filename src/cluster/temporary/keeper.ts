@@ -5,6 +5,8 @@ import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
 import { type ProcessId, run, signal } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
+import { upCommand } from "../lifecycle/launch-options.ts";
+import { decodeValues } from "../model/spec-values.ts";
 import { stepEnvironment } from "../model/typed-words.ts";
 import type { Order, Outcome, Started, ToKeeper } from "./protocol.ts";
 import { Scratch } from "./scratch.ts";
@@ -26,7 +28,7 @@ function readInput(): { order: Promise<Order | undefined>; outcome: Promise<Outc
   createInterface(process.stdin)
     .on("line", (line) => {
       const message = JSON.parse(line) as ToKeeper;
-      if ("up" in message) order.resolve(message);
+      if ("request" in message) order.resolve(message);
       else if ("command" in message) command = message.command;
       else outcome.resolve(message.outcome);
     })
@@ -37,13 +39,13 @@ function readInput(): { order: Promise<Order | undefined>; outcome: Promise<Outc
 }
 
 /** Resolves with the exit code of the step that failed, or 0. */
-async function start({ up, from, underSudo }: Order, { dataDir }: Scratch): Promise<number> {
+async function start({ request, options, from, underSudo }: Order, { dataDir }: Scratch): Promise<number> {
   const steps = [
-    ...(from === undefined ? [] : [["clone", "--start=false", "--", from, dataDir]]),
-    ["up", "--detach", `--data-dir=${dataDir}`, ...up],
+    ...(from === undefined ? [] : [selfCommand("clone", "--start=false", "--", from, dataDir)]),
+    upCommand(dataDir, decodeValues(request), options),
   ];
   for (const step of steps) {
-    const { code, stderr } = await run(selfCommand(...step), { env: stepEnvironment(underSudo) });
+    const { code, stderr } = await run(step, { env: stepEnvironment(underSudo) });
     process.stderr.write(stderr);
     if (code !== 0) return code;
   }

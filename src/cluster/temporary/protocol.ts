@@ -1,9 +1,11 @@
 // What `kubun run` and its keeper tell each other: one line of JSON each, on the keeper's standard input and output.
 import type { ProcessId } from "../../platform/process.ts";
+import type { LaunchOptions } from "../lifecycle/launch-options.ts";
 
 export interface Order {
-  /** The flags of `up`. */
-  up: readonly string[];
+  /** From `encodeValues`. */
+  request: string;
+  options: LaunchOptions;
   /** The command line to suggest if the cluster needs root. */
   underSudo: readonly string[];
   from: string | undefined;

@@ -1,6 +1,8 @@
-// The flags of `kubun run`. Most are those of `up`, which gets them as they were written.
-import { bool, type Flag, type FlagTable, optionalText, parseFlags } from "../model/flags.ts";
-import { allFlags } from "../up/flags.ts";
+// The flags of `kubun run`. Most are those of `up`.
+
+import type { SpecValues, specSettings } from "../../cluster/model/spec.ts";
+import { bool, type FlagTable, optionalText } from "../model/flags.ts";
+import { allFlags, type flags } from "../up/flags.ts";
 
 /** These say where a cluster lives and how its process runs, which `run` decides. */
 const DECIDED = /^(name|data-dir|kubeconfig|detach|detached-child|preload|request|control-plane-only)$/;
@@ -27,26 +29,11 @@ const own = {
   keeper: { ...bool(false, ""), hidden: true },
 };
 
-export const runFlags = { ...passedOn, ...own } as typeof own;
+export const runFlags = { ...passedOn, ...own } as typeof own & Pick<typeof flags, "v" | "owner"> & Pick<typeof specSettings, "port">;
 
-/** The flags for `up`, but for its data directory. `argv` follows "kubun run". */
-export function upArguments(argv: readonly string[]): string[] {
-  const written: string[] = [];
-  const recorded = (name: string, flag: Flag<unknown>): Flag<unknown> => ({
-    ...flag,
-    parse(text) {
-      written.push(`--${name}=${text}`);
-      return flag.parse(text);
-    },
-  });
-  const flags = { ...Object.fromEntries(Object.entries(passedOn).map(([name, flag]) => [name, recorded(name, flag)])), ...own };
-  const { values, given } = parseFlags({ name: "run", flags, passesOn: true, maxArguments: Number.POSITIVE_INFINITY }, argv);
-  const decidesNodes = ["from", "config", "nodes", "runtime", "container-runtime-endpoint"].some((name) => given.has(name));
-  return [
-    // Of a flag that is repeated, the last one counts.
-    "--port=0",
-    ...(values["control-planes"] === 1 ? ["--testing"] : []),
-    ...(decidesNodes ? [] : ["--control-plane-only", "--simulated-nodes=1"]),
-    ...written,
-  ];
+/** @param hasShape whether a file or a source cluster says which nodes there are */
+export function withRunDefaults(request: SpecValues, hasShape: boolean): SpecValues {
+  const decidesNodes = hasShape || request.nodes || request.runtime || request.containerRuntimeEndpoint;
+  const testing = request.testing ?? (request.controlPlanes ?? 1) === 1;
+  return { ...(!decidesNodes && { controlPlaneOnly: true, simulatedNodes: 1 }), ...request, testing };
 }
