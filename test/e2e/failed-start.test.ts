@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { MACHINE_LABEL } from "../../src/api/rules/node-join.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { ok, TestCluster } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
@@ -41,7 +42,7 @@ test("a full disk, a busy port or a missing file is found before anything stops"
   await using undo = new AsyncDisposableStack();
   const disk = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-full-")), (path) => rmdirSync(path));
   await ok(["mount", "-t", "tmpfs", "-o", "size=96m", "tmpfs", disk]);
-  undo.defer(async () => void (await ok(["umount", disk])));
+  undo.defer(async () => void (await ok(["umount", "-R", disk])));
   const cluster = undo.use(await TestCluster.up(["--control-plane-only"], { dir: join(disk, "cluster") }));
   const before = record(cluster);
   using taken = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
@@ -50,12 +51,31 @@ test("a full disk, a busy port or a missing file is found before anything stops"
     expect(record(cluster)).toBe(before);
   };
   await refused(`--port ${taken.port} is in use`, `--port=${taken.port}`);
+  await refused("cannot be written", `--kubeconfig=${cluster.kubeconfig}/a`);
+  await ok(["mount", "--mkdir", "-t", "tmpfs", "-o", "ro", "tmpfs", `${disk}/ro`]);
+  await refused("cannot be written", unwritableAuditLog(cluster)[1]!, `--apiserver-arg=audit-log-path=${disk}/ro/a.log`);
   await refused("no such directory", `--manifests=${disk}/missing`);
   await ok(["sh", "-c", `head -c 100m /dev/zero > ${disk}/filler || true`]);
   await refused("is still running, and was not changed");
   rmSync(join(disk, "filler"));
   expect(await up(cluster, UPGRADE)).toMatchObject({ code: 0 });
   expect(await versionOf(cluster)).toBe("36");
+}, 120_000);
+
+test("a cluster whose port is taken moves to another, unless other machines connect to it", async () => {
+  await using cluster = await TestCluster.up(["--control-plane-only"]);
+  const restartBlocked = async () => {
+    await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`]);
+    using _ = Bun.listen({ hostname: "127.0.0.1", port: Number(new URL(cluster.state.server).port), socket: { data() {} } });
+    return await up(cluster);
+  };
+  expect(await restartBlocked()).toMatchObject({ code: 0 });
+  const { server } = cluster.state;
+  const node = { apiVersion: "v1", kind: "Node", metadata: { name: "far", labels: { [MACHINE_LABEL]: "true" } } };
+  await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(node) });
+  expect(await restartBlocked()).toMatchObject({ code: 2, stderr: expect.stringContaining("the machines that joined connect to it") });
+  await up(cluster);
+  expect(await cluster.kubectl(["config", "view"])).toContain(server);
 }, 120_000);
 
 test.skipIf(lacks(exhaustive)).each(["1", "3"])(

@@ -42,6 +42,10 @@ function savedPlan(dir: DataDir, verbosity: number): StartPlan {
 
 const silently = async (): Promise<void> => {};
 
+/** Starts a detached main process with the saved spec. */
+export const startSaved = (command: MainProcess["command"], dir: DataDir, verbosity = 0): Promise<number> =>
+  detach({ dir, command, plan: savedPlan(dir, verbosity), onReady: silently });
+
 /** The detached process. Without a plan from its parent, as after a crash, it starts the saved spec. */
 export async function runDetached(
   command: MainProcess["command"],
@@ -107,7 +111,7 @@ export async function launch(
     try {
       if (wasRunning) {
         process.stdout.write("the start failed; going back to the earlier settings\n");
-        await detach({ ...main, plan: savedPlan(dir, plan.verbosity), onReady: silently });
+        await startSaved(main.command, dir, plan.verbosity);
       }
     } catch (second) {
       process.stderr.write(`kubun: failed to start with the earlier settings: ${(second as Error).message}\n`);

@@ -11,14 +11,15 @@ import { remedy } from "../model/remedy.ts";
 import type { SpecValues } from "../model/spec.ts";
 import { storedPath } from "../model/stored-path.ts";
 import { checkMayChange } from "../model/sudo.ts";
-import { versionOf } from "../model/upgrade.ts";
+import { checkUpgrade, versionOf } from "../model/upgrade.ts";
 import { isRoot, sudoUser } from "../model/user.ts";
+import { checkWritable } from "../spec/check.ts";
 import { mapSpecPaths } from "../spec/files.ts";
-import { reserve } from "./allocate.ts";
+import { allocate, reserve } from "./allocate.ts";
 import { checkData, checkNode, checkPlatform, checkRestartable, checkSpec } from "./checks.ts";
 import { lastKubeconfig, launch, resolveOnMachine } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
-import { keepsRunning, upgradeOf } from "./version.ts";
+import { keepsRunning, peersOf, upgradeOf } from "./version.ts";
 
 /** What a command prints. */
 export interface Reporter {
@@ -28,7 +29,7 @@ export interface Reporter {
 }
 
 /** The request with its paths as they are stored. */
-export const withStoredPaths = (request: SpecValues, dir: DataDir): Promise<SpecValues> =>
+const withStoredPaths = (request: SpecValues, dir: DataDir): Promise<SpecValues> =>
   mapSpecPaths(request, (path, use) => (use === "node" ? path : storedPath(path, dir.path)));
 
 async function useRunning(
@@ -79,6 +80,7 @@ export async function up(
   // Replicas load the control plane themselves, and without a node the checks take no time.
   const preloads = detaches && wanted.runtime !== "none" && !wanted.etcd;
   using preloaded = wanted.controlPlanes > 1 ? undefined : (spawned ?? (preloads ? preloadDetached(dir, options.verbosity) : undefined));
+  if (replaces && options.kubeconfig) checkWritable(options.kubeconfig);
   if (replaces) await checkRestartable(dir, stored, wanted);
   const needsRuntimeFs = await checkNode(dir, wanted);
   for (const note of await checkData(dir, stored, wanted)) process.stdout.write(`${note}\n`);
@@ -86,6 +88,22 @@ export async function up(
   const spec = reserve(dir, stored, wanted, changes, options.owner ?? sudoUser());
   if (needsRuntimeFs) enableRuntimeFs(dir);
   if (upgrade) process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
-  const plan = { spec, kubeconfig: options.kubeconfig ?? lastKubeconfig(dir, stored), verbosity: options.verbosity };
+  const takenPort = stored?.server && spec.port !== 0 && spec.port !== wanted.port ? wanted.port : undefined;
+  const plan = { spec, kubeconfig: options.kubeconfig ?? lastKubeconfig(dir, stored), verbosity: options.verbosity, takenPort };
   return await launch({ dir, command: "up", plan, onReady: () => report.ready(dir, plan.kubeconfig) }, stored, detaches, preloaded);
+}
+
+/** Resolves and checks as `up` does, for a service that will replace the main process. Returns warnings, and changes no cluster. */
+export async function checkServiceStart(dir: DataDir, request: SpecValues): Promise<string[]> {
+  const stored = dir.read();
+  checkMayChange(stored);
+  if (stored && request.kubernetesVersion) checkUpgrade(versionOf(stored), request.kubernetesVersion, await peersOf(dir, stored));
+  const changes = await withStoredPaths(request, dir);
+  const spec = resolveOnMachine(dir, stored, changes);
+  const warnings = await checkSpec(dir, stored, spec, changes);
+  if (isRunning(stored)) await checkRestartable(dir, stored, spec);
+  await checkNode(dir, spec);
+  await checkData(dir, stored, spec);
+  allocate(dir, stored, spec, changes);
+  return warnings;
 }

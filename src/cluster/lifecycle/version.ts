@@ -7,7 +7,7 @@ import { SpecError } from "../model/spec-error.ts";
 import { checkUpgrade, type PeerVersions, versionOf, versionToFollow } from "../model/upgrade.ts";
 import { isRestarting, isSupervised } from "../processes/supervisor.ts";
 
-async function peersOf(dir: DataDir, cluster: ClusterFile): Promise<PeerVersions> {
+export async function peersOf(dir: DataDir, cluster: ClusterFile): Promise<PeerVersions> {
   if (!readMembership(dir)) return new Map();
   const { versions, silent } = await (await import("../control-plane/machines/peer-versions.ts")).peerVersions(dir, cluster);
   for (const server of silent)

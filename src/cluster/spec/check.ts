@@ -1,7 +1,9 @@
 // Checks the arguments of all components before anything starts, by building what they describe.
 
-import { statSync } from "node:fs";
+import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { dirname } from "node:path";
 import { featuresOf } from "../../api/features/gates.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { naming } from "../components/model/arguments.ts";
 import { type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
@@ -32,7 +34,19 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
   return warnings;
 }
 
+/** Throws a UsageError if the file cannot be written, or its directories created. */
+export function checkWritable(file: string): void {
+  let nearest = file;
+  while (!existsSync(nearest)) nearest = dirname(nearest);
+  try {
+    accessSync(nearest === file ? file : `${nearest}/`, constants.W_OK);
+  } catch (error) {
+    throw new UsageError(`${file} cannot be written: ${(error as Error).message}`);
+  }
+}
+
 function checkAuditLog(path: string | undefined): void {
+  if (path && path !== "-") checkWritable(path);
   if (path && statSync(path, { throwIfNoEntry: false })?.isDirectory())
     throw new SpecError(`{apiServer.args}: --audit-log-path=${path} is a directory: name a file in it`);
 }

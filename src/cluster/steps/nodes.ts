@@ -6,6 +6,7 @@ import { isReady } from "../../api/rules/conditions.ts";
 import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { waitFor } from "../../client/wait-for.ts";
 import { readRecords } from "../control-plane/machines/records.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import { roleOf } from "../model/cluster-file.ts";
@@ -13,6 +14,7 @@ import { type ClusterSettings, machinesProblem } from "../model/cluster-settings
 import { firstNodeAddress, nodeHome, nodeHomes, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
 import { labelsAndTaints } from "../model/node-spec.ts";
+import { SpecError } from "../model/spec-error.ts";
 import { certificateSpecs } from "../node/credentials.ts";
 import { NodeProcesses } from "../node/processes.ts";
 import { forgetNodes, removeNodes } from "../node/removal.ts";
@@ -20,13 +22,24 @@ import { runtimeSocket } from "../node/runtime.ts";
 import { fetchSettings, publishSettings } from "../tokens/published.ts";
 import type { Machine } from "./machine.ts";
 import type { Setup } from "./setup-step.ts";
+import { retryDropped } from "./setup-step.ts";
 import type { Start } from "./start.ts";
+
+/** Milliseconds after which a node that is not Ready fails the start. */
+const READY_TIMEOUT = 3_600_000;
+
+const hasOtherMachines = async (api: ApiTransport): Promise<boolean> =>
+  (await retryDropped(() => api.list(nodes, { labelSelector: MACHINE_LABEL }))).items.length > 0;
 
 /** Writes what the API must have, and deletes what it must not have, before nodes start. */
 export async function prepareNodes(start: Start, machine: Machine, plane: ControlPlane, setup: Setup): Promise<void> {
   const { cluster } = start;
   const { network, firewall } = machine;
   const api = plane.transport("system:kubun", "system:masters");
+  if (start.takenPort && (await hasOtherMachines(api)))
+    throw new SpecError(
+      `port ${start.takenPort} is in use by another process, and the machines that joined connect to it: free it, or set {apiServer.port} and join them to the new URL`,
+    );
   // A control plane alone leaves the nodes as they are.
   if (network) await removeSurplusNodes(start, api, setup);
   if (roleOf(cluster) === "control-plane") {
@@ -36,7 +49,7 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
   }
   const settings = nodeSettingsOf(start, machine).cluster;
   const conflict = machinesProblem(settings);
-  if (conflict && (await api.list(nodes, { labelSelector: MACHINE_LABEL })).items.length > 0) throw new UsageError(conflict);
+  if (conflict && (await hasOtherMachines(api))) throw new UsageError(conflict);
   await Promise.all([firewall, setup("node-settings", () => publishSettings(api, settings, plane.pki.stored("apiserver").cert))]);
   await setup("network-objects", async () =>
     network?.install?.(api, {
@@ -119,15 +132,7 @@ export async function startWorkerNodes(start: Start, machine: Machine, plane: Co
 
 /** Resolves when the apiserver says that the node is Ready, or only that it exists if it has no pod network yet. */
 async function nodeReady({ cluster }: Start, plane: ControlPlane, name: string): Promise<void> {
-  const target = { group: "", version: "v1", resource: "nodes" };
-  const end = new AbortController();
   const api = plane.transport("system:kubun", "system:masters");
-  for await (const event of api.watch<core.Node>(
-    target,
-    { fieldSelector: `metadata.name=${name}`, sendInitialEvents: true, allowWatchBookmarks: true, resourceVersionMatch: "NotOlderThan" },
-    end.signal,
-  )) {
-    if (event.type !== "BOOKMARK" && (cluster.network?.name === "none" || isReady(event.object))) break;
-  }
-  end.abort();
+  const isUsable = (node: core.Node) => cluster.network?.name === "none" || isReady(node);
+  await retryDropped(() => waitFor(api, nodes, name, isUsable, { timeout: READY_TIMEOUT }));
 }

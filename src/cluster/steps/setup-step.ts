@@ -5,6 +5,7 @@ import { StatusError } from "../../api/status.ts";
 import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { retry } from "../../platform/wait.ts";
 import { componentRows } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 
@@ -12,6 +13,12 @@ const log = logger("kubun");
 
 /** Milliseconds between attempts. */
 const RETRY_INTERVAL = 2000;
+
+const isDropped = (error: unknown): boolean => /^(ECONN|EPIPE|Connection|HTTP2)/.test(String((error as NodeJS.ErrnoException).code));
+
+/** Repeats idempotent requests whose connection was lost, as when a replica behind the load balancer restarts. */
+export const retryDropped = <T>(work: () => Promise<T>): Promise<T> =>
+  retry(work, { interval: 200, timeout: 60_000, isRetriable: isDropped });
 
 export class SetupStep implements Component {
   readonly name: string;
@@ -33,7 +40,7 @@ export class SetupStep implements Component {
   async start(): Promise<void> {
     const started = this.#clock.elapsed();
     try {
-      await this.#work();
+      await retryDropped(this.#work);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       this.#failed(error);

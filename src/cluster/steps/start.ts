@@ -25,9 +25,11 @@ export interface StartPlan {
   /** The file that gets the admin kubeconfig. */
   kubeconfig: string;
   verbosity: number;
+  /** The cluster's earlier API port, if the spec has another only because that one is in use. */
+  takenPort?: number | undefined;
 }
 
-export interface Start extends PlaneStart {
+export interface Start extends PlaneStart, Pick<StartPlan, "takenPort"> {
   /** As nodes get them: see `expandNodeArguments`. */
   nodeArguments: NodeArguments;
   /** Everything that has to be stopped. */
