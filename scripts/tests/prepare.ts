@@ -7,7 +7,7 @@ import { ok } from "../../test/e2e/support/cluster.ts";
 import { prepareSuites } from "../../test/e2e/support/example-suites.ts";
 import { prepareClients } from "../../test/e2e/support/go-clients.ts";
 import { fetchReleasePackages, releaseInHistory, releases } from "../../test/e2e/support/release.ts";
-import { grpcWeb, helm, kubectl135, onDeno, pythonClient, root, workerd } from "../../test/e2e/support/tools.ts";
+import { grpcWeb, helm, kubectl135, onDeno, openRcFiles, pythonClient, root, workerd } from "../../test/e2e/support/tools.ts";
 import { downloadDirectory, upstream } from "../../test/e2e/support/upstream.ts";
 import { machinePackages, testPackages } from "../debian.ts";
 import type { Job } from "./plan.ts";
@@ -44,6 +44,7 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   helm();
   onDeno();
   if (e2e.includes("test/e2e/clients.test.ts")) pythonClient();
+  if (e2e.some((file) => /\/(services|first-run)\.test/.test(file))) openRcFiles();
   if (e2e.includes("test/e2e/edge.test.ts")) workerd();
   if (e2e.includes("test/e2e/grpc-clients.test.ts")) {
     grpcWeb();

@@ -9,6 +9,7 @@ import { checkMayChange } from "../cluster/model/sudo.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
 import { removeAsMappedRoot } from "../cluster/rootless/id-map.ts";
 import { takeDown } from "../cluster/take-down.ts";
+import { stopService } from "./install/stop-service.ts";
 import { clusterFlags, locateCluster, whyMissing } from "./model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "./model/flags.ts";
 
@@ -58,6 +59,7 @@ export default command({
     using revived = orphan && (await reviveDataDir(located.dir.path, orphan));
     const { dir } = revived ?? located;
     const seconds = values["grace-period"];
+    await stopService(located.dir);
     await takeDown(dir, { ...impatient(), ...(seconds < 0 ? {} : { gracePeriod: seconds }) });
     let outcome = `; the data stays in ${dir.path}`;
     if (values.purge) outcome = await purge(dir);

@@ -1,29 +1,30 @@
 // `kubun install`: has a cluster or a component start with the machine, and
 // brings one that is installed to this version.
-import { existsSync, lstatSync, mkdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
-import { dirname } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { nearest } from "../api/options/nearest.ts";
+import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
 import { displayName, shortName } from "../cluster/model/component-names.ts";
-import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
-import { editFile } from "../cluster/model/edit-file.ts";
+import { DataDir } from "../cluster/model/data-dir.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
+import { commandLine, remedy } from "../cluster/model/remedy.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
-import { fetchStatus } from "../cluster/processes/status-socket.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
-import { type Init, inits, runningInit } from "../cluster/service/init.ts";
+import { inits, runningInit } from "../cluster/service/init.ts";
+import { checkUnit, install, linkProgram, type Unit } from "../cluster/service/install.ts";
 import { at, folderOf, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "../cluster/service/service.ts";
-import { shareNewFiles, writeDurable } from "../platform/files.ts";
-import { isExecutable } from "../platform/program.ts";
+import { shareNewFiles } from "../platform/files.ts";
+import { shellWord } from "../platform/shell-word.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { copySelf } from "./executable/compile.ts";
 import { clusterFolder, flagsIn, settingsText } from "./install/settings-file.ts";
-import { withConfigFlag } from "./model/flag-file.ts";
+import { readFlags, withConfigFlag } from "./model/flag-file.ts";
 import { bool, command, UsageError } from "./model/flags.ts";
 import type { Service } from "./model/row.ts";
 import { initFlag, rootFlag } from "./model/shared-flags.ts";
 import { services } from "./services.ts";
+import { adoptedCluster, checkService } from "./up/service.ts";
 
 /** So that a service's data lies in its own folder, with which it goes. */
 const defaultsOf = (name: string, root: string): Record<string, string> => {
@@ -56,84 +57,57 @@ function split(words: readonly string[]): Asked {
   );
 }
 
-/** What brings back the state before, where there was one. */
-type Undo = (() => void) | undefined;
+const asRoot = (words: string): string => `'${commandLine(words.split(" "), sudoUser() !== undefined)}'`;
 
-/** Writes what the service is told. Throws a UsageError for flags that the command would not take. */
-async function writeSettings(root: string, { service: { name, load }, argv }: Asked): Promise<Undo> {
+const savedSettings = (root: string, name: string): string | undefined =>
+  existsSync(at(root, settingsOf(name))) ? readTextFile(at(root, settingsOf(name))) : undefined;
+
+/** The text of the service's settings file with these flags. Throws a UsageError for flags that the command would not take. */
+async function newSettings(root: string, { service: { name, load }, argv }: Asked): Promise<string> {
   const found = withConfigFlag(await load());
   const written = await flagsIn(found, argv);
-  const flags = (await found.forService?.(written)) ?? written;
+  const flags = new Map((await found.forService?.(written)) ?? written);
   if (flags.has("detach")) throw new UsageError("--detach cannot be used for a service, which systemd or OpenRC supervises");
-  const file = at(root, settingsOf(name));
-  const before = existsSync(file) ? readTextFile(file) : undefined;
-  const text = await settingsText(name, before, defaultsOf(name, root), flags);
-  if (root === "") installPackages(packagesByCommand[name] ?? []);
-  mkdirSync(dirname(file), { recursive: true });
-  const write = (content: string) => (before === undefined ? writeDurable(file, content, 0o600) : editFile(file, content));
-  write(text);
-  return before === undefined || before === text ? undefined : () => write(before);
+  const defaults = defaultsOf(name, root);
+  const adopted = name === "up" && root === "" ? await adoptedCluster(flags) : undefined;
+  if (adopted) flags.set("data-dir", [adopted.path]);
+  if (adopted?.read()?.backupSchedule !== undefined) delete defaults["backup-schedule"];
+  return settingsText(name, savedSettings(root, name), defaults, flags);
 }
 
-/** Puts this version where services run it. */
-async function replaceProgram(root: string): Promise<Undo> {
-  const program = at(root, PROGRAM);
-  if (process.execPath === program) return undefined;
-  mkdirSync(dirname(program), { recursive: true });
-  const [next, previous] = [`${program}.next`, `${program}.previous`];
-  try {
-    await copySelf(next);
-    rmSync(previous, { force: true });
-    const isUpgrade = existsSync(program);
-    if (isUpgrade) renameSync(program, previous);
-    renameSync(next, program);
-    return isUpgrade ? () => renameSync(previous, program) : undefined;
-  } finally {
-    rmSync(next, { force: true });
-  }
+/** The saved flags describe one cluster, and its pods would be left without a kubelet. */
+async function checkSameDirectory(name: string, dir: DataDir): Promise<void> {
+  const current = new DataDir(await clusterFolder("", name));
+  if (current.path === dir.path || !existsSync(settingsOf(name)) || !current.read()) return;
+  throw new UsageError(
+    `${settingsOf(name)} has the flags of the cluster in ${current.path}, not of the one in ${dir.path}: stop that cluster with ${remedy("down", current)} and move that file away, or delete both with ${asRoot(`uninstall ${name}`)}`,
+  );
 }
 
-/** Whether `kubun` on PATH is the installed one; somebody else's file of the name stays. */
-function linkProgram(root: string): boolean {
-  const link = at(root, LINK);
-  const there = lstatSync(link, { throwIfNoEntry: false });
-  if (there) return there.isSymbolicLink() && readlinkSync(link) === PROGRAM;
-  mkdirSync(dirname(link), { recursive: true });
-  symlinkSync(PROGRAM, link);
-  return true;
+/** Throws a UsageError, before anything is changed, for a service that would not start. */
+async function planUnit(root: string, service: Service, settings: string | undefined, starts: boolean): Promise<Unit> {
+  const { name, load } = service;
+  const line =
+    hasDataDir.includes(name) &&
+    (starts || settings) &&
+    (await readFlags(withConfigFlag(await load()), settingsOf(name), settings ?? savedSettings(root, name) ?? ""));
+  if (!line) return { ...service, settings, starts };
+  const dir = starts ? new DataDir(resolve(folderOf(name), String(line.values["data-dir"] ?? (name === "up" ? ".kubun" : "")))) : undefined;
+  if (dir && settings) await checkSameDirectory(name, dir);
+  if (name === "up") await checkService(line, dir?.path);
+  return { ...service, settings, starts, dir };
 }
 
-/** Throws a UsageError where the user has a service of the name. */
-function checkUnit(root: string, init: Init, service: Service): void {
-  const file = init.file(unitOf(service.name));
-  if (existsSync(at(root, file)) && !installed(services, root, init.file).includes(service))
-    throw new UsageError(`${file} was not created by 'kubun install': move it away first`);
-}
-
-function writeUnit(root: string, init: Init, service: Service): void {
-  const unit = unitOf(service.name);
-  const [file, link] = [init.file(unit), init.link(unit)];
-  for (const path of [file, link]) mkdirSync(dirname(at(root, path)), { recursive: true });
-  writeDurable(at(root, file), init.text(service), init.mode);
-  rmSync(at(root, link), { force: true });
-  symlinkSync(file, at(root, link));
-  const folder = at(root, folderOf(service.name));
-  mkdirSync(dirname(folder), { recursive: true });
-  // An existing one keeps the ACL of the cluster's owner.
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-}
-
-/** OpenRC does not hear when the cluster is ready. */
-async function untilReady(init: Init, name: string): Promise<void> {
-  const [dir, unit] = [new DataDir(await clusterFolder("", name)), unitOf(name)];
-  for (;;) {
-    const cluster = dir.read();
-    const status = isRunning(cluster) ? await fetchStatus(cluster.runDir).catch(() => undefined) : undefined;
-    // Not `ready`: a node may wait for its control plane or for a pod network, which its service can't change.
-    if (status && !status.starting) return;
-    if (!init.runs(unit)) throw new Error(init.why(unit));
-    await delay(100);
-  }
+function printCluster(dir: DataDir | undefined, isNew: boolean): void {
+  const cluster = dir?.read();
+  if (cluster)
+    process.stdout.write(`The service runs the cluster ${cluster.name ?? `in ${dir!.path}`}, whose data 'kubun uninstall' deletes.\n`);
+  const others = cluster && isNew ? knownClusters().flatMap(({ name, id }) => (name && id !== cluster.id ? name : [])) : [];
+  if (others.length > 0)
+    process.stdout.write(
+      `It is a new cluster. To start ${others.join(" or ")} at boot instead, run ${asRoot("uninstall up")} and then ${asRoot(`install up --name ${others[0]}`)}.\n`,
+    );
+  process.stdout.write(`\nexport KUBECONFIG=${shellWord(cluster?.kubeconfig ?? `${SETTINGS}/admin.kubeconfig`)}\n`);
 }
 
 export default command({
@@ -143,6 +117,7 @@ export default command({
   examples: [
     ["kubun install", "Install the cluster that 'kubun up' starts; with a newer kubun, upgrade all installed services"],
     ["kubun install up --nodes 3", "Install it with flags of 'up', which are saved in /etc/kubun/up.yaml"],
+    ["kubun install up --name dev", "Run the existing cluster dev as the service; its pods keep running"],
     ["kubun install join https://192.0.2.10:6443 --token TOKEN", "Install this machine as a worker node of another's cluster"],
     ["kubun install etcd", "Install a single component"],
   ],
@@ -162,39 +137,20 @@ export default command({
     const before = installed(services, root, init.file);
     const asked = words.length > 0 ? split(words) : before.length === 0 ? split(["up"]) : undefined;
     if (asked) checkUnit(root, init, asked.service);
-    const settings = asked && (await writeSettings(root, asked));
-    const all = services.filter((service) => before.includes(service) || service === asked?.service);
-    const progress = new Checklist();
-    const program = await progress.run(isExecutable ? "program" : "program, compiled into one file", () => replaceProgram(root));
-    for (const service of all) writeUnit(root, init, service);
-    const units = all.map(({ name }) => unitOf(name));
-    const onPath = linkProgram(root);
-    if (root === "") init.reload();
-    const changed = asked && process.execPath === PROGRAM ? [unitOf(asked.service.name)] : units;
-    const restart = async () => {
-      for (const unit of changed)
-        await progress.run(unit, async () => {
-          await init.restart(unit);
-          const name = hasDataDir.find((name) => unitOf(name) === unit);
-          if (name) await untilReady(init, name);
-        });
-    };
-    if (root === "" && start) {
-      try {
-        await restart();
-      } catch (error) {
-        const undo = [program, settings].filter((step) => step !== undefined);
-        if (undo.length === 0) throw error;
-        for (const step of undo) step();
-        await restart();
-        throw new Error(`${(error as Error).message}\nThe previous installation was restored and is running.`);
-      } finally {
-        progress.close();
-      }
+    const units: Unit[] = [];
+    for (const service of services.filter((each) => before.includes(each) || each === asked?.service)) {
+      const settings = service === asked?.service ? await newSettings(root, asked) : undefined;
+      const isChanged = !asked || settings !== undefined || process.execPath !== PROGRAM;
+      units.push(await planUnit(root, service, settings, root === "" && start && isChanged));
     }
-    rmSync(at(root, `${PROGRAM}.previous`), { force: true });
-    process.stdout.write(`\ninstalled: ${units.join(", ")}; flags are in ${SETTINGS}, and 'kubun uninstall' removes all of it\n`);
-    if (!onPath) process.stdout.write(`${LINK} belongs to another program; kubun is installed as ${PROGRAM}\n`);
-    if (units.includes(unitOf("up"))) process.stdout.write(`\nexport KUBECONFIG=${SETTINGS}/admin.kubeconfig\n`);
+    if (asked && root === "") installPackages(packagesByCommand[asked.service.name] ?? []);
+    const cluster = units.find(({ name }) => name === "up");
+    const isNew = cluster?.dir?.read() === undefined;
+    const progress = new Checklist();
+    await install({ root, init, units, copyProgram: copySelf }, progress).finally(() => progress.close());
+    const names = units.map(({ name }) => unitOf(name)).join(", ");
+    process.stdout.write(`\ninstalled: ${names}; flags are in ${SETTINGS}, and 'kubun uninstall' removes all of it\n`);
+    if (!linkProgram(root)) process.stdout.write(`${LINK} belongs to another program; kubun is installed as ${PROGRAM}\n`);
+    if (cluster) printCluster(cluster.dir, isNew);
   },
 });

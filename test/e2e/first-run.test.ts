@@ -15,7 +15,6 @@ rm -f /etc/resolv.conf; echo "$4" >/etc/resolv.conf
 hostname first-run; { cat /etc/hosts; echo 127.0.0.1 first-run; } >/run/hosts; mv /run/hosts /etc/hosts
 useradd --create-home --home-dir /var/lib/home --no-log-init --shell /bin/bash newcomer
 echo 'newcomer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/newcomer
-ln -s /run/bin/rc-service /usr/local/sbin/
 cp "$3" /run/bin/kubectl
 # The way to the npm registry, which sudo would drop if it is in the environment.
 for key in registry cafile proxy https-proxy; do npm config get $key | sed "/^null$/d; s/^/$key=/"; done >/var/lib/home/.npmrc

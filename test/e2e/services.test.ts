@@ -20,7 +20,7 @@ ip -o link | cut -d: -f2; ip -o addr | grep -v fe80 | sed 's/ valid_lft.*//'; ip
 cut -d' ' -f1-3 /proc/mounts
 find /sys/fs/cgroup -maxdepth 2 -type d -name "*$1*"
 for key in net/ipv4/ip_forward net/ipv4/conf/all/route_localnet net/bridge/bridge-nf-call-iptables; do echo $key $(cat /proc/sys/$key); done
-find /run /etc /usr/local /var/lib /var/log -path /run/home -prune -o -path /run/cluster -prune -o -path /run/kubun -prune -o -path /run/work -prune -o -path /run/changed -prune -o -print | sort
+find /run /etc /usr/local /var/lib /var/log -path /run/openrc -prune -o -path /run/home -prune -o -path /run/cluster -prune -o -path /run/kubun -prune -o -path /run/work -prune -o -path /run/changed -prune -o -print | sort
 ls /run/kubun | grep -v '^[0-9a-f]*$'
 ps -eo stat=,comm= | grep -v '^Z' | sed 's/^[^ ]* *//' | grep -v '^\\(ps\\|sed\\|sort\\|sh\\|grep\\)$'`;
 
@@ -30,7 +30,7 @@ const isShared = (line: string) => line.includes("route_localnet") || line === "
 test("a node's services leave nothing behind when they are uninstalled", async () => {
   await using machine = await bootWithOpenRc();
   await machine.ok(["sh", "-ec", PREPARE]);
-  const env = { PATH: `/run/bin:${process.env.PATH}`, KUBECONFIG: "/run/cluster/admin.kubeconfig", HOME: "/run/home" };
+  const env = { KUBECONFIG: "/run/cluster/admin.kubeconfig", HOME: "/run/home" };
   const kubun = (...args: string[]) => machine.ok([...program, ...args], { env });
   const kubectl = (...args: string[]) => machine.ok([kubectlOnPath(), ...args], { env });
   await kubun("up", "--control-plane-only", "--detach", "--data-dir=/run/cluster");
@@ -82,3 +82,42 @@ test("a node's services leave nothing behind when they are uninstalled", async (
   }
   expect((await state()).filter(isShared)).toEqual(before.filter(isShared));
 }, 180_000);
+
+test("install adopts a named cluster with its pods, refuses what up refuses, and rolls back a service that fails", async () => {
+  await using machine = await bootWithOpenRc();
+  const options = { env: { HOME: "/run/home", KUBECONFIG: "", KUBUN_HOME: "" }, timeout: 120_000 };
+  const kubun = (line: string) => machine.run([...program, ...line.split(" ")], options);
+  const kubectl = (line: string) => machine.ok([kubectlOnPath(), ...line.split(" ")], options);
+  const sh = (script: string) => machine.ok(["sh", "-ec", script]);
+  const says = (pattern: RegExp) => ({ stderr: expect.stringMatching(pattern) });
+  await sh(`mkdir /run/home; echo '{"apiVersion":"audit.k8s.io/v1","kind":"Policy","rules":[{"level":"None"}]}' >/run/policy.json`);
+  const failing = "--apiserver-arg=audit-policy-file=/run/policy.json --apiserver-arg=audit-log-path=/proc/nope/a.log";
+  expect(await kubun("up --name dev --detach")).toMatchObject({ code: 0 });
+  try {
+    await kubectl('run a --image=kubun.dev/bun --overrides={"spec":{"runtimeClassName":"bun"}} -- -e setInterval(()=>{},1e6)');
+    await kubectl("wait --for=condition=Ready pod/a --timeout=60s");
+    const container = () => kubectl("get pod a -o jsonpath={..containerID}");
+    const before = await container();
+
+    expect(await kubun(`install up --name dev ${failing}`)).toMatchObject(
+      says(/\/proc\/nope.*was undone; the cluster .* is running as before/s),
+    );
+    expect(await sh("find /etc/kubun /etc/init.d /etc/runlevels/default /usr/local/lib/kubun ! -type d -path '*kubun*'")).toBe("");
+    expect(await kubun("install up --name dev")).toMatchObject({ code: 0, stdout: expect.stringContaining("runs the cluster dev") });
+    const [settings, pid] = [() => sh("cat /etc/kubun/up.yaml"), () => sh("cat /run/openrc/options/kubun/child_pid")];
+    const installed = [await settings(), await pid()];
+    expect(await sh("cat /var/lib/kubun/clusters/dev/cluster.json")).toContain(`"pid": ${installed[1]}`);
+
+    expect(await kubun("install up --service-cidr 10.77.0.0/16")).toMatchObject({ code: 2, ...says(/which can't change/) });
+    expect(await kubun("install up --data-dir /var/lib/other")).toMatchObject({ code: 2, ...says(/has the flags of the cluster/) });
+    expect([await settings(), await pid()]).toEqual(installed);
+    expect(await kubun(`install up ${failing}`)).toMatchObject(says(/\/proc\/nope.*was restored and is running/s));
+    expect([await settings(), await container()]).toEqual([installed[0]!, before]);
+    expect(await kubectl("exec a -- bun -p 6*7")).toBe("42\n");
+
+    expect(await kubun("down --name dev --grace-period 0")).toMatchObject({ code: 0 });
+    expect((await machine.run(["rc-service", "kubun", "status"])).stdout).toContain("stopped");
+  } finally {
+    await kubun("down --name dev --purge --grace-period 0");
+  }
+}, 400_000);

@@ -123,6 +123,16 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
         for _ in $(seq 12); do diff <(allocated) <(used) && systemctl is-active kubun && exit; sleep 5; done; false`);
     });
 
+    test("install refuses what up refuses, and rolls back settings with which the service fails", async () => {
+      const state = () => vm.root("cat /etc/kubun/up.yaml; pgrep -x conmon; systemctl is-active kubun");
+      const before = await state();
+      expect(await vm.root("kubun install up --service-cidr 10.77.0.0/16 2>&1 || true")).toContain("which can't change");
+      await vm.root(`echo '{"apiVersion":"audit.k8s.io/v1","kind":"Policy","rules":[{"level":"None"}]}' >/run/policy.json`);
+      const failing = "--apiserver-arg audit-policy-file=/run/policy.json --apiserver-arg audit-log-path=/proc/nope/a.log";
+      expect(await vm.root(`kubun install up ${failing} 2>&1 || true`)).toMatch(/\/proc\/nope.*was restored and is running/s);
+      expect(await state()).toBe(before);
+    });
+
     test("the service does not delay a shutdown", async () => {
       await withService(runSleeper());
       await expectPromptPowerOff();

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { readText } from "../../platform/files.ts";
+import { identify } from "../../platform/process.ts";
 import type { Service } from "./service.ts";
 import { openrcScript, systemdUnit } from "./units.ts";
 
@@ -19,6 +20,7 @@ export interface Init {
   /** Resolves once the unit serves; rejects when it ended instead. */
   restart(unit: string): Promise<void>;
   stop(unit: string): void;
+  /** False if its program has exited since the unit was started. */
   runs(unit: string): boolean;
   /** What a unit said last, and the command that prints the rest. */
   why(unit: string): string;
@@ -32,17 +34,18 @@ function call(program: string, ...args: string[]): string {
   return stdout;
 }
 
-const succeeds = (program: string, ...args: string[]): boolean => spawnSync(program, args, { stdio: "ignore" }).status === 0;
+/** kubun's last error in a log, without the line about the cluster's state, which a rollback changes. */
+function ended(unit: string, log: string, more: string): string {
+  const lines = log.trimEnd().split("\n").slice(-LOG_LINES);
+  const error = lines
+    .slice(lines.findLastIndex((line) => line.startsWith("kubun: ")))
+    .filter((line) => !/^The (cluster|node) in /.test(line));
+  return `${unit} exited: ${error.join("\n").replace(/^kubun: /, "") || "no output"} (for details, run '${more}')`;
+}
 
-const ended = (unit: string, said: string, more: string) =>
-  `${unit} exited: ${
-    said
-      .trimEnd()
-      .split("\n")
-      .at(-1)!
-      .replace(/^kubun: /, "") || "no output"
-  } (for details, run '${more}')`;
-
+const LOG_LINES = 12;
+/** Milliseconds in which a component with bad settings exits. */
+const EARLY_EXIT = 1000;
 /** Milliseconds between two looks at a unit that starts, and until one that still waits for others is left to itself. */
 const LOOK = 200;
 const PATIENCE = 120_000;
@@ -69,7 +72,7 @@ const systemd: Init = {
   stop: (unit) => void call("systemctl", "stop", unit),
   // One that still waits, for the network or for a control plane, has not exited.
   runs: (unit) => /^(SubState=(running|start)|Job=[1-9]\d*)$/m.test(call("systemctl", "show", "--property=SubState,Job", unit)),
-  why: (unit) => ended(unit, call("journalctl", "-u", unit, "-t", "kubun", "-n", "1", "-o", "cat"), `journalctl -u ${unit}`),
+  why: (unit) => ended(unit, call("journalctl", "-u", unit, "-t", "kubun", "-n", String(LOG_LINES), "-o", "cat"), `journalctl -u ${unit}`),
   leftovers: () => [],
 };
 
@@ -83,11 +86,15 @@ const openrc: Init = {
   async restart(unit) {
     call("rc-service", unit, "restart");
     // It returns before the program could fail.
-    await delay(LOOK);
+    await delay(EARLY_EXIT);
     if (!openrc.runs(unit)) throw new Error(openrc.why(unit));
   },
   stop: (unit) => void call("rc-service", unit, "stop"),
-  runs: (unit) => succeeds("rc-service", unit, "status"),
+  runs(unit) {
+    // The service stays "started" while supervise-daemon restarts a program that keeps exiting.
+    const [pid, restarts] = ["child_pid", "start_count"].map((name) => Number(readText(`/run/openrc/options/${unit}/${name}`) ?? 0));
+    return existsSync(`/run/openrc/started/${unit}`) && restarts === 0 && (!pid || identify(pid) !== undefined);
+  },
   why: (unit) => ended(unit, readText(`/var/log/${unit}.log`) ?? "", `tail /var/log/${unit}.log`),
   leftovers: (unit) => [`/var/log/${unit}.log`],
 };

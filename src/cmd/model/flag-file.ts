@@ -60,7 +60,7 @@ async function hasKind(text: string): Promise<boolean> {
   return error !== undefined || document.has("kind");
 }
 
-async function readFlags(c: AnyCommand, path: string, text: string): Promise<Said> {
+export async function readFlags(c: AnyCommand, path: string, text: string): Promise<Said> {
   const { isMap, parseTree } = await import("../../api/config/syntax-tree.ts");
   // Each value as it is written: what a number is, the flag knows.
   const { document, error, lineAt } = parseTree(text, "strings");

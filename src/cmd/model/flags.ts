@@ -48,7 +48,7 @@ export interface Command<F extends FlagTable> {
   /** Flags of other tools, with the flag to suggest for each: { "--agents": "--nodes" }. They are not accepted. */
   readonly suggestions?: Readonly<Record<string, string>>;
   /**
-   * Checks the flags that `kubun install` is about to save, and returns them as a service in another directory needs them.
+   * Returns the flags that `kubun install` is about to save, as a service in another directory needs them.
    * A flag without texts is removed from the saved ones.
    */
   forService?(texts: FlagTexts): Promise<FlagTexts>;

@@ -1,5 +1,6 @@
 // From flags and a ClusterSpec file to the values of settings, and from errors about fields back to flags and lines.
 
+import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { SpecValues } from "../../cluster/model/spec.ts";
 import { fieldOf, settingRows } from "../../cluster/model/spec.ts";
@@ -14,9 +15,9 @@ export const withFlags = (error: SpecError): string =>
   error.render((field) => settingRows.flatMap(([key, row]) => (row.field === field ? `--${flagOf(key)}` : []))[0]);
 
 /** The settings whose flags were given, with absolute paths. */
-export function requestOf({ values, given }: Said): Promise<SpecValues> {
+export function requestOf({ values, given }: Said, cwd = "."): Promise<SpecValues> {
   const request = Object.fromEntries(settingRows.flatMap(([key]) => (given.has(flagOf(key)) ? [[key, values[flagOf(key)]]] : [])));
-  return mapSpecPaths(request as SpecValues, (path) => absolutePath(".", path));
+  return mapSpecPaths(request as SpecValues, (path) => absolutePath(cwd, path));
 }
 
 /** --name can also be an ID, and KUBUN_CLUSTER a name. */
@@ -24,11 +25,11 @@ export const withName = ({ name: _, ...request }: SpecValues, name: string | und
   name ? { ...request, name } : request;
 
 /** Runs `work` with the flags over the fields of --config. An error that begins with one of the file's fields names its line. */
-export async function withRequest<T>(line: Said, work: (request: SpecValues) => Promise<T>): Promise<T> {
+export async function withRequest<T>(line: Said, work: (request: SpecValues) => Promise<T>, cwd = "."): Promise<T> {
   const { config, request } = line.values as { config?: string; request?: string };
-  const flags = request ? decodeValues(request) : await requestOf(line);
+  const flags = request ? decodeValues(request) : await requestOf(line, cwd);
   if (!config) return work(flags);
-  const { values, places } = await (await import("./spec-file.ts")).readSpecFile(config);
+  const { values, places } = await (await import("./spec-file.ts")).readSpecFile(cwd === "." ? config : resolve(cwd, config));
   try {
     return await work({ ...values, ...flags, featureGates: { ...values.featureGates, ...flags.featureGates } });
   } catch (error) {

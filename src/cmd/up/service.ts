@@ -1,13 +1,19 @@
 // The flags of `kubun install up`, for a service that runs in another directory.
 import { dashed } from "../../api/options/settings.ts";
+import { checkServiceStart } from "../../cluster/lifecycle/up.ts";
+import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { settingRows } from "../../cluster/model/spec.ts";
 import { specFrom } from "../../cluster/model/spec-values.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
+import { folderOf } from "../../cluster/service/service.ts";
 import { checkArguments } from "../../cluster/spec/check.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
-import { type FlagTexts, parseFlags } from "../model/flags.ts";
-import { allFlags, flagOf } from "./flags.ts";
-import { withRequest } from "./request.ts";
+import { clusterToStart } from "../model/find-cluster.ts";
+import type { Said } from "../model/flag-file.ts";
+import type { FlagTexts } from "../model/flags.ts";
+import { flagOf } from "./flags.ts";
+import { reporter } from "./report.ts";
+import { withName, withRequest } from "./request.ts";
 import { readSpecFile } from "./spec-file.ts";
 
 const absolute = (path: string): string => absolutePath(".", path);
@@ -22,12 +28,35 @@ export async function withAbsoluteArguments(texts: FlagTexts): Promise<FlagTexts
   return result;
 }
 
-/** Throws a UsageError for arguments or a ClusterSpec that `up` would refuse. */
 export async function flagsForService(texts: FlagTexts): Promise<FlagTexts> {
-  const argv = [...texts].flatMap(([name, each]) => each.map((text) => `--${name}=${text}`));
-  const line = parseFlags({ name: "up", flags: allFlags }, argv);
-  await withRequest(line, (request) => checkArguments(specFrom(request), "."));
+  const [config] = texts.get("config") ?? [];
   // What an earlier installation saved, and its defaults, would take precedence over the file.
-  const inFile = line.values.config ? [...(await readSpecFile(line.values.config as string)).places.keys()] : [];
+  const inFile = config ? [...(await readSpecFile(config)).places.keys()] : [];
   return new Map([...inFile.map((key) => [flagOf(key), []] as const), ...(await withAbsoluteArguments(texts))]);
+}
+
+/** The existing cluster that the flags or KUBUN_CLUSTER name, which the service is to run. */
+export async function adoptedCluster(texts: FlagTexts): Promise<DataDir | undefined> {
+  const [config, flag, path] = ["config", "name", "data-dir"].map((name) => texts.get(name)?.[0]);
+  const name = flag ?? (config && (await readSpecFile(config)).values.name);
+  if (!name && !path && !process.env.KUBUN_CLUSTER) return undefined;
+  const { dir } = clusterToStart({ name, "data-dir": path });
+  return dir.read() && dir;
+}
+
+/**
+ * Throws a UsageError for the flags of a settings file that `up` would refuse.
+ *
+ * @param dataDir undefined if the service starts later, so that only the spec itself can be checked
+ */
+export function checkService(line: Said, dataDir: string | undefined): Promise<void> {
+  return withRequest(
+    line,
+    async (request) => {
+      if (dataDir === undefined) return void (await checkArguments(specFrom(request), "."));
+      const { dir, name } = clusterToStart({ name: request.name, "data-dir": dataDir });
+      (await checkServiceStart(dir, withName(request, name))).forEach(reporter.warn);
+    },
+    folderOf("up"),
+  );
 }

@@ -13,7 +13,7 @@ import { parseFlags } from "../model/flags.ts";
 import up from "../up.ts";
 import { allFlags, flagOf } from "./flags.ts";
 import { withRequest } from "./request.ts";
-import { flagsForService } from "./service.ts";
+import { checkService, flagsForService } from "./service.ts";
 import { readSpecFile } from "./spec-file.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-spec-"));
@@ -122,7 +122,7 @@ test("a service gets absolute paths in arguments, and none that up would refuse"
   const saved = await flagsForService(new Map([["kubelet-arg", ["pod-manifest-path=pods", "max-pods=5"]]]));
   expect(saved.get("kubelet-arg")).toEqual([`pod-manifest-path=${resolve("pods")}`, "max-pods=5"]);
   const file = save(`${HEAD}apiServer: { args: { secure-port: 1 } }\n`);
-  await expect(flagsForService(new Map([["config", [file]]]))).rejects.toThrow(
+  await expect(checkService(parseFlags(up, [`--config=${file}`]), undefined)).rejects.toThrow(
     `${file}:3: apiServer.args: --secure-port=1 is not supported`,
   );
 });

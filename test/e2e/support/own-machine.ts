@@ -27,9 +27,9 @@ mount -t sysfs sysfs /sys
 mount --rbind /run/cgroup /sys/fs/cgroup
 umount -l /run/cgroup
 rmdir /run/cgroup
-trap '' CHLD
 echo up
-exec cat`;
+# Reaps orphans. dash does not pass an ignored SIGCHLD on.
+exec env --ignore-signal=CHLD cat`;
 
 export class OwnMachine implements AsyncDisposable {
   /** Of eth0; its gateway 198.51.100.1 answers nothing. */

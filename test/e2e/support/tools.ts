@@ -92,3 +92,19 @@ export const helm = () => join(fetchLayer(), "helm");
 
 /** The kubectl of the machine, else the fetched one. */
 export const kubectlOnPath = () => Bun.which("kubectl") ?? kubectl135();
+
+/** The files of Debian's OpenRC. It is only unpacked, because installing it would change how this machine starts services. */
+export function openRcFiles(): string {
+  const dir = join(cache, "openrc");
+  if (existsSync(dir)) return dir;
+  mkdirSync(cache, { recursive: true });
+  const scratch = mkdtempSync(join(cache, "fetch-"));
+  try {
+    const download = "apt-get download openrc $(apt-cache depends openrc | grep -oE 'lib(rc|einfo)1\\w*')";
+    must(["sh", "-ec", `${download} || { apt-get update; ${download}; }; for deb in *.deb; do dpkg -x "$deb" out; done`], scratch);
+    if (!existsSync(dir)) renameSync(join(scratch, "out"), dir);
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+  return dir;
+}

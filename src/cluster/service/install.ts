@@ -1,0 +1,175 @@
+// Writes the program and the units, and restarts the services. If one fails to start, everything goes back to how it was.
+import { existsSync, lstatSync, mkdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { dirname } from "node:path";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { writeDurable } from "../../platform/files.ts";
+import { isExecutable } from "../../platform/program.ts";
+import { readTextFile } from "../../platform/text-file.ts";
+import { pollUntil } from "../../platform/wait.ts";
+import { QUORUM_STEP } from "../control-plane/machines/membership.ts";
+import { startSaved, withLine } from "../lifecycle/launch.ts";
+import { roleOf } from "../model/cluster-file.ts";
+import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { editFile } from "../model/edit-file.ts";
+import { fetchStatus } from "../processes/status-socket.ts";
+import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
+import type { Progress } from "../progress/progress.ts";
+import type { Init } from "./init.ts";
+import { at, folderOf, installed, LINK, PROGRAM, type Service, settingsOf, unitOf } from "./service.ts";
+
+export interface Unit extends Service {
+  /** The new text of its settings file, if that changes. */
+  settings?: string | undefined;
+  /** Of `up` and `join`, if the service is started. */
+  dir?: DataDir | undefined;
+  /** Whether it is started or restarted now. */
+  starts: boolean;
+}
+
+export interface Installation {
+  /** "" for this machine. */
+  root: string;
+  init: Init;
+  units: readonly Unit[];
+  /** Writes this version's executable. */
+  copyProgram(to: string): Promise<unknown>;
+}
+
+/** Gets a function for each change that takes it back. */
+type Undo = (() => void)[];
+
+function writeSettings(file: string, text: string, undo: Undo): void {
+  const before = existsSync(file) ? readTextFile(file) : undefined;
+  mkdirSync(dirname(file), { recursive: true });
+  if (before === undefined) writeDurable(file, text, 0o600);
+  else editFile(file, text);
+  undo.push(() => (before === undefined ? rmSync(file) : editFile(file, before)));
+}
+
+/** Puts this version where services run it. */
+async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): Promise<void> {
+  const program = at(root, PROGRAM);
+  if (process.execPath === program) return;
+  mkdirSync(dirname(program), { recursive: true });
+  const [next, previous] = [`${program}.next`, `${program}.previous`];
+  try {
+    await copyProgram(next);
+    rmSync(previous, { force: true });
+    const isUpgrade = existsSync(program);
+    if (isUpgrade) renameSync(program, previous);
+    renameSync(next, program);
+    undo.push(() => (isUpgrade ? renameSync(previous, program) : rmSync(program)));
+  } finally {
+    rmSync(next, { force: true });
+  }
+}
+
+/** Whether `kubun` on PATH is the installed one; somebody else's file of the name stays. */
+export function linkProgram(root: string): boolean {
+  const link = at(root, LINK);
+  const there = lstatSync(link, { throwIfNoEntry: false });
+  if (there) return there.isSymbolicLink() && readlinkSync(link) === PROGRAM;
+  mkdirSync(dirname(link), { recursive: true });
+  symlinkSync(PROGRAM, link);
+  return true;
+}
+
+/** Throws a UsageError where the user has a service of the name. */
+export function checkUnit(root: string, init: Init, service: Service): void {
+  const file = init.file(unitOf(service.name));
+  if (existsSync(at(root, file)) && !installed([service], root, init.file).includes(service))
+    throw new UsageError(`${file} was not created by 'kubun install': move it away first`);
+}
+
+function writeUnit(root: string, init: Init, service: Service, undo: Undo): void {
+  const unit = unitOf(service.name);
+  const [file, link] = [init.file(unit), init.link(unit)];
+  for (const path of [file, link]) mkdirSync(dirname(at(root, path)), { recursive: true });
+  if (!existsSync(at(root, file))) for (const path of [file, link]) undo.push(() => rmSync(at(root, path), { force: true }));
+  writeDurable(at(root, file), init.text(service), init.mode);
+  rmSync(at(root, link), { force: true });
+  symlinkSync(file, at(root, link));
+  const folder = at(root, folderOf(service.name));
+  mkdirSync(dirname(folder), { recursive: true });
+  // An existing one keeps the ACL of the cluster's owner.
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+}
+
+/** Resolves once a cluster serves, or waits for other machines. OpenRC does not hear when it is ready. */
+async function restart(init: Init, { name, dir }: Unit): Promise<void> {
+  const unit = unitOf(name);
+  await init.restart(unit);
+  if (!dir) return;
+  const hasStarted = async (): Promise<boolean> => {
+    if (!init.runs(unit)) throw new Error(init.why(unit));
+    const cluster = dir.read();
+    const status = isRunning(cluster) ? await fetchStatus(cluster.runDir).catch(() => undefined) : undefined;
+    // Not `ready`: a node may wait for its control plane or for a pod network, which its service can't change.
+    return (
+      status !== undefined &&
+      (!status.starting || status.components.some((step) => step.name === QUORUM_STEP && !step.healthy && step.message !== "starting"))
+    );
+  };
+  await pollUntil(hasStarted, { interval: 100 });
+}
+
+/** How a unit's program runs before the installation. Throws a UsageError if a service cannot take it over. */
+function stateOf({ root, init }: Installation, { name, dir }: Unit): "service" | "detached" | "stopped" {
+  const isInstalled = existsSync(at(root, init.file(unitOf(name))));
+  if (!dir) return isInstalled ? "service" : "stopped";
+  const cluster = dir.read();
+  if (cluster && isSupervised(cluster)) return "detached";
+  if (!isRunning(cluster)) return "stopped";
+  if (isInstalled) return "service";
+  throw new UsageError(`the cluster in ${dir.path} runs in the foreground: run 'kill ${cluster.pid}' first, which leaves pods running`);
+}
+
+type Started = Unit & { before: ReturnType<typeof stateOf> };
+
+/** Returns a sentence about the state that it has reached. */
+async function rollBack({ root, init }: Installation, started: readonly Started[], undo: Undo): Promise<string> {
+  for (const { name } of started) {
+    try {
+      init.stop(unitOf(name));
+    } catch (error) {
+      // An init system that could not start it may not stop it either, and the files must go back all the same.
+      process.stderr.write(`kubun: ${(error as Error).message}\n`);
+    }
+  }
+  for (const step of undo.toReversed()) step();
+  if (root === "") init.reload();
+  const running = started.filter(({ before }) => before !== "stopped");
+  for (const unit of running) {
+    if (unit.before === "service") await restart(init, unit);
+    else await startSaved(roleOf(unit.dir!.read()) === "worker" ? "join" : "up", unit.dir!);
+  }
+  if (running.some(({ before }) => before === "service")) return "The previous installation was restored and is running.";
+  const states = started.map(({ name, dir, before }) =>
+    before === "detached" ? `; the cluster in ${dir!.path} is running as before` : `; ${unitOf(name)} is not running`,
+  );
+  return `The installation was undone${states.join("")}.`;
+}
+
+/** A detached cluster is taken over with its pods. Throws an error that also says what runs afterwards. */
+export async function install(installation: Installation, progress: Progress): Promise<void> {
+  const { root, init, units } = installation;
+  const toStart = units.filter(({ starts }) => starts).map((unit) => ({ ...unit, before: stateOf(installation, unit) }));
+  const [undo, started]: [Undo, Started[]] = [[], []];
+  try {
+    await progress.run(isExecutable ? "program" : "program, compiled into one file", () => replaceProgram(installation, undo));
+    for (const unit of units) {
+      if (unit.settings !== undefined) writeSettings(at(root, settingsOf(unit.name)), unit.settings, undo);
+      writeUnit(root, init, unit, undo);
+    }
+    if (root === "") init.reload();
+    for (const unit of toStart) {
+      started.push(unit);
+      if (unit.before === "detached") await cancelRestart(unit.dir!, unit.dir!.read()!);
+      await progress.run(unitOf(unit.name), () => restart(init, unit));
+    }
+  } catch (error) {
+    const failed = (second: Error) => `The previous installation did not start either: ${second.message}`;
+    throw withLine(error, await rollBack(installation, started, undo).catch(failed));
+  }
+  rmSync(at(root, `${PROGRAM}.previous`), { force: true });
+}
