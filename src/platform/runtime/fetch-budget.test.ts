@@ -1,13 +1,15 @@
 import { expect, test } from "bun:test";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { HttpTransport } from "../../client/http.ts";
 import { httpGet } from "../../kubelet/probes/http-get.ts";
 import { exchange, readAll } from "../../runtime/images/exchange.ts";
 import { isExhaustive } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { SimulatedClock } from "../clock.ts";
+import { MAX_DIALING } from "./dial-queue.ts";
 import { directFetch } from "./direct-fetch.ts";
+import { nodeFetch } from "./node-fetch.ts";
 
 /** More than Bun's fetch runs at a time. */
 const count = isExhaustive ? 2000 : 270;
@@ -50,3 +52,18 @@ test.each(Object.entries(kinds))(
   },
   120_000,
 );
+
+test("a server gets only so many TLS handshakes at a time", async () => {
+  const sockets: Socket[] = [];
+  await using server = createTcpServer((socket) => sockets.push(socket.resume().on("error", () => socket.destroy())));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const abort = new AbortController();
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const all = Promise.allSettled(Array.from({ length: 2 * MAX_DIALING }, () => nodeFetch(url, { signal: abort.signal })));
+  await until("the first connections", () => sockets.length >= MAX_DIALING);
+  sockets[0]!.destroy();
+  await until("the next one", () => sockets.length > MAX_DIALING);
+  abort.abort();
+  expect((await all).filter((result) => "reason" in result && result.reason === abort.signal.reason)).toHaveLength(2 * MAX_DIALING - 1);
+  expect(sockets).toHaveLength(MAX_DIALING + 1);
+});

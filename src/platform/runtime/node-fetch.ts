@@ -3,6 +3,7 @@ import { type ClientRequest, Agent as HttpAgent, type IncomingMessage, request a
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
 import { expectingName } from "./deno-sockets.ts";
+import { dialTurn } from "./dial-queue.ts";
 import { isBun } from "./name.ts";
 
 interface Tls {
@@ -75,12 +76,18 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
     ...(unix ? { socketPath: unix } : {}),
   };
   const onResponse = (message: IncomingMessage) => resolve(responseOf(message));
-  const request: ClientRequest =
-    url.protocol === "https:"
-      ? requestHttps(url, { ...options, ...tls, ...expectingName(serverName) }, onResponse)
-      : requestHttp(url, options, onResponse);
-  request.on("error", (error) => reject(init.signal?.aborted ? init.signal.reason : error));
-  if (isStream) Readable.fromWeb(content.body as never).pipe(request);
-  else request.end(body);
+  const endTurn = await dialTurn(unix ?? url.origin, init.signal);
+  try {
+    const request: ClientRequest =
+      url.protocol === "https:"
+        ? requestHttps(url, { ...options, ...tls, ...expectingName(serverName) }, onResponse)
+        : requestHttp(url, options, onResponse);
+    request.on("error", (error) => reject(init.signal?.aborted ? init.signal.reason : error));
+    if (isStream) Readable.fromWeb(content.body as never).pipe(request);
+    else request.end(body);
+    await Promise.race([promise, new Promise((sent) => request.once("finish", sent))]);
+  } finally {
+    endTurn();
+  }
   return await promise;
 }

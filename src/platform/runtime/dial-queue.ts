@@ -1,0 +1,33 @@
+// A thousand TLS handshakes at once overflow a server's listen backlog, and on a busy machine all time out together.
+
+/** Requests to one server that have yet to be sent. */
+export const MAX_DIALING = 32;
+
+const queues = new Map<string, { dialing: number; waiting: Set<() => void> }>();
+
+/** Waits for a turn to connect. Returns the function that ends it, to be called once. */
+export async function dialTurn(server: string, signal: AbortSignal | null | undefined): Promise<() => void> {
+  signal?.throwIfAborted();
+  const queue = queues.get(server) ?? { dialing: 0, waiting: new Set() };
+  queues.set(server, queue);
+  if (queue.dialing < MAX_DIALING) queue.dialing++;
+  else
+    await new Promise<void>((resolve, reject) => {
+      const leave = (): void => {
+        queue.waiting.delete(start);
+        reject(signal?.reason);
+      };
+      const start = (): void => {
+        queue.waiting.delete(start);
+        signal?.removeEventListener("abort", leave);
+        resolve();
+      };
+      queue.waiting.add(start);
+      signal?.addEventListener("abort", leave, { once: true });
+    });
+  return () => {
+    const [next] = queue.waiting;
+    if (next) next();
+    else if (--queue.dialing === 0) queues.delete(server);
+  };
+}
