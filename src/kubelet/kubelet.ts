@@ -212,6 +212,7 @@ export class Kubelet implements Component {
       machine: this.#machine,
       name: o.nodeName,
       ips: hostIPs,
+      findIP: o.nodeIP === undefined ? defaultIP : undefined,
       labels: o.nodeLabels,
       taints: o.registerWithTaints,
       unschedulable: !o.registerSchedulable,

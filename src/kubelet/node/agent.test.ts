@@ -17,7 +17,9 @@ const cri = {
 
 let api: KubeletTestApi;
 let agent: NodeAgent;
+let address: string;
 beforeEach(async () => {
+  address = "10.0.0.1";
   api = new KubeletTestApi();
   agent = new NodeAgent({
     transport: api,
@@ -27,6 +29,7 @@ beforeEach(async () => {
     machine: machine(),
     name: "n1",
     ips: ["10.0.0.1"],
+    findIP: () => address,
     labels: {},
     taints: [],
     register: true,
@@ -82,4 +85,12 @@ test("a node stays ready while its runtime is slow, for half a minute", async ()
   using _clock = spyOn(performance, "now").mockImplementation(() => now() + 31_000);
   await agent.update();
   expect(agent.problems).toEqual([expect.stringContaining("container runtime is down")]);
+});
+
+test("the Node follows the machine's address", async () => {
+  address = "10.0.0.2";
+  // The first call may join an update that is under way.
+  await agent.update();
+  await agent.update();
+  expect((await api.get<coreV1.Node>(target)).status!.addresses).toContainEqual({ type: "InternalIP", address });
 });

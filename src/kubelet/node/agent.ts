@@ -33,7 +33,10 @@ export interface NodeAgentOptions {
   log: Logger;
   machine: Machine;
   name: string;
+  /** Shared with the pods' statuses. */
   ips: string[];
+  /** Without --node-ip: replaces the first of `ips` before each update. */
+  findIP?: ((before: string) => string) | undefined;
   labels: Record<string, string>;
   taints: readonly coreV1.Taint[];
   unschedulable?: boolean;
@@ -271,6 +274,8 @@ export class NodeAgent {
       const node = this.#get();
       await Promise.allSettled([node, this.#checkRuntime(), this.#listImages(), this.#listVolumes()]);
       this.#node = await node;
+      const { ips, findIP } = this.#o;
+      if (findIP) ips[0] = findIP(ips[0]!);
       const input = this.#input();
       const before = this.#node.status ?? {};
       const status = nodeStatus(input, before);

@@ -72,13 +72,13 @@ export function fileSystem(path: string): { total: number; available: number; in
   return { total: s.blocks * s.bsize, available: s.bavail * s.bsize, inodes: s.files, inodesFree: s.ffree };
 }
 
-/** The address of the interface of the default route, else any that is not loopback's. */
-export function defaultIP(): string {
+/** The address of the interface of the default route, else `before`, else any that is not loopback's. */
+export function defaultIP(before?: string): string {
   const routes = (read("/proc/net/route") ?? "").split("\n").slice(1);
   const via = routes.map((r) => r.split("\t")).find((r) => r[1] === "00000000")?.[0];
   const all = networkInterfaces();
   const pick = (name: string) => all[name]?.find((a) => !a.internal && a.family === "IPv4")?.address;
-  const first = via ? pick(via) : undefined;
+  const first = (via ? pick(via) : undefined) ?? before;
   if (first) return first;
   for (const name of Object.keys(all)) {
     const address = pick(name);
