@@ -45,8 +45,12 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     uninstall: async (api) => (await usual()).removeMetricsServices(api),
   },
   "role-label": {
-    afterNodes: async ({ api, cluster, nodeIp, setup }) =>
-      nodeIp && setup("role-label", async () => (await usual()).labelControlPlane(api, nodeName(cluster, 0))),
+    afterNodes: async ({ api, cluster, nodeIp, setup, keep }) => {
+      if (!nodeIp) return;
+      const { keepRoleLabel, labelControlPlane } = await usual();
+      await setup("role-label", () => labelControlPlane(api, nodeName(cluster, 0)));
+      keep(keepRoleLabel(api, nodeName(cluster, 0)));
+    },
     uninstall: async (api) => (await usual()).unlabelControlPlane(api),
   },
   gateway: {

@@ -1,10 +1,14 @@
 // Objects that other distributions have and that software relies on. Each is written once.
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
+import { Informer } from "../../client/informer.ts";
 import { configMaps, nodes, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { defaultCorefile } from "../../dns/corefile/default.ts";
+import { type Component, running } from "../../platform/component.ts";
+import { logger } from "../../platform/log.ts";
 import { type AddonObject, createIfMissing, find, kubeSystem, once, undoOnce } from "./objects.ts";
 
 const NAMESPACE = "kube-system";
@@ -20,6 +24,20 @@ export function labelControlPlane(api: ApiTransport, name: string): Promise<void
     if ((await api.get(node)).metadata.labels?.[ROLE] === undefined)
       await api.patch(node, "merge", { metadata: { labels: { [ROLE]: "" } } });
   });
+}
+
+/** Labels the Node again after it was deleted. A label that the user has removed stays removed. */
+export function keepRoleLabel(api: ApiTransport, name: string): Component {
+  const informer = new Informer<coreV1.Node>(api, nodes, { fieldSelector: `metadata.name=${name}` });
+  const label = ({ metadata }: coreV1.Node): void => {
+    if (metadata.annotations?.[ROLE_LABELED]) return;
+    labelControlPlane(api, name).catch((err: unknown) =>
+      logger("kubun").warn("Failed to label the Node; will retry at its next change", { err }),
+    );
+  };
+  informer.on({ add: label, update: (_, node) => label(node) });
+  informer.start();
+  return running("role-label", () => informer.stop());
 }
 
 export function unlabelControlPlane(api: ApiTransport): Promise<unknown> {
