@@ -57,13 +57,15 @@ const disturbances: Record<string, (draw: Draw) => false | Promise<unknown>> = {
   "deleted links and reset sysctls": on(`for link in $(ls /sys/class/net | grep -E '^k[bfx]-'); do ip link del $link || true; done
     echo 0 | tee /proc/sys/net/ipv4/ip_forward /proc/sys/net/bridge/bridge-nf-call-iptables`),
   "deleted Node": ({ cluster, machine }) =>
-    cluster.machines[0].isOn && cluster.admin.kubectl("delete", "node", machine.name, "--ignore-not-found", "--wait=false"),
+    cluster.machines[0].isOn &&
+    cluster.eventually(() => cluster.request(`/api/v1/nodes?fieldSelector=metadata.name=${machine.name}`, "-XDELETE")),
   "power cut": ({ machine }) => machine.isOn && machine.cutPower(),
   reset: ({ machine }) => machine.cutPower().then(() => machine.boot()),
 };
 
 /** The one thing that cannot heal: a worker has no way to find the new address of the only API server. */
 async function followRemedy(cluster: ChangingCluster, worker: Machine): Promise<void> {
+  await cluster.eventually(() => cluster.request("/livez"));
   const command = await cluster.eventually(async () => {
     const { problems = [] } = await worker.status();
     const [, command] = /'[^']*(kubun join https:[^']+)'/.exec(problems.map(({ remedy }) => remedy).join()) ?? [];

@@ -32,9 +32,16 @@ export function servingPod(name: string, node: string, hostPort?: number): objec
   return webPod(name, node, { containers: [{ ...container, ports: [{ containerPort: ports.open, hostPort }] }] });
 }
 
+/** The pods of a Node that stays deleted for 40 s are deleted too, and need a controller. */
+function statefulSet(name: string): object {
+  const { metadata, spec } = servingPod(name, name, ports.host) as core.Pod;
+  const selector = { matchLabels: metadata.labels };
+  return { apiVersion: "apps/v1", kind: "StatefulSet", metadata, spec: { selector, template: { metadata, spec } } };
+}
+
 const workload: readonly object[] = [
   ...names.flatMap((name) => [
-    servingPod(name, name, ports.host),
+    statefulSet(name),
     {
       apiVersion: "v1",
       kind: "Service",
@@ -104,7 +111,7 @@ export class ChangingCluster implements AsyncDisposable {
     for (const host of hosts.slice(1)) await host.sh(`${line} ${joinFlags}`);
     await Promise.all([admin.host.sh(setup), ...hosts.map(buildBoxOn)]);
     await admin.apply(...workload);
-    await cluster.healed();
+    await cluster.healed(3 * HEALING_TIME);
     undo.move();
     return cluster;
   }
@@ -141,7 +148,7 @@ export class ChangingCluster implements AsyncDisposable {
 
   /** Repeats a check until it passes. The error has the ends of the machines' logs. */
   eventually<T>(check: () => Promise<T> | T, timeout = HEALING_TIME): Promise<T> {
-    return retry(check, { interval: 700, timeout }).catch(({ message }: Error) => {
+    return retry(check, { interval: 1000, timeout }).catch(({ message }: Error) => {
       const logs = this.machines.map(
         ({ name, log }) =>
           `${name}:\n${log
@@ -155,7 +162,7 @@ export class ChangingCluster implements AsyncDisposable {
   }
 
   /** Resolves once everything holds at the same time. */
-  healed(): Promise<void> {
+  healed(timeout?: number): Promise<void> {
     return this.eventually(async () => {
       await this.checkTraffic();
       for (const machine of this.machines) {
@@ -164,7 +171,7 @@ export class ChangingCluster implements AsyncDisposable {
       }
       await this.#checkObjects();
       await this.#checkDnsAndLogs();
-    });
+    }, timeout);
   }
 
   /** From every pod to every pod, Service and host port. Needs no API server. */
@@ -190,7 +197,7 @@ export class ChangingCluster implements AsyncDisposable {
       const lookup = ["busybox", "nslookup", "-type=a", "-timeout=2", `${name}.default.svc.cluster.local`, "10.96.0.10"];
       const answer = await ok(["nsenter", `--net=${machine.processOf(name)}/ns/net`, ...lookup]);
       must(`DNS in pod ${name}`, answer.trim().split(" ").at(-1), serviceIp(name));
-      must(`the log of pod ${name}`, await this.request(`/api/v1/namespaces/default/pods/${name}/log`), `${name}\n`);
+      must(`the log of pod ${name}`, await this.request(`/api/v1/namespaces/default/pods/${name}-0/log`), `${name}\n`);
     }
   }
 
@@ -205,7 +212,11 @@ export class ChangingCluster implements AsyncDisposable {
       ]);
       must(`the address of machine ${name}`, node.metadata.annotations?.[MACHINE_ADDRESS]?.split(",")[0], address);
       must(`the InternalIP of node ${name}`, node.status?.addresses?.[0]?.address, i === 0 ? "10.244.0.1" : address);
-      must(`the IP of pod ${name}`, pods.find(({ metadata }) => metadata.name === name)?.status?.podIP, podIpOf(machine.processOf(name)));
+      must(
+        `the IP of pod ${name}`,
+        pods.find(({ metadata }) => metadata.name === `${name}-0`)?.status?.podIP,
+        podIpOf(machine.processOf(name)),
+      );
     }
     must("distinct pod CIDRs", new Set(nodes.map(({ spec }) => spec.podCIDR)).size, nodes.length);
     const used = pods.map(({ status }) => status?.podIP).sort();
