@@ -149,7 +149,7 @@ async function traffic(plan: Plan, peer: string): Promise<Row[]> {
         lines.add(kind === "ours", l.cpu, `CPU time of a put at ${clients} in flight`, "µs", "≥ 1×", false);
       });
     }
-    const read = { path: GET_PATH, clients: 64, writes: false, answer: 256 };
+    const read = { path: GET_PATH, clients: 64, writes: false, minResponseBytes: 256 };
     await each({ ...read, body: get }, (kind, l) => {
       lines.add(kind === "ours", l.perSecond, "linearizable gets, 64 in flight", "1/s", "≥ 3×");
       lines.add(kind === "ours", l.cpu, "CPU time of such a get", "µs", "≥ 1×", false);

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { calico, documents, type Host, Lab, node, until } from "../../src/calico/bgp/interop/testing.ts";
-import { neighbor, own, Simulation } from "../../src/calico/bgp/testing.ts";
+import { neighbor, ownRoute, Simulation } from "../../src/calico/bgp/testing.ts";
 import { type BenchOptions, type Row, type Spread, spread } from "../report.ts";
 
 const routes = (count: number) => Array.from({ length: count }, (_, i) => `${20 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}.0/24`);
@@ -110,7 +110,11 @@ function converge(nodes: number, reflectors: number): { simulated: number; cpu: 
   for (const n of all) {
     const others = all.filter((o) => o !== n && (reflectors === 0 || isReflector(n) || isReflector(o)));
     const neighbors = others.map((o) => neighbor(ip(o), { passive: o > n, client: isReflector(n) && !isReflector(o) }));
-    network.add(ip(n), { neighbors, routes: [own(`10.${100 + (n >> 8)}.${n & 255}.0/26`)], ...(isReflector(n) ? { clusterId: 1 } : {}) });
+    network.add(ip(n), {
+      neighbors,
+      routes: [ownRoute(`10.${100 + (n >> 8)}.${n & 255}.0/26`)],
+      ...(isReflector(n) ? { clusterId: 1 } : {}),
+    });
   }
   while ([...network.nodes.values()].some((node) => node.speaker.ribs[0].selectedCount < nodes)) network.run(10);
   return { simulated: network.now / 1000, cpu: process.cpuUsage(before).user / 1e6 };

@@ -8,7 +8,7 @@ import { lacks } from "../testing/needs.ts";
 const programs = process.env.KUBUN_CALICO;
 
 test.skipIf(lacks(["KUBUN_CALICO", programs !== undefined], "root", "ip", "nft", "ipset", "busybox", "unshare"))(
-  "upstream's Felix holds policies for pods that our IPAM and CNI plugin have connected, and its calicoctl finds nothing wrong",
+  "upstream's Felix enforces policies for pods of our IPAM and CNI plugin, and its calicoctl finds no errors",
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "kubun-upstream-"));
     try {

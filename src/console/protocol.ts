@@ -1,4 +1,4 @@
-// What the page and the server of `kubun console` agree on.
+// The protocol between the page and the server of `kubun console`.
 
 /** POST exchanges the sign-in code, sent as a bearer token, for a session token. DELETE ends the session. */
 export const SESSION_PATH = "/console/session";

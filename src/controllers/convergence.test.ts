@@ -46,7 +46,7 @@ const fixture = <T extends KubeObject>(of: Collection<T>, object: T, ...before: 
   object,
   before,
 });
-const meta = (name: string, more: KubeObject["metadata"] = {}) => ({ name, namespace: "default", ...more });
+const meta = (name: string, overrides: KubeObject["metadata"] = {}) => ({ name, namespace: "default", ...overrides });
 
 const web = { labels: { app: "web" } };
 const ready = (status: "True" | "False") => ({
@@ -103,7 +103,7 @@ const scenarios: Record<string, Scenario> = {
     ],
     outputs: [podDisruptionBudgets] as Collection[],
   },
-  "what each namespace has": {
+  "a namespace's default objects": {
     controllers: ["serviceaccount", "root-ca-cert-publisher"],
     parts: [
       fixture<core.Namespace>(namespaces, { metadata: { name: "default" }, spec: {} }),
@@ -191,8 +191,8 @@ function normalize(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(normalize).sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
   if (typeof value !== "object" || value === null) return value;
   const { generateName, ...rest } = value as Record<string, unknown>;
-  const chance = /^(uid|resourceVersion|creationTimestamp|lastTransitionTime|generation|observedGeneration|touched)$|trigger-time$/;
-  const kept = Object.entries(rest).filter(([key, v]) => !chance.test(key) && v !== undefined && !(key === "name" && generateName));
+  const volatileFields = /^(uid|resourceVersion|creationTimestamp|lastTransitionTime|generation|observedGeneration|touched)$|trigger-time$/;
+  const kept = Object.entries(rest).filter(([key, v]) => !volatileFields.test(key) && v !== undefined && !(key === "name" && generateName));
   const isEmpty = (v: unknown) => typeof v === "object" && v !== null && Object.keys(v).length === 0;
   return Object.fromEntries(
     kept
@@ -233,7 +233,7 @@ for (const [name, scenario] of Object.entries(scenarios))
     for (const p of scenario.parts) await put(clean, p);
     await clean.start();
     await clean.settle();
-    const wanted = finalState(clean, scenario);
+    const expected = finalState(clean, scenario);
     await clean.stop();
     expect(clean.writes).toBeGreaterThan(0);
     for (let history = 0; history < HISTORIES; history++) {
@@ -266,7 +266,7 @@ for (const [name, scenario] of Object.entries(scenarios))
         for (let step = 0; step < 40; step++) await pick(steps)();
         for (const p of scenario.parts) await put(cluster, p);
         await cluster.settle();
-        expect({ history, end: finalState(cluster, scenario) }).toEqual({ history, end: wanted });
+        expect({ history, end: finalState(cluster, scenario) }).toEqual({ history, end: expected });
       } finally {
         await cluster.stop();
       }

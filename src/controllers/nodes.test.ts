@@ -12,11 +12,11 @@ import { computeZoneState, evictionRate, hasReported, nextTaints, unknownConditi
 import { collect, QUARANTINE_TIME } from "./podgc/core.ts";
 
 const now = Date.UTC(2026, 0, 1);
-const node = (ready?: "True" | "False" | "Unknown", taints: coreV1.Taint[] = [], more: Partial<coreV1.Node> = {}): coreV1.Node => ({
+const node = (ready?: "True" | "False" | "Unknown", taints: coreV1.Taint[] = [], overrides: Partial<coreV1.Node> = {}): coreV1.Node => ({
   metadata: { name: "n", creationTimestamp: new Date(now - 5000).toISOString() },
   spec: { taints },
   status: { conditions: ready ? [{ type: "Ready", status: ready, lastHeartbeatTime: "t0", lastTransitionTime: "t0" }] : [] },
-  ...more,
+  ...overrides,
 });
 const keys = (taints: readonly coreV1.Taint[] | undefined) => taints?.map((t) => `${t.key.replace("node.kubernetes.io/", "")}:${t.effect}`);
 
@@ -25,9 +25,9 @@ describe("the taints of a node", () => {
   const own: coreV1.Taint = { key: "dedicated", value: "x", effect: "NoSchedule" };
   const cases: [name: string, node: coreV1.Node, evict: "now" | "later" | "never", taints: string[] | undefined][] = [
     ["stay until its first status report", node(undefined, [registered]), "now", undefined],
-    ["go when it is ready", node("True", [registered, own]), "later", ["dedicated:NoSchedule"]],
-    ["say that it is not ready", node("False", [registered]), "now", ["not-ready:NoSchedule", "not-ready:NoExecute"]],
-    ["say that it can't be reached", node("Unknown", [registered]), "now", ["unreachable:NoSchedule", "unreachable:NoExecute"]],
+    ["are removed when it is ready", node("True", [registered, own]), "later", ["dedicated:NoSchedule"]],
+    ["mark it not ready", node("False", [registered]), "now", ["not-ready:NoSchedule", "not-ready:NoExecute"]],
+    ["mark it unreachable", node("Unknown", [registered]), "now", ["unreachable:NoSchedule", "unreachable:NoExecute"]],
     ["evict nothing until the rate limit allows it", node("Unknown"), "later", ["unreachable:NoSchedule"]],
     [
       "switch between not-ready and unreachable",
@@ -41,8 +41,8 @@ describe("the taints of a node", () => {
       "never",
       ["unreachable:NoSchedule"],
     ],
-    ["follow what is cordoned", node("True", [], { spec: { unschedulable: true } }), "later", ["unschedulable:NoSchedule"]],
-    ["are left alone when they are right", node("True", [own]), "later", undefined],
+    ["follow cordoning", node("True", [], { spec: { unschedulable: true } }), "later", ["unschedulable:NoSchedule"]],
+    ["are not rewritten when correct", node("True", [own]), "later", undefined],
   ];
   for (const [name, n, evict, expected] of cases) test(name, () => expect(keys(nextTaints(n, evict, now))).toEqual(expected as string[]));
 });
@@ -101,7 +101,7 @@ describe("the node controller", () => {
     running.push(manager);
     await manager.start();
     const taintsOf = async (name: string) => keys((await resource(api, nodes).get(name)).spec?.taints) ?? [];
-    /** Lets so many seconds pass, with time for the controller to work in between. */
+    /** Advances the clock by this many seconds, letting the controller run in between. */
     const pass = async (duration: number) => {
       for (let s = 0; s < duration; s += 5) {
         clock.advance(5000);

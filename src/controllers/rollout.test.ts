@@ -137,8 +137,8 @@ describe("a Deployment", () => {
       ["2", 0],
       ["3", 4],
     ]);
-    const back = (await c.sets()).find((rs) => rs.spec.replicas === 4)!;
-    expect(back.metadata.annotations?.["deployment.kubernetes.io/revision-history"]).toBe("1");
+    const rolledBack = (await c.sets()).find((rs) => rs.spec.replicas === 4)!;
+    expect(rolledBack.metadata.annotations?.["deployment.kubernetes.io/revision-history"]).toBe("1");
     expect((await c.d.get("web")).metadata.annotations?.["deployment.kubernetes.io/revision"]).toBe("3");
   });
 
@@ -158,7 +158,7 @@ describe("a Deployment", () => {
     await until("the second rollout", async () => done(await c.d.get("web")));
   });
 
-  test("that is paused makes no new set, but scales, and goes on when resumed", async () => {
+  test("that is paused creates no ReplicaSet, but scales, and continues when resumed", async () => {
     const c = await cluster();
     await c.d.create(web(2));
     await until("two pods", async () => (await c.allPods()).length === 2);

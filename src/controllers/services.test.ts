@@ -86,8 +86,8 @@ test("an unmanaged pod causes a warning, but does not block other evictions", as
   const owner = await resource(api, replicaSets, "default").create({ metadata: { name: "web" }, spec: { replicas: 3, selector: {} } });
   const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "web", uid: owner.metadata.uid!, controller: true }];
   const status: coreV1.PodStatus = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
-  const make = (name: string, more: object = {}) =>
-    resource(api, pods, "default").create({ metadata: { name, labels: { app: "web" }, ...more }, spec: { containers: [] }, status });
+  const make = (name: string, overrides: object = {}) =>
+    resource(api, pods, "default").create({ metadata: { name, labels: { app: "web" }, ...overrides }, spec: { containers: [] }, status });
   for (const name of ["a", "b", "c"]) await make(name, { ownerReferences });
   await make("debug");
   const budgets = resource(api, podDisruptionBudgets, "default");

@@ -3,7 +3,7 @@ import { FeatureGates } from "../api/features/gates.ts";
 import { controllerDescriptors, enabledControllers, unimplementedWarnings } from "./table.ts";
 import { unimplementedControllers } from "./unimplemented.ts";
 
-/** What `kube-controller-manager --help` lists, and what they were called before 1.28. */
+/** The controllers in `kube-controller-manager --help`, and their names before 1.28. */
 const upstream = (
   "bootstrap-signer-controller certificatesigningrequest-approving-controller certificatesigningrequest-cleaner-controller " +
   "certificatesigningrequest-signing-controller cloud-node-lifecycle-controller clusterrole-aggregation-controller cronjob-controller " +
@@ -46,8 +46,8 @@ test("kubeadm's bootstrap controllers run when named, and are off by default", (
 
 test("an unimplemented controller is reported when its feature gate is enabled", () => {
   const gates = new FeatureGates({ GenericWorkload: true });
-  const why = "podgroup-protection-controller is not running: PodGroups are not served";
-  expect([unimplementedWarnings(["*"], gates), unimplementedWarnings(["job"], gates)]).toEqual([[why], []]);
+  const reason = "podgroup-protection-controller is not running: PodGroups are not served";
+  expect([unimplementedWarnings(["*"], gates), unimplementedWarnings(["job"], gates)]).toEqual([[reason], []]);
   expect(unimplementedWarnings(["podgroup-protection-controller"], new FeatureGates())).toEqual([
     "podgroup-protection-controller is not running: feature gate GenericWorkload is disabled",
   ]);

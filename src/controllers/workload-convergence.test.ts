@@ -44,18 +44,23 @@ const template = (image: string, spec: object = {}): core.PodTemplateSpec => ({
   spec: { containers: [{ name: "c", image }], ...spec },
 });
 const selector = { matchLabels: labels };
-const sizes = (image: string, replicas: number, more: object = {}) => ({ selector, template: template(image), replicas, ...more });
+const sizes = (image: string, replicas: number, overrides: object = {}) => ({
+  selector,
+  template: template(image),
+  replicas,
+  ...overrides,
+});
 const rolling = { strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } }, revisionHistoryLimit: 10 };
 const ends = kubelet((pod) => (pod.metadata.deletionTimestamp ? undefined : "Succeeded"));
-const job = (parallelism: number, more: object = {}) => ({
+const job = (parallelism: number, overrides: object = {}) => ({
   selector,
   template: template("v1"),
   parallelism,
   completions: 5,
   backoffLimit: 100,
-  ...more,
+  ...overrides,
 });
-const never = { restartPolicy: "Never" };
+const noRestart = { restartPolicy: "Never" };
 
 const replicas = (o: { spec?: { replicas?: number } }) => o.spec?.replicas ?? 1;
 
@@ -112,7 +117,7 @@ const scenarios: Record<string, Scenario<any>> = {
   "an Indexed Job": {
     controllers: ["job"],
     of: jobs,
-    specs: [2, 1, 3].map((n) => job(n, { completionMode: "Indexed", template: template("v1", never) })),
+    specs: [2, 1, 3].map((n) => job(n, { completionMode: "Indexed", template: template("v1", noRestart) })),
     maxPods: (j: batch.Job) => j.spec.parallelism ?? 1,
     others: ends,
   },
@@ -174,19 +179,19 @@ for (const [name, scenario] of Object.entries(scenarios)) {
         await cluster.stop();
       }
     };
-    const { writes, ...wanted } = await whole();
+    const { writes, ...expected } = await whole();
     // A short run crashes after every write. In a long run, the seed selects the crash points.
     const stride = Math.ceil(writes / CRASH_POINTS);
     for (let lifetime = 1 + (seed % stride); lifetime < writes; lifetime += stride) {
       const { end, created: creations } = await whole(lifetime);
-      expect({ lifetime, end, created: creations }).toEqual({ lifetime, ...wanted });
+      expect({ lifetime, end, created: creations }).toEqual({ lifetime, ...expected });
     }
   });
 
   test(`${name} converges to the same state despite faults`, async () => {
     const clean = await begin(scenario, last);
     await clean.settle(others);
-    const wanted = finalState(clean, scenario);
+    const expected = finalState(clean, scenario);
     await clean.stop();
     for (let history = 0; history < HISTORIES; history++) {
       const random = seeded(seed * 1000 + history);
@@ -220,7 +225,7 @@ for (const [name, scenario] of Object.entries(scenarios)) {
         expect({ history, violations: cluster.violations, end: finalState(cluster, scenario) }).toEqual({
           history,
           violations: [],
-          end: wanted,
+          end: expected,
         });
       } finally {
         await cluster.stop();
@@ -265,11 +270,11 @@ test("a CronJob whose controller dies between any two writes has one Job for eac
       await cluster.stop();
     }
   };
-  const { writes, ...wanted } = await runs();
-  expect([wanted.creations.length, wanted.pods]).toEqual([3, 3]);
+  const { writes, ...expected } = await runs();
+  expect([expected.creations.length, expected.pods]).toEqual([3, 3]);
   for (let lifetime = 1; lifetime < writes; lifetime += 2) {
     const { writes: _, ...found } = await runs(lifetime);
-    expect({ lifetime, ...found }).toEqual({ lifetime, ...wanted });
+    expect({ lifetime, ...found }).toEqual({ lifetime, ...expected });
   }
 });
 
@@ -288,7 +293,7 @@ test("a deleted Deployment leaves no dependents, whenever the controllers crash"
         await kubelet()(cluster);
       }
       await deploymentClient.delete("web", { propagationPolicy: random() < 0.5 ? "Foreground" : "Background" });
-      for (let life = 1; life <= 3; life++) {
+      for (let incarnation = 1; incarnation <= 3; incarnation++) {
         await cluster.restart(1 + Math.floor(random() * 4));
         await cluster.settle(kubelet());
       }

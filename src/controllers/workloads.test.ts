@@ -57,7 +57,7 @@ const template = (image: string): coreV1.PodTemplateSpec => ({
 const images = (all: coreV1.Pod[]) => all.map((p) => p.spec.containers[0]!.image);
 
 describe("a StatefulSet", () => {
-  const db = (replicas: number, more: Partial<appsV1.StatefulSetSpec> = {}): appsV1.StatefulSet => ({
+  const db = (replicas: number, overrides: Partial<appsV1.StatefulSetSpec> = {}): appsV1.StatefulSet => ({
     metadata: { name: "db", namespace: "default" },
     spec: {
       replicas,
@@ -66,7 +66,7 @@ describe("a StatefulSet", () => {
       template: template("v1"),
       updateStrategy: { type: "RollingUpdate", rollingUpdate: { partition: 0 } },
       volumeClaimTemplates: [{ metadata: { name: "data" }, spec: {} as coreV1.PersistentVolumeClaimSpec }],
-      ...more,
+      ...overrides,
     },
   });
 
@@ -202,7 +202,7 @@ describe("a DaemonSet", () => {
     await all.create(node("b"));
     await all.create(node("c", [{ key: "dedicated", effect: "NoSchedule" }]));
     await resource(c.api, daemonSets, "default").create(agent());
-    const where = async () =>
+    const targetNodes = async () =>
       (await c.list())
         .map(
           (p) =>
@@ -211,13 +211,13 @@ describe("a DaemonSet", () => {
         )
         .sort();
     await until("two pods", async () => (await c.list()).length === 2);
-    expect(await where()).toEqual(["a", "b"]);
+    expect(await targetNodes()).toEqual(["a", "b"]);
     await all.create(node("d"));
-    await until("a third", async () => (await where()).join() === "a,b,d");
+    await until("a third", async () => (await targetNodes()).join() === "a,b,d");
     await all.patch("c", "merge", { spec: { taints: [] } });
-    await until("a fourth", async () => (await where()).join() === "a,b,c,d");
+    await until("a fourth", async () => (await targetNodes()).join() === "a,b,c,d");
     await all.patch("a", "merge", { spec: { taints: [{ key: "x", effect: "NoExecute" }] } });
-    await until("one less", async () => (await where()).join() === "b,c,d");
+    await until("one less", async () => (await targetNodes()).join() === "b,c,d");
     const status = await until("a status", async () => {
       const s = (await resource(c.api, daemonSets, "default").get("agent")).status;
       return s?.desiredNumberScheduled === 3 && s.currentNumberScheduled === 3 && s;

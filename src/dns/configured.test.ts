@@ -35,7 +35,7 @@ afterEach(async () => {
 });
 
 /** Starts a server with the Corefile, and returns its port. */
-async function start(corefile: string, more: Partial<ConstructorParameters<typeof DnsServer>[0]> = {}): Promise<number> {
+async function start(corefile: string, overrides: Partial<ConstructorParameters<typeof DnsServer>[0]> = {}): Promise<number> {
   const path = join(directory, "Corefile");
   writeFileSync(path, corefile);
   server = new DnsServer({
@@ -44,7 +44,7 @@ async function start(corefile: string, more: Partial<ConstructorParameters<typeo
     listen: [{ host: "127.0.0.1", port: 0 }],
     upstreamTimeout: 800,
     corefile: { path },
-    ...more,
+    ...overrides,
   });
   await server.start();
   return Number(new URL(server.address).port);

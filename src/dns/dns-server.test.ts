@@ -18,7 +18,7 @@ const soa = (minimum: number) => ({
   data: { mname: "ns.test", rname: "root.test", serial: 1, refresh: 1, retry: 1, expire: 1, minimum },
 });
 
-/** Asks until the answer is as expected, or 20 s are over; then the last answer fails the test. */
+/** Retries a query until the answer matches, and fails after 20 s. */
 async function eventually(query: () => Promise<unknown>, expected: unknown): Promise<void> {
   const end = performance.now() + 20_000;
   while (!Bun.deepEquals(await query(), expected) && performance.now() < end) await Bun.sleep(5);
@@ -196,10 +196,10 @@ describe("DnsServer", () => {
     for (let i = 0; i < 3; i++) expect((await sendQuery(port, "none.test", "A")).rcode).toBe("NXDOMAIN");
     expect(queryCount("none.test")).toBe(1);
     upstream.answers.set("soon.test A", { rcode: "NXDOMAIN", authorities: [soa(1)] });
-    const began = performance.now();
+    const startedAt = performance.now();
     await eventually(async () => [(await sendQuery(port, "soon.test", "A")).rcode, queryCount("soon.test")], ["NXDOMAIN", 2]);
     // The server uses another clock, so allow a small difference.
-    expect(performance.now() - began).toBeGreaterThan(990);
+    expect(performance.now() - startedAt).toBeGreaterThan(990);
   });
 
   test("retries over TCP after a truncated response", async () => {
@@ -215,16 +215,16 @@ describe("DnsServer", () => {
     expect(data(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
     upstream.silent = true;
     try {
-      const gone = Date.now() + 1001;
-      while (Date.now() < gone) await Bun.sleep(20);
+      const expiresAt = Date.now() + 1001;
+      while (Date.now() < expiresAt) await Bun.sleep(20);
       const stale = await sendQuery(port, "kept.test", "A");
       expect(data(stale)).toEqual(["192.0.2.9"]);
       expect((stale.answers![0] as { ttl: number }).ttl).toBe(30);
       expect((await sendQuery(port, "never.test", "A")).rcode).toBe("SERVFAIL");
       // The upstream is known to be down now, so a stale response comes without the wait of 1600 ms.
-      const began = performance.now();
+      const startedAt = performance.now();
       expect(data(await sendQuery(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
-      expect(performance.now() - began).toBeLessThan(1500);
+      expect(performance.now() - startedAt).toBeLessThan(1500);
     } finally {
       upstream.silent = false;
     }

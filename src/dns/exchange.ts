@@ -24,8 +24,8 @@ function matchesQuery(response: Uint8Array, id: number, section: Uint8Array): bo
   return response.length >= 12 + section.length && section.every((byte, i) => lower(byte) === lower(response[12 + i]!));
 }
 
-function timeout(ms: number, what: UpstreamAddress, reject: (e: Error) => void) {
-  return setTimeout(() => reject(new Error(`no response from ${what.host}:${what.port} in ${ms} ms`)), ms);
+function timeout(ms: number, upstream: UpstreamAddress, reject: (e: Error) => void) {
+  return setTimeout(() => reject(new Error(`no response from ${upstream.host}:${upstream.port} in ${ms} ms`)), ms);
 }
 
 async function overUdp(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {

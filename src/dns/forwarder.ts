@@ -105,10 +105,10 @@ export class Forwarder {
     let failure: Uint8Array | undefined;
     for (let round = 0; round < ROUNDS; round++) {
       for (const upstream of this.#upstreams.inOrder()) {
-        const began = performance.now();
+        const startedAt = performance.now();
         try {
           const response = await exchange(upstream, question, this.#options.timeout ?? 1500);
-          this.#options.metrics.forwarded(`${upstream.host}:${upstream.port}`, performance.now() - began);
+          this.#options.metrics.forwarded(`${upstream.host}:${upstream.port}`, performance.now() - startedAt);
           this.#upstreams.answered(upstream);
           const rcode = response[3]! & 15;
           // Another resolver may do better than one that failed or refused.

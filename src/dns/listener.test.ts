@@ -1,4 +1,4 @@
-// One client must not use up what the server has for all. Each loopback address is a client.
+// One client must not exhaust the server's resources. Each loopback address is a client.
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";

@@ -98,10 +98,10 @@ export class Listener {
 
   #answer(data: Uint8Array, tcp: boolean, from: string): Answer | Promise<Answer | undefined> | undefined {
     if (this.#forwarded.of(from) >= MAX_PER_SOURCE) return undefined;
-    const began = performance.now();
+    const startedAt = performance.now();
     const recordMetrics = (answer: Answer) => {
       this.#metrics.answered(tcp ? "tcp" : "udp", data, answer);
-      this.#metrics.took(performance.now() - began);
+      this.#metrics.observeDuration(performance.now() - startedAt);
       return answer;
     };
     const answer = this.#handler.serveDns(data, tcp, from);

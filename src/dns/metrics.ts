@@ -83,7 +83,7 @@ export class Metrics {
   answered(proto: "udp" | "tcp", query: Uint8Array, answer: Answer): void {
     countAnswer(this.counts, this.kindOf(proto, query, answer), query.length, answer.bytes.length);
   }
-  took(ms: number): void {
+  observeDuration(ms: number): void {
     this.#duration.observe(ms / 1000, { server: SERVER, zone: "." });
   }
   hit(negative: boolean): void {

@@ -166,7 +166,7 @@ export class Relay {
 
 export type Decoded = Packet & { rcode: string; flag_tc: boolean; flag_aa: boolean };
 
-/** Asks once over UDP; rejects after 20 seconds. */
+/** Sends one UDP query. Rejects after 20 seconds. */
 export async function sendQuery(
   port: number,
   name: string,

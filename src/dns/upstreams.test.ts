@@ -42,10 +42,10 @@ describe("upstream servers", () => {
   test("that forward to this server are detected and skipped", async () => {
     const port = freePort();
     await using s = await serve({ listen: [{ host: "127.0.0.1", port }], upstreams: [{ host: "127.0.0.1", port }] });
-    const began = performance.now();
+    const startedAt = performance.now();
     expect((await sendQuery(s.port, "x.test", "A")).rcode).toBe("SERVFAIL");
     expect((await sendQuery(s.port, "y.test", "A")).rcode).toBe("SERVFAIL");
-    expect(performance.now() - began).toBeLessThan(10_000);
+    expect(performance.now() - startedAt).toBeLessThan(10_000);
   });
 
   test("come from resolv.conf; without any, other names fail at once", async () => {
@@ -110,9 +110,9 @@ describe("upstream servers", () => {
     await using s = await serve({ upstreams: [first, second].map(({ port }) => ({ host: "127.0.0.1", port })), cacheTtl: 0 });
     expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.2"]);
     await untilTrue(async () => {
-      const began = performance.now();
+      const startedAt = performance.now();
       expect(data(await sendQuery(s.port, "y.test", "A"))).toEqual(["192.0.2.2"]);
-      expect(performance.now() - began).toBeLessThan(700);
+      expect(performance.now() - startedAt).toBeLessThan(700);
       // Continue past the first backoff.
       return second.queries.length > 30;
     });
@@ -129,9 +129,9 @@ describe("upstream servers", () => {
     between.to = s.port;
     expect(data(await sendQuery(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
     await untilTrue(async () => {
-      const began = performance.now();
+      const startedAt = performance.now();
       await sendQuery(s.port, "y.test", "A");
-      return performance.now() - began < 200;
+      return performance.now() - startedAt < 200;
     });
     expect(good.queries.length).toBeGreaterThan(1);
   });

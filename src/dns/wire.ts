@@ -96,7 +96,7 @@ export interface Query {
   checkingDisabled: boolean;
   /** The raw question section, so that the response preserves its case (DNS 0x20). */
   question: Uint8Array;
-  /** What the client can receive over UDP; undefined without EDNS. */
+  /** The client's UDP payload size; undefined without EDNS. */
   edns: { size: number; version: number; dnssecOk: boolean; hasOptions: boolean } | undefined;
 }
 
@@ -182,7 +182,7 @@ function writeOpt(b: Uint8Array, at: number, rcode: number, dnssecOk: boolean): 
 }
 const OPT_BYTES = 11;
 
-/** Room for the longest message; messages are written one at a time. */
+/** A shared buffer for the longest message. Messages are written one at a time. */
 const scratch = new Uint8Array(65_535);
 
 /** Writes records with compressed names into the scratch space. */
@@ -336,8 +336,8 @@ export function encodeReply(query: Query, reply: Reply, limit: number): Uint8Arr
   return out;
 }
 
-const flagsOf = (query: Query, rcode: number, more: number) =>
-  QR | RA | more | (query.recursionDesired ? RD : 0) | (query.checkingDisabled ? CD : 0) | (rcode & 15);
+const flagsOf = (query: Query, rcode: number, extraFlags: number) =>
+  QR | RA | extraFlags | (query.recursionDesired ? RD : 0) | (query.checkingDisabled ? CD : 0) | (rcode & 15);
 
 /** The header-only response to a query that could not be parsed. */
 export function encodeError(b: Uint8Array, rcode: number): Uint8Array {

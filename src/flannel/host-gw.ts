@@ -51,7 +51,7 @@ export class HostGateway implements Backend {
       ip,
       peers.map((p) => p.host),
     );
-    const wanted = peers.flatMap(({ subnet, host }): Route[] => {
+    const desired = peers.flatMap(({ subnet, host }): Route[] => {
       if (links.get(host) === external.name) return [{ subnet, via: host, dev: external.name, onlink: false }];
       errors.push(
         `no route to ${formatNetwork(subnet)}: its host ${host} is not on the link of ${external.name}, which host-gw requires; use vxlan with DirectRouting`,
@@ -62,7 +62,7 @@ export class HostGateway implements Backend {
     const done = await runCommands(
       ip,
       "ip",
-      routeChanges(wanted, routes!.rows, { protocol: PROTOCOL, networks: this.#networks, devices: [] }),
+      routeChanges(desired, routes!.rows, { protocol: PROTOCOL, networks: this.#networks, devices: [] }),
       errors,
     );
     if (errors.length > 0) throw new Error(errors.join("; "));

@@ -10,11 +10,11 @@ import {
   type ListedInterface,
 } from "./interface.ts";
 
-const address = (local: string, more: Partial<ListedAddress> = {}): ListedAddress => ({
+const address = (local: string, overrides: Partial<ListedAddress> = {}): ListedAddress => ({
   family: local.includes(":") ? "inet6" : "inet",
   local,
   scope: "global",
-  ...more,
+  ...overrides,
 });
 const link = (ifindex: number, ifname: string, ...addr_info: ListedAddress[]): ListedInterface => ({
   ...{ ifindex, ifname, mtu: 1500, flags: ["UP"] },
@@ -48,9 +48,9 @@ const host: HostNetworkState = {
   ],
 };
 
-const chosen = (choice: InterfaceChoice, families: Family[] = ["IPv4"], around = host) => {
+const chosen = (choice: InterfaceChoice, families: Family[] = ["IPv4"], machine = host) => {
   try {
-    const { name, address, addressV6, publicIP, publicIPv6 } = chooseInterface(choice, families, around);
+    const { name, address, addressV6, publicIP, publicIPv6 } = chooseInterface(choice, families, machine);
     return [name, address, addressV6, publicIP, publicIPv6].filter((part) => part !== undefined).join(" ");
   } catch (error) {
     return (error as Error).message;
@@ -108,14 +108,19 @@ describe("the external interface", () => {
   test("is selected again when its addresses change, but not when one family's is briefly missing", () => {
     const external = { name: "eth0", index: 2, mtu: 1500, address: "10.0.0.1", addressV6: "fd00::1" };
     const [v4, v6, local] = [address("10.0.0.1"), address("fd00::1"), address("fe80::1", { scope: "link" })];
-    const still = (...addresses: ListedAddress[]) => isUnchanged(link(2, "eth0", ...addresses), external);
-    expect([still(v4, v6, local), still(v4, local), still(v6), still(v4, v6, address("10.0.0.2"))]).toEqual([true, true, true, true]);
-    expect([still(local), still(), still(v4, address("fd00::2"), local), still(address("10.0.0.2"), v6)]).toEqual([
-      false,
-      false,
-      false,
-      false,
-    ]);
+    const isUnchangedWith = (...addresses: ListedAddress[]) => isUnchanged(link(2, "eth0", ...addresses), external);
+    expect([
+      isUnchangedWith(v4, v6, local),
+      isUnchangedWith(v4, local),
+      isUnchangedWith(v6),
+      isUnchangedWith(v4, v6, address("10.0.0.2")),
+    ]).toEqual([true, true, true, true]);
+    expect([
+      isUnchangedWith(local),
+      isUnchangedWith(),
+      isUnchangedWith(v4, address("fd00::2"), local),
+      isUnchangedWith(address("10.0.0.2"), v6),
+    ]).toEqual([false, false, false, false]);
     expect(isUnchanged(link(3, "eth0", v4, v6), external)).toBe(false);
     expect(isUnchanged({ ...link(2, "eth0", v4, v6), mtu: 9000 }, external)).toBe(false);
   });

@@ -1,4 +1,4 @@
-// What tests of flannel share: hosts with a pod each, in network namespaces.
+// Test helpers for flannel: hosts with one pod each, in network namespaces.
 import { randomBytes } from "node:crypto";
 import { parseNetwork } from "../api/rules/ip.ts";
 import { IpRoute } from "../network/iproute.ts";
@@ -126,7 +126,7 @@ export class TestNetwork implements AsyncDisposable {
     await batch(this.#name, commands);
   }
 
-  /** Takes a host's interface away. */
+  /** Removes a host's interface. */
   async unplug(host: TestHost): Promise<void> {
     await this.router(`link delete h${host.n}`);
   }

@@ -104,12 +104,14 @@ export class WireGuard implements Backend {
       }
     }
     const [routes] = done.length > 0 ? await ip.list<ListedRoute>("ip", ["route show table all"]) : [listed];
-    const wanted = this.#tunnels.flatMap(({ device, networks }) => networks.map((subnet) => ({ subnet, dev: device.name, onlink: false })));
+    const desired = this.#tunnels.flatMap(({ device, networks }) =>
+      networks.map((subnet) => ({ subnet, dev: device.name, onlink: false })),
+    );
     const devices = [
-      ...wanted.map(({ dev }) => dev),
+      ...desired.map(({ dev }) => dev),
       ...routes!.rows.flatMap(({ dev = "" }) => (CLEAR_TEXT_DEVICE.test(dev) ? [dev] : [])),
     ];
-    done.push(...(await runCommands(ip, "ip", routeChanges(wanted, routes!.rows, { protocol: PROTOCOL, networks, devices }), errors)));
+    done.push(...(await runCommands(ip, "ip", routeChanges(desired, routes!.rows, { protocol: PROTOCOL, networks, devices }), errors)));
     if (errors.length > 0) throw new Error(errors.join("; "));
     return done;
   }
@@ -130,7 +132,7 @@ export class WireGuard implements Backend {
       const hasPort = typeof Port === "number" && Number.isInteger(Port) && Port > 0 && Port < 65_536;
       const port = hasPort && (mode === "separate" || subnets[0]!.family === "IPv4") ? Port : tunnel.port;
       const host = this.#outerFamily(subnets[0]!.family, lease.attributes) === "IPv4" ? publicIP : publicIPv6;
-      const skip = (why: string) => errors.push(`no route to ${allowedIPs.join(" and ")}: ${why}`);
+      const skip = (reason: string) => errors.push(`no route to ${allowedIPs.join(" and ")}: ${reason}`);
       if (backendType !== "wireguard") skip(`its host uses the backend ${backendType}, and this host uses wireguard`);
       else if (typeof publicKey !== "string" || !KEY.test(publicKey)) skip("its lease has no valid PublicKey");
       else if (peers.has(publicKey) || publicKey === publicKeyOf(this.#privateKey)) skip("another host has the same WireGuard key");

@@ -55,7 +55,10 @@ export const NETWORK_NAME = "kubun";
 /** Runtimes use the first file in name order. Each cluster has its own directory. */
 const FILE = "10-kubun.conflist";
 
-/** Of kubun's own networks. Plugins before 1.0, as in Ubuntu 22.04, know no later one, and containerd does not ask them. */
+/**
+ * The CNI version of kubun's networks. Plugins before 1.0, as in Ubuntu 22.04, support no later one, and containerd
+ * does not negotiate.
+ */
 export const CNI_VERSION = "0.4.0";
 
 export function writeCniConfig(confDir: string, plugins: readonly CniPlugin[]): void {

@@ -85,10 +85,10 @@ export const elementCommands = (changes: readonly SetChange[]): string =>
   textOf(
     changes.flatMap(({ verb, table, set, elements }) =>
       Array.from({ length: Math.ceil(elements.length / ELEMENTS_PER_COMMAND) }, (_, i) => {
-        const some = elements
+        const chunk = elements
           .slice(i * ELEMENTS_PER_COMMAND, (i + 1) * ELEMENTS_PER_COMMAND)
           .map(([key, value]) => (value ? `${key} : ${value}` : key));
-        return `${verb} element ${nameOf(table)} ${set} { ${some.join(", ")} }`;
+        return `${verb} element ${nameOf(table)} ${set} { ${chunk.join(", ")} }`;
       }),
     ),
   );
@@ -116,9 +116,9 @@ const removals = (t: string, sets: readonly Change[], chains: readonly Change[])
 /** Groups element changes by set. */
 export function setChanges(table: NftTableId, { sets, elements }: Changes, definitionOf: (set: string) => string): SetChange[] {
   const goneSets = new Set(sets.filter(isGone).map((c) => c.name));
-  const grouped = (verb: SetChange["verb"], some: readonly Change[]): SetChange[] => {
+  const grouped = (verb: SetChange["verb"], chunk: readonly Change[]): SetChange[] => {
     const bySet = new Map<string, [string, string][]>();
-    for (const { name, after } of some) {
+    for (const { name, after } of chunk) {
       const set = setOf(name);
       const others = bySet.get(set);
       const element: [string, string] = [name.slice(set.length + 1), verb === "add" ? after! : ""];
@@ -143,8 +143,8 @@ export function setChanges(table: NftTableId, { sets, elements }: Changes, defin
 /** Renders all changes as one transaction. */
 export function commandsOf(table: NftTableId, { sets, chains }: Changes, elements: readonly SetChange[]): string {
   const t = nameOf(table);
-  const wanted = (changes: readonly Change[]) => changes.filter((c) => !isGone(c));
-  return additions(t, wanted(sets), wanted(chains)) + elementCommands(elements) + removals(t, sets.filter(isGone), chains.filter(isGone));
+  const desired = (changes: readonly Change[]) => changes.filter((c) => !isGone(c));
+  return additions(t, desired(sets), desired(chains)) + elementCommands(elements) + removals(t, sets.filter(isGone), chains.filter(isGone));
 }
 
 /**

@@ -164,13 +164,13 @@ const permanentErrors: Readonly<Record<number, string>> = {
 
 /** Describes the kernel's error. Returns undefined if retrying with the nft program may succeed. */
 export function describeError(messages: readonly ElementMessage[], { errno, message, offset }: NftRefusal): string | undefined {
-  const why = permanentErrors[errno];
+  const reason = permanentErrors[errno];
   const failed = message === undefined ? undefined : messages[message];
-  if (why === undefined || !failed) return why;
+  if (reason === undefined || !failed) return reason;
   const { change, from, starts } = failed;
   const { verb, table, set, elements } = change;
   // The kernel reports an offset only if an element caused the error.
   const nth = offset === undefined ? -1 : starts.findLastIndex((start) => start <= offset);
   const what = nth === -1 ? "" : ` { ${elements[from + nth]![0]} }`;
-  return `${verb} element ${table.family} ${table.name} ${set}${what}: ${why}`;
+  return `${verb} element ${table.family} ${table.name} ${set}${what}: ${reason}`;
 }

@@ -21,7 +21,7 @@ interface Case {
 
 const cases: Record<string, Case> = {
   addresses: { family: "ip", definition: "{ type ipv4_addr; }", add: { "10.0.0.1": "", "255.255.255.255": "" }, drop: ["10.0.0.1"] },
-  "addresses of IPv6": {
+  "IPv6 addresses": {
     family: "ip6",
     definition: "{ type ipv6_addr; }",
     add: { "fd00::1": "", "::ffff:1.2.3.4": "" },
@@ -31,12 +31,12 @@ const cases: Record<string, Case> = {
     ...{ family: "ip6", definition: "{ type ipv6_addr . ipv6_addr; }" },
     ...{ add: { "fd00::1 . fd00::1": "", "fd00::2 . fd00::2": "" }, drop: ["fd00::2 . fd00::2"] },
   },
-  "networks that touch, hold one address, and are the last": {
+  "adjacent, single-address and topmost networks": {
     ...{ family: "ip", definition: "{ type ipv4_addr; flags interval; }" },
     add: { "0.0.0.0/8": "", "10.0.0.0/24": "", "10.0.1.0/24": "", "10.0.2.0": "", "192.0.2.7": "", "255.0.0.0/8": "" },
     drop: ["10.0.1.0/24", "192.0.2.7"],
   },
-  "networks of IPv6": {
+  "IPv6 networks": {
     ...{ family: "ip6", definition: "{ type ipv6_addr; flags interval; }" },
     ...{ add: { "fd00::/64": "", "fd00:0:0:1::/64": "", "ff00::/8": "" }, drop: ["ff00::/8"] },
   },

@@ -1,4 +1,4 @@
-// In network namespaces of its own.
+// Runs in separate network namespaces.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { lacks } from "../testing/needs.ts";
@@ -14,7 +14,7 @@ describe.skipIf(lacks("root", "ip"))("iproute2", () => {
 
   const targets = async () => (await ip.list<{ dst: string }>("ip", ["route show"]))[0]!.rows.map((r) => r.dst);
 
-  test("a batch ends at the command that fails, and names it in the kernel's words", async () => {
+  test("a batch stops at a failed command, and reports it with the kernel's error", async () => {
     const commands = ["link set lo up", "route add 10.1.0.0/24 dev lo", "route add 10.1.0.0/24 dev lo", "route add 10.2.0.0/24 dev lo"];
     await expect(ip.must("ip", commands)).rejects.toThrow("ip route add 10.1.0.0/24 dev lo: File exists");
     expect(await targets()).toEqual(["10.1.0.0/24"]);

@@ -44,7 +44,7 @@ export class IpRoute {
   async must(program: Program, commands: readonly string[]): Promise<void> {
     if (commands.length === 0) return;
     const { failed } = await this.#batch(program, [], commands, false);
-    for (const [i, why] of failed) throw new Error(`${program} ${commands[i]}: ${why}`);
+    for (const [i, reason] of failed) throw new Error(`${program} ${commands[i]}: ${reason}`);
   }
 
   /** Runs every command, even if some fail. */
@@ -63,8 +63,8 @@ export class IpRoute {
     // Each successful command prints one line.
     const lines = stdout.split("\n").filter((line) => line !== "");
     return commands.map((command, i) => {
-      const why = failed.get(i);
-      return why === undefined ? { command, rows: JSON.parse(lines.shift() ?? "[]") as Row[] } : { command, rows: [], failed: why };
+      const reason = failed.get(i);
+      return reason === undefined ? { command, rows: JSON.parse(lines.shift() ?? "[]") as Row[] } : { command, rows: [], failed: reason };
     });
   }
 

@@ -44,7 +44,7 @@ export function overlayEntries(dev: string, peers: readonly PeerMachine[]): { vt
 async function syncDevice(ip: IpRoute, node: NetworkNode, { link, address }: Uplink): Promise<void> {
   const name = overlayLink(node.clusterId);
   const [device, lower] = await ip.list<ListedDevice>("ip", [`address show dev ${name}`, `address show dev ${link}`]);
-  const wanted = {
+  const desired = {
     name,
     mac: macOf(node.name),
     mtu: Math.min(node.mtu, lower!.rows[0]?.mtu ?? node.mtu) - overlayOverhead(node),
@@ -56,7 +56,7 @@ async function syncDevice(ip: IpRoute, node: NetworkNode, { link, address }: Upl
     local: address!,
   };
   const [found] = device!.rows;
-  const { commands, replaced } = deviceChanges(wanted, parseNetwork(node.podCidr), found);
+  const { commands, replaced } = deviceChanges(desired, parseNetwork(node.podCidr), found);
   const v6 = node.podCidrV6 ? addressChanges(name, parseNetwork(node.podCidrV6), replaced === undefined ? found : undefined) : [];
   await ip.must("ip", [...commands, ...v6]);
 }

@@ -13,8 +13,8 @@ beforeEach(() => {
 afterEach(() => rmSync(root, { recursive: true }));
 
 const web: PortClaim = { protocol: "tcp", port: 80 };
-const claim = (cluster: string, holder: string, ...wanted: PortClaim[]): string[] => [
-  ...new PortClaims(cluster, root).claim(holder, wanted).values(),
+const claim = (cluster: string, holder: string, ...desired: PortClaim[]): string[] => [
+  ...new PortClaims(cluster, root).claim(holder, desired).values(),
 ];
 
 test("the first cluster keeps a port, also when it claims it again after the second has tried", () => {

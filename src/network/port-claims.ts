@@ -46,17 +46,17 @@ export class PortClaims {
   }
 
   /**
-   * Replaces a holder's claims with those of `wanted` that no other cluster has. Outside
+   * Replaces a holder's claims with those of `desired` that no other cluster has. Outside
    * of a cluster of `kubun up` there is no run directory, and everything is granted.
    *
    * @returns the refused claims, each with a description of the cluster that has the port
    */
-  claim(holder: string, wanted: readonly PortClaim[]): Map<PortClaim, string> {
+  claim(holder: string, desired: readonly PortClaim[]): Map<PortClaim, string> {
     const refused = new Map<PortClaim, string>();
-    if (wanted.length === 0) this.release(holder);
-    if (wanted.length === 0 || !existsSync(join(this.#root, this.#clusterId))) return refused;
+    if (desired.length === 0) this.release(holder);
+    if (desired.length === 0 || !existsSync(join(this.#root, this.#clusterId))) return refused;
     const held = new Set(readJson<PortClaim[]>(this.#fileOf(holder))?.map(describeClaim));
-    const fresh = wanted.filter((claim) => !held.has(describeClaim(claim)));
+    const fresh = desired.filter((claim) => !held.has(describeClaim(claim)));
     const refuseTaken = (): void => {
       const taken = Map.groupBy(this.#ofOthers(), ({ protocol, port }) => `${port}/${protocol}`);
       for (const claim of fresh) {
@@ -64,7 +64,7 @@ export class PortClaims {
         if (other) refused.set(claim, other.cluster);
       }
     };
-    const write = (): void => writeAtomic(this.#fileOf(holder), JSON.stringify(wanted.filter((claim) => !refused.has(claim))));
+    const write = (): void => writeAtomic(this.#fileOf(holder), JSON.stringify(desired.filter((claim) => !refused.has(claim))));
     mkdirSync(this.#dirOf(this.#clusterId), { recursive: true });
     refuseTaken();
     write();

@@ -11,8 +11,8 @@ async function pass(clock: SimulatedClock, ms: number): Promise<void> {
   }
 }
 
-/** Returns the seconds at which syncs start, if each takes `takes` milliseconds. */
-async function syncTimes(takes: number, script: (clock: SimulatedClock, at: { changed: boolean }, resync: Resync) => Promise<void>) {
+/** Returns the seconds at which syncs start, if each takes `duration` milliseconds. */
+async function syncTimes(duration: number, script: (clock: SimulatedClock, at: { changed: boolean }, resync: Resync) => Promise<void>) {
   const clock = new SimulatedClock();
   const began = clock.elapsed();
   const found: number[] = [];
@@ -25,12 +25,12 @@ async function syncTimes(takes: number, script: (clock: SimulatedClock, at: { ch
   };
   const check = async () => {
     found.push((clock.elapsed() - began) / 1000);
-    if (takes > 0) await new Promise<void>((done) => clock.after(takes, done));
+    if (duration > 0) await new Promise<void>((done) => clock.after(duration, done));
   };
   const resync = new Resync({ clock, changed, period: 60_000 }, check, stop.signal);
   await script(clock, at, resync);
   stop.abort();
-  await pass(clock, takes);
+  await pass(clock, duration);
   await resync.ended;
   return found;
 }

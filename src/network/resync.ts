@@ -20,20 +20,20 @@ const MAX_DELAY = 3000;
 /** Calls `sync` at the start, after each `now()`, and after possible changes, one call at a time, until the signal aborts. */
 export class Resync {
   readonly ended: Promise<void>;
-  #wanted = true;
+  #requested = true;
   #wake = () => {};
 
   constructor({ clock, changed, failed, period }: ResyncOptions, sync: () => Promise<void>, signal: AbortSignal) {
     this.ended = (async () => {
       while (!signal.aborted) {
-        this.#wanted = false;
+        this.#requested = false;
         const began = clock.elapsed();
         await sync();
         const ended = clock.elapsed();
         const notBefore = ended + Math.min(MAX_DELAY, DELAY_FACTOR * (ended - began));
         const notAfter = ended + (failed?.() ? MAX_DELAY : period);
         const isDue = () => clock.elapsed() >= notBefore && (changed() || clock.elapsed() >= notAfter);
-        while (!signal.aborted && !this.#wanted && !isDue()) {
+        while (!signal.aborted && !this.#requested && !isDue()) {
           const woken = new AbortController();
           this.#wake = () => woken.abort();
           await wait(clock, POLL_INTERVAL, AbortSignal.any([signal, woken.signal]));
@@ -44,7 +44,7 @@ export class Resync {
 
   /** Requests a sync that starts after this call. */
   now(): void {
-    this.#wanted = true;
+    this.#requested = true;
     this.#wake();
   }
 }

@@ -1,8 +1,8 @@
-// What tests of pod networks share.
+// Test helpers for pod networks.
 import { elementCommands } from "./commands.ts";
 import type { NftScript } from "./table.ts";
 
-/** As much of nftables as the scripts of a table use: it refuses what the kernel would refuse. */
+/** A fake of the nftables subset that tables use. It rejects what the kernel would. */
 export class FakeNft {
   chains = new Map<string, string[]>();
   /** Sets and maps, with their definitions. */
@@ -23,9 +23,9 @@ export class FakeNft {
 
   /** Applies a script in stages, as `Nft` does. Returns the stages that affected traffic. */
   applyScript({ text, stages }: Pick<NftScript, "text" | "stages">): string[] {
-    const isThere = this.chains.size + this.sets.size > 0;
+    const exists = this.chains.size + this.sets.size > 0;
     const steps =
-      stages && !(stages.fresh && isThere)
+      stages && !(stages.fresh && exists)
         ? [stages.before, elementCommands(stages.filling), elementCommands(stages.elements), stages.after]
         : [text];
     return steps.filter((step) => {

@@ -67,7 +67,7 @@ test("a PVC for this node gets a world-writable directory, which is deleted with
   expect(existsSync(directory)).toBe(false);
 });
 
-/** Why the disk of temporary files can't limit a directory's size; undefined where it can. */
+/** Why the temporary directory does not support quotas, or undefined if it does. */
 const noQuotas = ((): string | undefined => {
   const dir = mkdtempSync(join(tmpdir(), "provisioner-"));
   try {
@@ -83,11 +83,11 @@ test.skipIf(lacks(["a disk without project quotas", noQuotas !== undefined]))(
     const { api, claim, bound, root } = await cluster();
     await claim("data", "one");
     const { spec } = await bound("data");
-    const why = limitDirectory(join(root, spec.volumeName!), projectOf(spec.volumeName!), 2 ** 30);
+    const reason = limitDirectory(join(root, spec.volumeName!), projectOf(spec.volumeName!), 2 ** 30);
     const event = await until("the event", async () =>
       (await api.list<core.Event>(coreEvents)).items.find((e) => e.reason === "SizeNotEnforced"),
     );
-    expect(event.message).toBe(`The volume's size is not enforced, so it can fill the disk: ${why}`);
+    expect(event.message).toBe(`The volume's size is not enforced, so it can fill the disk: ${reason}`);
   },
 );
 

@@ -39,7 +39,7 @@ interface Served extends HealthCheck {
 export interface HealthChecksOptions {
   isHealthy(): boolean;
   /** Called once when a port cannot be opened. */
-  failed(service: coreV1.Service, port: number, why: string): void;
+  failed(service: coreV1.Service, port: number, reason: string): void;
 }
 
 /** Listens on all addresses, falling back to IPv4 on a host without IPv6. */
@@ -61,19 +61,19 @@ export class HealthChecks {
   }
 
   /** Starts, updates or stops a Service's health check. */
-  set(key: string, service: coreV1.Service | undefined, wanted: HealthCheck | undefined): void {
+  set(key: string, service: coreV1.Service | undefined, desired: HealthCheck | undefined): void {
     const before = this.#served.get(key);
-    if (before && before.port === wanted?.port) {
-      before.endpoints = wanted.endpoints;
+    if (before && before.port === desired?.port) {
+      before.endpoints = desired.endpoints;
       return;
     }
     void before?.server?.stop();
     this.#served.delete(key);
-    if (!service || !wanted) return;
-    const served: Served = { ...wanted, service, server: undefined };
+    if (!service || !desired) return;
+    const served: Served = { ...desired, service, server: undefined };
     this.#served.set(key, served);
-    const why = this.#open(served);
-    if (why !== undefined) this.#options.failed(service, wanted.port, why);
+    const reason = this.#open(served);
+    if (reason !== undefined) this.#options.failed(service, desired.port, reason);
   }
 
   /** Retries the ports that could not be opened. */

@@ -96,12 +96,12 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
     });
     await api.create({ ...endpointSlices, ...inDefault }, hinted);
     await api.create({ ...services, ...inDefault }, service("near", { clusterIP: "10.96.0.2", ports: [http] }));
-    const who = () => Promise.all(Array.from({ length: 8 }, () => node.get(2, "10.96.0.2").then((t) => t.split(" ")[0])));
+    const respondingPods = () => Promise.all(Array.from({ length: 8 }, () => node.get(2, "10.96.0.2").then((t) => t.split(" ")[0])));
     await until(/^pod0/, 2, "10.96.0.2");
-    expect(new Set(await who())).toEqual(new Set(["pod0"]));
+    expect(new Set(await respondingPods())).toEqual(new Set(["pod0"]));
     await api.update({ ...nodes, name: "n1" }, zoned("b"));
     await until(/^pod1/, 2, "10.96.0.2");
-    expect(new Set(await who())).toEqual(new Set(["pod1"]));
+    expect(new Set(await respondingPods())).toEqual(new Set(["pod1"]));
   }, 30_000);
 
   test("sends an SCTP association to an endpoint", async () => {

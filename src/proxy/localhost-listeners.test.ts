@@ -20,8 +20,8 @@ test("a TCP NodePort is forwarded while it has endpoints, as soon as its port is
   let failures = 0;
   const metrics = { listening() {}, listenFailed: () => void failures++ };
   const listeners = new LocalhostListeners("IPv4", { clock: realClock, log: { error() {} } as unknown as Logger, metrics });
-  const sync = (more: Partial<ServicePort>) =>
-    listeners.sync([{ nodePort: holder.port, protocol: "tcp", cluster: [a], local: [b], ...more } as ServicePort]);
+  const sync = (overrides: Partial<ServicePort>) =>
+    listeners.sync([{ nodePort: holder.port, protocol: "tcp", cluster: [a], local: [b], ...overrides } as ServicePort]);
   const probe = () => text(connect(holder.port, "127.0.0.1")).catch((error: NodeJS.ErrnoException) => error.code);
   try {
     await sync({});

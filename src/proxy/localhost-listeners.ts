@@ -41,17 +41,17 @@ export class LocalhostListeners {
 
   /** Listens on exactly those node ports that have endpoints. A port that is in use is retried in the next call. */
   async sync(ports: readonly ServicePort[]): Promise<void> {
-    const wanted = new Map(
+    const desired = new Map(
       ports.filter((p) => p.nodePort && p.protocol === "tcp" && endpointsOf(p).length > 0).map((p) => [p.nodePort, p]),
     );
     for (const [nodePort, { server, sockets }] of this.#listeners) {
-      if (wanted.has(nodePort)) continue;
+      if (desired.has(nodePort)) continue;
       this.#listeners.delete(nodePort);
       server.close();
       for (const socket of sockets) socket.destroy();
     }
     const opening: Promise<void>[] = [];
-    for (const [nodePort, port] of wanted) {
+    for (const [nodePort, port] of desired) {
       const known = this.#listeners.get(nodePort);
       if (known) known.port = port;
       else opening.push(this.#listen(port));

@@ -44,7 +44,7 @@ export function nodePortNetworks(list: readonly string[], family: Family, nodeIP
   });
 }
 
-/** Whether the list asks for localhost itself, and not only as a part of every address. */
+/** Whether the list names localhost explicitly, rather than through a range of all addresses. */
 export const namesLocalhost = (list: readonly string[], family: Family): boolean =>
   nodePortNetworks(list, family)
     .map(parseNetwork)

@@ -49,7 +49,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
       }
     }
   };
-  const pod = (i: number, more: Partial<Backend> = {}): Backend => ({ ip: node.podIP(i), ...more });
+  const pod = (i: number, overrides: Partial<Backend> = {}): Backend => ({ ip: node.podIP(i), ...overrides });
   const names = async (n: number, request: () => Promise<string>) =>
     (await Promise.all(Array.from({ length: n }, request))).map((t) => t.split(" ")[0]!);
   /**
@@ -117,7 +117,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     expect(await node.queryUdp("outside", node.ip, 30053)).toStartWith("pod1");
   });
 
-  test("lets nobody from outside reach what listens on loopback", async () => {
+  test("does not expose loopback listeners to other machines", async () => {
     await node.serve("node", 9999, "secret");
     const code = `
       const s = await Bun.udpSocket({ socket: { data(_, d) { console.log(d.toString()); process.exit(0); } } });
@@ -149,7 +149,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     expect(await node.get("outside", `${node.ip}:30081`)).toStartWith("pod2");
   });
 
-  test("keeps a client at its endpoint with session affinity, while endpoints come", async () => {
+  test("keeps session affinity while endpoints are added", async () => {
     const affinity = { sessionAffinity: "ClientIP", sessionAffinityConfig: { clientIP: { timeoutSeconds: 60 } } } as const;
     await put(service("sticky", { ...affinity, clusterIP: "10.96.0.14", ports: [http] }), [pod(0)]);
     expect(await names(5, () => node.get(3, "10.96.0.14"))).toEqual(Array(5).fill("pod0"));

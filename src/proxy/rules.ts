@@ -1,5 +1,4 @@
-// What one service puts into the table: chains, sets and elements of maps, named
-// as kube-proxy's nftables mode names them.
+// Builds one service's chains, sets and map elements, named as in kube-proxy's nftables mode.
 import { createHash } from "node:crypto";
 import type { Family } from "../api/rules/ip.ts";
 import type { Maglev } from "../network/maglev/maglev.ts";

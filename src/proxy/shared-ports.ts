@@ -31,10 +31,10 @@ export class SharedPorts {
   }
 
   set(key: string, service: coreV1.Service | undefined): void {
-    const wanted = claimsOf(service);
-    if (JSON.stringify(wanted) === JSON.stringify(this.#wanted.get(key) ?? [])) return;
+    const desired = claimsOf(service);
+    if (JSON.stringify(desired) === JSON.stringify(this.#wanted.get(key) ?? [])) return;
     this.#changed = true;
-    if (wanted.length > 0) this.#wanted.set(key, wanted);
+    if (desired.length > 0) this.#wanted.set(key, desired);
     else this.#wanted.delete(key);
   }
 
@@ -50,8 +50,8 @@ export class SharedPorts {
     const before = this.#refused;
     this.#changed = false;
     this.#refused = new Map();
-    for (const [key, wanted] of this.#wanted) {
-      const refused = wanted.filter((claim) => owners.has(claim));
+    for (const [key, desired] of this.#wanted) {
+      const refused = desired.filter((claim) => owners.has(claim));
       if (refused.length > 0) this.#refused.set(key, refused.map(describeClaim));
       for (const claim of refused.filter((c) => !before.get(key)?.includes(describeClaim(c)))) {
         const what = `${claim.address ? "External IP" : "Node port"} ${describeClaim(claim)}`;

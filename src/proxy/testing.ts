@@ -1,4 +1,4 @@
-// What tests of the proxy share: objects, and a node in a network namespace.
+// Test helpers for the proxy: objects, and a node in a network namespace.
 import { randomBytes } from "node:crypto";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";

@@ -24,8 +24,8 @@ export function filterByHints<E extends Hinted>(ready: readonly E[], { node, zon
     if (forNode.length > 0) return forNode;
   }
   if (ready.every((e) => e.hints?.forZones?.length)) {
-    const near = ready.filter((e) => isFor(e.hints?.forZones, zone));
-    if (near.length > 0) return near;
+    const sameZone = ready.filter((e) => isFor(e.hints?.forZones, zone));
+    if (sameZone.length > 0) return sameZone;
   }
   return ready;
 }

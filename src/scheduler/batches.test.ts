@@ -63,7 +63,7 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
       fc.boolean(),
       fc.integer({ min: 2, max: 12 }),
       (nodes, pods, constraint, isWeb, count) => {
-        const place = (together: boolean) => {
+        const place = (batched: boolean) => {
           for (const [i, { zone, cpu }] of nodes.entries()) cache.setNode(node(`n${i}`, { cpu, ...(zone ? { labels: { zone } } : {}) }));
           const makePod = (name: string, app: string, spec: Partial<coreV1.PodSpec>) => {
             const one = pod(name, { requests: { cpu: "300m" }, spec });
@@ -82,7 +82,7 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
             podInfo(makePod(`new${i}`, isWeb ? "web" : "db", constraint), cache.columns),
           );
           let found: (string | undefined)[];
-          if (together) {
+          if (batched) {
             const groups = batch.map((info) => cycle.batchKey(info, cycle.batchKey(batch[0]!)));
             expect(new Set(groups).size).toBe(1);
             const at = cycle.run(batch, true);

@@ -67,11 +67,11 @@ test("the deferred resizes of others do not count, nor do taints or the pod's ow
 test.each([
   ["No preemption victims found for pod resize", 1, {}],
   ["not eligible due to preemptionPolicy=Never", 9, { preemptionPolicy: "Never" }],
-] as const)("a resize waits for room: %s", async (why, priority, spec) => {
+] as const)("a resize waits for room: %s", async (reason, priority, spec) => {
   await using c = await clusterOf("1.38", node("n"), running("low", "3", 1), deferred("p", "2", priority, spec));
   const message = await warning(c);
   expect(message).toContain("0/1 nodes are available: 1 Insufficient cpu.");
-  expect(message).toContain(why);
+  expect(message).toContain(reason);
   expect(await staying(c)).toEqual(["low", "p"]);
   await c.remove("low");
   await evaluation(c, "p");

@@ -138,10 +138,10 @@ export function diagnose(info: PodInfo, cache: Cache, rules: Rules = {}): Diagno
   const plugins = new Set<string>();
   const counts = new Map<string, number>();
   const candidates: NodeInfo[] = [];
-  const preFilterFailure = (plugin: Plugin, why: string): Diagnosis => ({
+  const preFilterFailure = (plugin: Plugin, message: string): Diagnosis => ({
     nodes: cache.size,
     plugins: new Set([plugin]),
-    message: `0/${cache.size} nodes are available: ${why}.`,
+    message: `0/${cache.size} nodes are available: ${message}.`,
     candidates,
     failedPreFilter: true,
   });

@@ -9,7 +9,7 @@ export class Domains {
   readonly #cache: Cache;
   #generation = -1;
   readonly #all = new Map<string, Scope>();
-  readonly #some = new Map<string, Scope>();
+  readonly #filteredScopes = new Map<string, Scope>();
 
   constructor(cache: Cache) {
     this.#cache = cache;
@@ -17,10 +17,10 @@ export class Domains {
 
   /** Call this before evaluating a pod. It drops the cached scopes and counts if nodes have changed. */
   refresh(): void {
-    if (this.#generation === this.#cache.generation && this.#all.size + this.#some.size <= MAX_CACHED_SCOPES) return;
+    if (this.#generation === this.#cache.generation && this.#all.size + this.#filteredScopes.size <= MAX_CACHED_SCOPES) return;
     this.#generation = this.#cache.generation;
     this.#all.clear();
-    this.#some.clear();
+    this.#filteredScopes.clear();
     this.#cache.counts.forgetDomains();
   }
 
@@ -46,7 +46,7 @@ export class Domains {
   /** The nodes of `all` that pass `includes`, with the same domain numbers. `key` identifies `includes` in the cache. */
   some(topologyKey: string, key: string, includes: (node: coreV1.Node) => boolean): Scope {
     const name = JSON.stringify([topologyKey, key]);
-    let scope = this.#some.get(name);
+    let scope = this.#filteredScopes.get(name);
     if (!scope) {
       const all = this.all(topologyKey);
       const domainOf = all.domainOf.slice();
@@ -57,7 +57,7 @@ export class Domains {
         else domainOf[row] = -1;
       }
       scope = { domainOf, size: all.size, present: [...present] };
-      this.#some.set(name, scope);
+      this.#filteredScopes.set(name, scope);
     }
     return scope;
   }

@@ -1,5 +1,4 @@
-// Which events of the cluster may help a pod that a plugin turned away
-// (KEP-4247, queueing hints).
+// Queueing hints (KEP-4247): which cluster events may make a rejected pod schedulable.
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { featuresToRun, undeclared } from "../api/rules/declared-features.ts";
@@ -142,7 +141,7 @@ function isElsewhere(event: ClusterEvent, node: string): boolean {
   return event.resource === "pod" && (event.pod.spec.nodeName || event.pod.status?.nominatedNodeName || node) !== node;
 }
 
-/** Whether a pod that these plugins turned away is worth another try after the event. */
+/** Whether to retry a pod that these plugins rejected after this event. */
 export function isPodWorthRequeuing({ key, pod, profile }: PodInfo, plugins: ReadonlySet<string>, event: ClusterEvent): boolean {
   // A pod that frees its own reservation must not be retried for that, or it would starve other pods.
   if (event.resource === "pod" && event.change === "removed" && podKey(event.pod) === key) return false;

@@ -39,27 +39,27 @@ class Oracle {
         : named.includes(namespace!) || labelMatcher(term.namespaceSelector)(this.#namespaces[namespace!]);
     return inside && labelMatcher(term.labelSelector)(labels);
   }
-  #together(key: string, at: coreV1.Node, other: coreV1.Pod): boolean {
+  #sameDomain(key: string, at: coreV1.Node, other: coreV1.Pod): boolean {
     const theirs = this.#nodes.find((n) => n.metadata.name === other.spec.nodeName)!;
     return at.metadata.labels?.[key] !== undefined && at.metadata.labels[key] === theirs.metadata.labels?.[key];
   }
 
-  refusal(at: coreV1.Node): string | undefined {
+  rejection(at: coreV1.Node): string | undefined {
     const { podAffinity, podAntiAffinity } = this.#pod.spec.affinity ?? {};
-    const near = podAffinity?.[REQUIRED] ?? [];
-    if (near.some((t) => at.metadata.labels?.[t.topologyKey] === undefined)) return "node(s) didn't match pod affinity rules";
-    const matching = this.#pods.filter((p) => near.every((t) => this.#termMatches(this.#pod, t, p)));
-    if (!near.every((t) => matching.some((p) => this.#together(t.topologyKey, at, p)))) {
-      const anywhere = near.some((t) => matching.some((p) => this.#nodes.some((n) => this.#together(t.topologyKey, n, p))));
-      const first = !anywhere && near.every((t) => this.#termMatches(this.#pod, t, this.#pod));
+    const affinityTerms = podAffinity?.[REQUIRED] ?? [];
+    if (affinityTerms.some((t) => at.metadata.labels?.[t.topologyKey] === undefined)) return "node(s) didn't match pod affinity rules";
+    const matching = this.#pods.filter((p) => affinityTerms.every((t) => this.#termMatches(this.#pod, t, p)));
+    if (!affinityTerms.every((t) => matching.some((p) => this.#sameDomain(t.topologyKey, at, p)))) {
+      const anywhere = affinityTerms.some((t) => matching.some((p) => this.#nodes.some((n) => this.#sameDomain(t.topologyKey, n, p))));
+      const first = !anywhere && affinityTerms.every((t) => this.#termMatches(this.#pod, t, this.#pod));
       if (!first) return "node(s) didn't match pod affinity rules";
     }
     const antiAffinityTerms = podAntiAffinity?.[REQUIRED] ?? [];
-    if (antiAffinityTerms.some((t) => this.#pods.some((p) => this.#termMatches(this.#pod, t, p) && this.#together(t.topologyKey, at, p))))
+    if (antiAffinityTerms.some((t) => this.#pods.some((p) => this.#termMatches(this.#pod, t, p) && this.#sameDomain(t.topologyKey, at, p))))
       return "node(s) didn't match pod anti-affinity rules";
     const forbids = (p: coreV1.Pod) =>
       (p.spec.affinity?.podAntiAffinity?.[REQUIRED] ?? []).some(
-        (t) => this.#termMatches(p, t, this.#pod) && this.#together(t.topologyKey, at, p),
+        (t) => this.#termMatches(p, t, this.#pod) && this.#sameDomain(t.topologyKey, at, p),
       );
     return this.#pods.some(forbids) ? "node(s) didn't satisfy existing pods anti-affinity rules" : undefined;
   }
@@ -69,7 +69,7 @@ class Oracle {
       let sum = 0;
       const add = (owner: coreV1.Pod, other: coreV1.Pod, existing: coreV1.Pod, terms: readonly Term[], weight: (i: number) => number) =>
         terms.forEach((t, i) => {
-          if (this.#termMatches(owner, t, other) && this.#together(t.topologyKey, at, existing)) sum += weight(i);
+          if (this.#termMatches(owner, t, other) && this.#sameDomain(t.topologyKey, at, existing)) sum += weight(i);
         });
       for (const p of this.#pods) {
         for (const [owner, other] of [
@@ -149,7 +149,7 @@ describe("InterPodAffinity", () => {
           const found = topology.rules(info);
           const oracle = new Oracle(all, existing, incoming, { other: { team } });
           const at = all.map((n) => cache.node(n.metadata.name!)!);
-          expect(at.map((a) => topologyRejection(found, a)?.reason)).toEqual(all.map((n) => oracle.refusal(n)));
+          expect(at.map((a) => topologyRejection(found, a)?.reason)).toEqual(all.map((n) => oracle.rejection(n)));
           expect(found?.scores ? [...found.scores(Int32Array.from(at, (a) => a.row))] : zones.map(() => 0)).toEqual(
             oracle.scores().map((score) => 2 * score),
           );
@@ -164,8 +164,8 @@ describe("InterPodAffinity", () => {
     const makePod = pod(name, { spec });
     return { ...makePod, metadata: { ...makePod.metadata, labels } };
   };
-  const near = (name: string, more: Partial<Term> = {}): Partial<coreV1.PodSpec> => ({
-    affinity: { podAffinity: { [REQUIRED]: [{ ...app(name), ...more }] } },
+  const affinityTerms = (name: string, overrides: Partial<Term> = {}): Partial<coreV1.PodSpec> => ({
+    affinity: { podAffinity: { [REQUIRED]: [{ ...app(name), ...overrides }] } },
   });
   const antiAffinityTerms = (name: string): Partial<coreV1.PodSpec> => ({ affinity: { podAntiAffinity: { [REQUIRED]: [app(name)] } } });
   const zones = () => [node("a", { labels: { zone: "a" } }), node("b", { labels: { zone: "b" } }), node("without")];
@@ -186,7 +186,7 @@ describe("InterPodAffinity", () => {
 
   test("lets the first pod with affinity to itself go anywhere, and colocates the others", async () => {
     await using c = await cluster(...zones());
-    for (let i = 0; i < 4; i++) await c.create(labelled(`p${i}`, { app: "web" }, near("web")));
+    for (let i = 0; i < 4; i++) await c.create(labelled(`p${i}`, { app: "web" }, affinityTerms("web")));
     const at = await Promise.all([0, 1, 2, 3].map((i) => c.bound(`p${i}`)));
     expect(new Set(at).size).toBe(1);
     expect(at[0]).not.toBe("without");
@@ -194,7 +194,7 @@ describe("InterPodAffinity", () => {
 
   test("waits for a pod that matches its affinity", async () => {
     await using c = await cluster(...zones());
-    await c.create(pod("client", { spec: near("server") }));
+    await c.create(pod("client", { spec: affinityTerms("server") }));
     expect((await c.refused("client")).message).toStartWith("0/3 nodes are available: 3 node(s) didn't match pod affinity rules.");
     await c.create(labelled("server", { app: "server" }, { nodeSelector: { zone: "b" } }));
     expect(await c.bound("client")).toBe("b");
@@ -216,7 +216,7 @@ describe("InterPodAffinity", () => {
     await using c = await cluster(...zones());
     await c.api.create({ ...pods, namespace: "prod" }, { ...labelled("server", { app: "server" }, { nodeName: "b" }) });
     await c.api.create(namespaces, { metadata: { name: "prod" } });
-    await c.create(pod("client", { spec: near("server", { namespaceSelector: { matchLabels: { stage: "prod" } } }) }));
+    await c.create(pod("client", { spec: affinityTerms("server", { namespaceSelector: { matchLabels: { stage: "prod" } } }) }));
     await c.refused("client");
     await c.api.update({ ...namespaces, name: "prod" }, { metadata: { name: "prod", labels: { stage: "prod" } } });
     expect(await c.bound("client")).toBe("b");
@@ -239,7 +239,7 @@ describe("InterPodAffinity", () => {
     const server = pod("server", { requests: { cpu: "1" }, spec: { priority: 10 } });
     await c.create({ ...server, metadata: { ...server.metadata, labels: { app: "server" } } });
     await until("its nomination", async () => (await c.get("server")).status?.nominatedNodeName === "a");
-    await c.create(pod("client", { spec: near("server") }));
+    await c.create(pod("client", { spec: affinityTerms("server") }));
     expect((await c.refused("client")).message).toStartWith("0/1 nodes are available: 1 node(s) didn't match pod affinity rules.");
     await c.remove("old");
     expect(await c.bound("client")).toBe("a");
@@ -249,7 +249,7 @@ describe("InterPodAffinity", () => {
     await using c = await cluster(...zones().slice(0, 1));
     await c.create(labelled("web", { app: "web" }, { nodeName: "a" }));
     await until("it to be seen", () => c.api.drained);
-    await c.create(pod("client", { spec: near("web", { topologyKey: "rack" }) }));
+    await c.create(pod("client", { spec: affinityTerms("web", { topologyKey: "rack" }) }));
     await c.refused("client");
     await c.api.update({ ...nodes, name: "a" }, node("a", { labels: { zone: "a", rack: "1" } }));
     expect(await c.bound("client")).toBe("a");

@@ -62,7 +62,7 @@ export function affinityFilter(info: PodInfo, context: AffinityContext): ((row: 
   const antiAffinityCounts = requiredAntiAffinity.map((t) => byDomain(countMatching([t], context), t.topologyKey));
   // A pod that matches its own affinity terms may go anywhere if no other pod matches them.
   const mayBeFirst = requiredAffinity.every((t) => termMatches(t, info.pod, labels));
-  const alone = () => affinityCounts.every(({ counts }) => counts.every((n) => n === 0));
+  const noPodMatches = () => affinityCounts.every(({ counts }) => counts.every((n) => n === 0));
   const hasMatch = ({ domainOf, counts }: ReturnType<typeof byDomain>, row: number) => domainOf[row]! >= 0 && counts[domainOf[row]!]! > 0;
   // This runs for every node, and plain loops are several times faster here.
   const anyHasMatch = (termCounts: readonly ReturnType<typeof byDomain>[], row: number) => {
@@ -72,15 +72,15 @@ export function affinityFilter(info: PodInfo, context: AffinityContext): ((row: 
   let version = -1;
   let first = false;
   return (row) => {
-    let together = true;
+    let podsExist = true;
     for (let i = 0; i < affinityCounts.length; i++) {
       if (affinityCounts[i]!.domainOf[row]! < 0) return REASON_AFFINITY;
-      if (!hasMatch(affinityCounts[i]!, row)) together = false;
+      if (!hasMatch(affinityCounts[i]!, row)) podsExist = false;
     }
-    if (!together) {
+    if (!podsExist) {
       if (matching!.version !== version) {
         version = matching!.version;
-        first = mayBeFirst && alone();
+        first = mayBeFirst && noPodMatches();
       }
       if (!first) return REASON_AFFINITY;
     }

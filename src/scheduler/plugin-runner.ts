@@ -113,11 +113,11 @@ export class PluginRunner {
   async evaluate(info: PodInfo, attempt: Attempt, feasible: readonly NodeInfo[]): Promise<PluginEvaluation> {
     const { profile, pod } = info;
     const rejected = new Map<NodeInfo, Rejection>();
-    const enough = numFeasibleNodesToFind(this.#cache.size, profile.percentageOfNodesToScore);
+    const nodesToFind = numFeasibleNodesToFind(this.#cache.size, profile.percentageOfNodesToScore);
     let passed: NodeInfo[] = [];
     const from = this.#nextStartNodeIndex % Math.max(1, feasible.length);
     let evaluated = 0;
-    for (; evaluated < feasible.length && passed.length < enough; evaluated++) {
+    for (; evaluated < feasible.length && passed.length < nodesToFind; evaluated++) {
       const nodeInfo = feasible[(from + evaluated) % feasible.length]!;
       const pending = prepareAndFilter(info, attempt, nodeInfo);
       const rejection = pending instanceof Promise ? await pending : pending;

@@ -1,4 +1,4 @@
-// What scheduling needs to know of a pod, worked out once for each version of it.
+// The scheduling data of a pod, computed once per version.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { type HostPort, hostPorts } from "../api/rules/host-ports.ts";
 import { claimsOf } from "../api/rules/pod-references.ts";

@@ -70,8 +70,8 @@ export class PodWrites {
     const { metadata } = victim.pod;
     if (metadata.deletionTimestamp) return true;
     const { transport, clock, recorder } = this.#options;
-    const why = `${preemptor.profile.schedulerName}: preempting to accommodate a higher priority pod`;
-    const condition = disruptionTarget(victim.pod, "PreemptionByScheduler", why, clock.now());
+    const cause = `${preemptor.profile.schedulerName}: preempting to accommodate a higher priority pod`;
+    const condition = disruptionTarget(victim.pod, "PreemptionByScheduler", cause, clock.now());
     await this.#patchStatus("mark a pod for preemption", victim, { conditions: [condition] });
     const done = await this.#try("preempt a pod", victim, () =>
       transport.delete(targetOf(victim), { preconditions: { uid: metadata.uid } }),

@@ -149,9 +149,9 @@ export function findCandidates(
   const reasons = new Map<string, number>();
   const found: Candidate[] = [];
   const { percentage, absolute } = info.profile.candidates;
-  const enough = Math.max(absolute, Math.floor((nodes.length * percentage) / 100));
-  const from = nodes.length > enough ? Math.floor(random() * nodes.length) : 0;
-  for (let i = 0; i < nodes.length && found.length < enough; i++) {
+  const numCandidates = Math.max(absolute, Math.floor((nodes.length * percentage) / 100));
+  const from = nodes.length > numCandidates ? Math.floor(random() * nodes.length) : 0;
+  for (let i = 0; i < nodes.length && found.length < numCandidates; i++) {
     const candidate = selectVictimsOnNode(info, nodes[(from + i) % nodes.length]!, cache, budgets, otherFilters);
     if (Array.isArray(candidate)) for (const reason of candidate) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
     else found.push(candidate);

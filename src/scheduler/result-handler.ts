@@ -39,7 +39,7 @@ export interface ResultHandlerOptions {
   wake(): void;
 }
 
-/** In all methods, `began` is the `performance.now()` at which the attempt started. */
+/** In all methods, `startedAt` is the `performance.now()` at which the attempt started. */
 export class ResultHandler {
   readonly #options: ResultHandlerOptions;
   readonly #writes = new Set<Promise<void>>();
@@ -59,20 +59,20 @@ export class ResultHandler {
     await Promise.all(this.#writes);
   }
 
-  assumeAndBind(queued: QueuedPodInfo, at: NodeInfo, began: number, attempt?: Attempt): void {
+  assumeAndBind(queued: QueuedPodInfo, at: NodeInfo, startedAt: number, attempt?: Attempt): void {
     this.#options.cache.assumePod(queued.info, at.name);
     for (const { name, plugin } of attempt ? queued.info.profile.plugins.reserve : []) {
-      const why = plugin.reserve!(attempt!, at.name);
-      if (why === undefined) continue;
+      const cause = plugin.reserve!(attempt!, at.name);
+      if (cause === undefined) continue;
       this.#unreserveAndForget(queued, at.name, attempt);
-      return this.reject(queued, began, new Rejected(name, why));
+      return this.reject(queued, startedAt, new Rejected(name, cause));
     }
-    this.spawn(this.bindingCycle(queued, at.name, began, attempt));
+    this.spawn(this.bindingCycle(queued, at.name, startedAt, attempt));
   }
 
-  handleSchedulingFailure(queued: QueuedPodInfo, failure: SchedulingFailure, began: number): void {
+  handleSchedulingFailure(queued: QueuedPodInfo, failure: SchedulingFailure, startedAt: number): void {
     const { info } = queued;
-    const { why } = failure;
+    const { postFilterMessage: cause } = failure;
     const candidate = failure.found?.length ? pickOneNodeForPreemption(failure.found) : undefined;
     if (failure.inProgress) {
       // The deletion of its victims will requeue the pod.
@@ -86,12 +86,12 @@ export class ResultHandler {
       freed = this.#options.nominator.remove(info.key);
       if (freed || info.pod.status?.nominatedNodeName) nominated = null;
     }
-    this.#options.metrics.attempt(info.profile.schedulerName, "unschedulable", performance.now() - began);
+    this.#options.metrics.attempt(info.profile.schedulerName, "unschedulable", performance.now() - startedAt);
     this.#options.queue.reject(info.key, failure.plugins, this.#options.clock.elapsed());
     if (candidate) this.#preempt(info, candidate);
     // Removing the nomination frees capacity for other pods.
     if (freed) this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
-    this.#report(info, "Unschedulable", why ? `${failure.message} ${why}` : failure.message, nominated);
+    this.#report(info, "Unschedulable", cause ? `${failure.message} ${cause}` : failure.message, nominated);
   }
 
   #preempt(info: PodInfo, candidate: Candidate): void {
@@ -101,17 +101,17 @@ export class ResultHandler {
   }
 
   /** The pod keeps its PodScheduled condition, and needs no nomination: the cache counts it with what it asks for. */
-  handleResizeFailure({ info }: QueuedPodInfo, { plugins, message, why, found, inProgress: underWay }: SchedulingFailure): void {
+  handleResizeFailure({ info }: QueuedPodInfo, { plugins, message, postFilterMessage: cause, found, inProgress }: SchedulingFailure): void {
     const { queue, clock, metrics } = this.#options;
     queue.reject(info.key, plugins, clock.elapsed());
-    if (underWay) return;
+    if (inProgress) return;
     const candidate = found?.[0];
     if (candidate) {
       this.#evict(info, candidate);
-      why = `preemption: found potential victims for pod resize on node ${candidate.nodeInfo.name}, preempting ${candidate.victims.length} victims`;
+      cause = `preemption: found potential victims for pod resize on node ${candidate.nodeInfo.name}, preempting ${candidate.victims.length} victims`;
     }
-    if (why) metrics.resizePreemption(candidate?.victims.length);
-    this.#warn(info, why ? `${message} ${why}` : message);
+    if (cause) metrics.resizePreemption(candidate?.victims.length);
+    this.#warn(info, cause ? `${message} ${cause}` : message);
   }
 
   /** The resize fits, and the rest is up to the kubelet. */
@@ -149,7 +149,7 @@ export class ResultHandler {
     void write.finally(() => this.#writes.delete(write));
   }
 
-  async bindingCycle(queued: QueuedPodInfo, node: string, began: number, attempt?: Attempt): Promise<void> {
+  async bindingCycle(queued: QueuedPodInfo, node: string, startedAt: number, attempt?: Attempt): Promise<void> {
     const { info } = queued;
     // The pod is assumed now, so it must not also count as nominated.
     if (this.#options.nominator.remove(info.key, node)) this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
@@ -166,8 +166,8 @@ export class ResultHandler {
         if (nominating && !this.#options.end.aborted && !this.#isReplaced(queued)) await podWrites.clearNomination(info);
         this.#unreserveAndForget(queued, node, attempt);
         if (this.#options.end.aborted || this.#isReplaced(queued)) return;
-        if (error instanceof Rejected) this.reject(queued, began, error);
-        else this.failed(queued, began, (error as Error).message);
+        if (error instanceof Rejected) this.reject(queued, startedAt, error);
+        else this.failed(queued, startedAt, (error as Error).message);
         this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
         return;
       }
@@ -176,19 +176,19 @@ export class ResultHandler {
     try {
       const extender = this.#options.pluginRunner.extendersFor(info.pod).find((e) => e.isBinder);
       await this.#options.binder.bind(info, node, attempt, extender);
-      if (!this.#isReplaced(queued)) this.#bound(queued, node, began);
+      if (!this.#isReplaced(queued)) this.#bound(queued, node, startedAt);
       for (const { plugin } of attempt ? info.profile.plugins.postBind : []) plugin.postBind!(attempt!, node);
     } catch (error) {
       this.#unreserveAndForget(queued, node, attempt);
       if (this.#isReplaced(queued)) return;
       // The pod was deleted or is already bound. The informer will remove it from the queue.
       if (isNotFound(error) || isConflict(error) || isNamespaceTerminating(error)) {
-        this.#options.metrics.attempt(info.profile.schedulerName, "error", performance.now() - began);
+        this.#options.metrics.attempt(info.profile.schedulerName, "error", performance.now() - startedAt);
         this.#options.log.info("Did not bind pod: it was deleted or is already bound", { pod: info.key, err: (error as Error).message }, 2);
         this.#options.queue.fail(info.key, this.#options.clock.elapsed());
       } else {
         this.#options.log.error("Failed to bind pod; will retry", error, { pod: info.key, node });
-        this.failed(queued, began, `binding rejected: ${error instanceof Error ? error.message : String(error)}`);
+        this.failed(queued, startedAt, `binding rejected: ${error instanceof Error ? error.message : String(error)}`);
       }
       this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
     } finally {
@@ -197,11 +197,11 @@ export class ResultHandler {
     }
   }
 
-  #bound({ info, firstSeen, attempts }: QueuedPodInfo, node: string, began: number): void {
+  #bound({ info, firstSeen, attempts }: QueuedPodInfo, node: string, startedAt: number): void {
     const { namespace, name } = info.pod.metadata;
     this.#options.cache.finishBinding(info.key, this.#options.clock.elapsed() + this.#options.assumedTtl);
     this.#options.queue.done(info.key);
-    this.#options.metrics.attempt(info.profile.schedulerName, "scheduled", performance.now() - began);
+    this.#options.metrics.attempt(info.profile.schedulerName, "scheduled", performance.now() - startedAt);
     this.#options.metrics.scheduled(this.#options.clock.elapsed() - firstSeen, attempts);
     const message = `Successfully assigned ${namespace}/${name} to ${node}`;
     this.#options.recorderOf(info).event(referenceTo(info.pod, podKind), "Normal", "Scheduled", message, { action: "Binding" });
@@ -219,15 +219,15 @@ export class ResultHandler {
   }
 
   /** Handles a plugin's rejection of the pod. */
-  reject({ info }: QueuedPodInfo, began: number, { plugin, message }: Rejected): void {
-    this.#options.metrics.attempt(info.profile.schedulerName, "unschedulable", performance.now() - began);
+  reject({ info }: QueuedPodInfo, startedAt: number, { plugin, message }: Rejected): void {
+    this.#options.metrics.attempt(info.profile.schedulerName, "unschedulable", performance.now() - startedAt);
     this.#options.queue.reject(info.key, new Set([plugin]), this.#options.clock.elapsed());
     this.#report(info, "Unschedulable", message);
   }
 
   /** Handles an error in the attempt. */
-  failed({ info }: QueuedPodInfo, began: number, message: string): void {
-    this.#options.metrics.attempt(info.profile.schedulerName, "error", performance.now() - began);
+  failed({ info }: QueuedPodInfo, startedAt: number, message: string): void {
+    this.#options.metrics.attempt(info.profile.schedulerName, "error", performance.now() - startedAt);
     this.#options.queue.fail(info.key, this.#options.clock.elapsed());
     this.#report(info, "SchedulerError", message);
   }

@@ -25,7 +25,7 @@ export interface PluginRun {
 /** A diagnosis, with the result of PostFilter. */
 export interface SchedulingFailure extends Diagnosis {
   found?: Candidate[];
-  why?: string;
+  postFilterMessage?: string;
   /** Whether the pod keeps its nominated node. */
   keep?: boolean;
   inProgress?: boolean;
@@ -54,10 +54,10 @@ export class SchedulingAlgorithm {
   async runPlugins(info: PodInfo, attempt: Attempt): Promise<PluginEvaluation> {
     const { cache, cycle, pluginRunner: own } = this.#options;
     for (const { name, plugin } of info.profile.plugins.preFilter) {
-      const why = await runPlugin(`PreFilter plugin ${JSON.stringify(name)}`, () => plugin.preFilter!(attempt));
-      if (why === undefined) continue;
-      const { why: more } = this.#preempt(info, { nodes: cache.size, candidates: [] }, () => undefined);
-      throw new Rejected(name, `0/${cache.size} nodes are available: ${why}.${more ? ` ${withDraMessage(info, more)}` : ""}`);
+      const reason = await runPlugin(`PreFilter plugin ${JSON.stringify(name)}`, () => plugin.preFilter!(attempt));
+      if (reason === undefined) continue;
+      const { postFilterMessage: more } = this.#preempt(info, { nodes: cache.size, candidates: [] }, () => undefined);
+      throw new Rejected(name, `0/${cache.size} nodes are available: ${reason}.${more ? ` ${withDraMessage(info, more)}` : ""}`);
     }
     this.find(info);
     return own.evaluate(info, attempt, cycle.feasible());
@@ -97,7 +97,8 @@ export class SchedulingAlgorithm {
       const limits = info.hasClaims ? this.#options.volumes.limits(info.pod, info.profile) : undefined;
       const diagnosis = diagnose(info, this.#options.cache, { volumes, limits, topology, pluginRejections: own });
       // Upstream's DynamicResources has no cycle state then, and fails PostFilter with this error before preemption.
-      if (diagnosis.failedPreFilter && info.profile.on.postFilter.has(DEVICES)) return { ...diagnosis, why: "not found", keep: true };
+      if (diagnosis.failedPreFilter && info.profile.on.postFilter.has(DEVICES))
+        return { ...diagnosis, postFilterMessage: "not found", keep: true };
       const otherFilters = (node: NodeInfo) =>
         limits?.(node) ??
         volumes?.rejection(node.node!) ??
@@ -105,8 +106,8 @@ export class SchedulingAlgorithm {
         (run && runFilterPlugins(info, run.attempt, node)?.reasons.join(", "));
       const outcome = { ...diagnosis, ...this.#preempt(info, diagnosis, otherFilters) };
       // The plugin does not run for a pod without claims, so add upstream's message for it here.
-      if (outcome.why && !info.profile.plugins.postFilter.some(({ name }) => name === DEVICES))
-        outcome.why = withDraMessage(info, outcome.why);
+      if (outcome.postFilterMessage && !info.profile.plugins.postFilter.some(({ name }) => name === DEVICES))
+        outcome.postFilterMessage = withDraMessage(info, outcome.postFilterMessage);
       return outcome;
     });
   }
@@ -132,9 +133,9 @@ export class SchedulingAlgorithm {
     for (const { name, plugin } of profile.plugins.postFilter) {
       const message = await plugin.postFilter!(attempt, refused);
       if (message === undefined) continue;
-      const { why } = outcome;
+      const { postFilterMessage: reason } = outcome;
       // DynamicResources comes before DefaultPreemption in upstream's order.
-      outcome.why = !why ? message : name === DEVICES ? `${message}, ${why}` : `${why}, ${message}`;
+      outcome.postFilterMessage = !reason ? message : name === DEVICES ? `${message}, ${reason}` : `${reason}, ${message}`;
     }
   }
 
@@ -146,13 +147,13 @@ export class SchedulingAlgorithm {
   ): Partial<SchedulingFailure> {
     if (nodes === 0 || !info.profile.on.postFilter.has("DefaultPreemption")) return {};
     if (this.#options.preemptions.isInProgress(info.key)) return { inProgress: true };
-    const why = ineligibleToPreempt(info, candidates);
-    if (why) return { why, keep: true };
+    const reason = ineligibleToPreempt(info, candidates);
+    if (reason) return { postFilterMessage: reason, keep: true };
     const found = findCandidates(info, candidates, this.#options.cache, this.#options.budgets.list(), otherFilters, this.#options.random);
-    return typeof found === "string" ? { why: found } : { found };
+    return typeof found === "string" ? { postFilterMessage: found } : { found };
   }
 }
 
 /** Before 1.37, upstream prefixes preemption's message with that of DynamicResources. */
-const withDraMessage = ({ profile }: PodInfo, why: string) =>
-  profile.on.postFilter.has(DEVICES) && !profile.gates.has("NoDeallocationMessage") ? `no new claims to deallocate, ${why}` : why;
+const withDraMessage = ({ profile }: PodInfo, reason: string) =>
+  profile.on.postFilter.has(DEVICES) && !profile.gates.has("NoDeallocationMessage") ? `no new claims to deallocate, ${reason}` : reason;

@@ -23,7 +23,7 @@ describe("Scheduler", () => {
     await c.bound("web");
   });
 
-  test("says in upstream's words why no node takes a pod", async () => {
+  test("reports why a pod is unschedulable with upstream's message", async () => {
     await using c = await cluster(
       node("small", { cpu: "1" }),
       node("gpu", { taints: [{ key: "gpu", value: "true", effect: "NoSchedule" }] }),
@@ -68,10 +68,12 @@ describe("Scheduler", () => {
     };
     await Promise.all(["d", "a", "b", "c", "gone"].map((name) => c.create(pod(`on-${name}`, { requests: { cpu: "2" }, spec: at(name) }))));
     expect([await c.bound("on-a"), await c.bound("on-d")]).toEqual(["a", "d"]);
-    const why = async (name: string) => (await c.refused(name)).message?.split(". ")[0];
-    expect(await why("on-b")).toBe("0/4 nodes are available: 1 Insufficient cpu, 3 node(s) didn't satisfy plugin(s) [NodeAffinity]");
-    expect(await why("on-c")).toContain("1 node(s) had untolerated taint(s)");
-    expect(await why("on-gone")).toContain("4 node(s) didn't satisfy");
+    const rejectionOf = async (name: string) => (await c.refused(name)).message?.split(". ")[0];
+    expect(await rejectionOf("on-b")).toBe(
+      "0/4 nodes are available: 1 Insufficient cpu, 3 node(s) didn't satisfy plugin(s) [NodeAffinity]",
+    );
+    expect(await rejectionOf("on-c")).toContain("1 node(s) had untolerated taint(s)");
+    expect(await rejectionOf("on-gone")).toContain("4 node(s) didn't satisfy");
   });
 
   test("reports what is still insufficient after all possible victims are removed", async () => {
@@ -240,7 +242,7 @@ describe("Scheduler", () => {
       );
     const leaving = async (c: Cluster) =>
       (await c.api.list<coreV1.Pod>(pods)).items.filter((p) => p.metadata.deletionTimestamp).map((p) => p.metadata.name);
-    const wants = (name: string, cpu: string, priority: number) => pod(name, { requests: { cpu }, spec: { priority } });
+    const podRequesting = (name: string, cpu: string, priority: number) => pod(name, { requests: { cpu }, spec: { priority } });
 
     test("where no budget is violated, also when that costs more important pods", async () => {
       await using c = await cluster(node("a", { cpu: "2" }), node("b", { cpu: "2" }));
@@ -248,7 +250,7 @@ describe("Scheduler", () => {
       await c.create(on("precious", "a", "2", 0, { app: "precious" }));
       await c.create(on("cheap", "b", "2", 10));
       await until("all to be seen", () => c.api.drained);
-      await c.create(wants("boss", "2", 1000));
+      await c.create(podRequesting("boss", "2", 1000));
       await until("a victim", async () => (await leaving(c)).length > 0);
       expect(await leaving(c)).toEqual(["cheap"]);
     });
@@ -260,7 +262,7 @@ describe("Scheduler", () => {
       await c.create(on("db-1", "a", "1", 0, { app: "db" }));
       await c.create(on("web", "a", "1", 9));
       await until("all to be seen", () => c.api.drained);
-      await c.create(wants("boss", "2", 1000));
+      await c.create(podRequesting("boss", "2", 1000));
       await until("the victims", async () => (await leaving(c)).length === 2);
       expect((await leaving(c)).sort()).toEqual(["db-0", "web"]);
     });
@@ -270,16 +272,16 @@ describe("Scheduler", () => {
       await c.create(on("old1", "a", "1", 0));
       await c.create(on("old2", "a", "500m", 0));
       await until("all to be seen", () => c.api.drained);
-      await c.create(wants("boss", "1400m", 1000));
+      await c.create(podRequesting("boss", "1400m", 1000));
       await until("its nomination", async () => (await c.get("boss")).status?.nominatedNodeName === "a");
-      await c.create(wants("late", "650m", 10));
+      await c.create(podRequesting("late", "650m", 10));
       await c.refused("late");
       expect(await leaving(c)).toEqual(["old1"]);
       expect((await c.get("late")).status?.nominatedNodeName).toBeUndefined();
       await c.remove("old1");
       await c.bound("boss");
       await until("its nomination to be over", async () => !(await c.get("boss")).status?.nominatedNodeName);
-      await c.create(wants("tiny", "50m", 0));
+      await c.create(podRequesting("tiny", "50m", 0));
       expect(await c.bound("tiny")).toBe("a");
     });
 
@@ -287,13 +289,13 @@ describe("Scheduler", () => {
       await using c = await cluster(node("a", { cpu: "2" }));
       await c.create(on("old", "a", "2", 0));
       await until("it to be seen", () => c.api.drained);
-      await c.create(wants("important", "2", 100));
+      await c.create(podRequesting("important", "2", 100));
       await until("its nomination", async () => (await c.get("important")).status?.nominatedNodeName === "a");
       await c.api.update({ ...nodes, name: "a", subresource: "status" }, node("a", { cpu: "1" }));
       await until("it to be seen", () => c.api.drained);
       await c.remove("old");
       await until("the end of that", async () => !(await c.get("important")).status?.nominatedNodeName);
-      await c.create(wants("small", "1", 0));
+      await c.create(podRequesting("small", "1", 0));
       expect(await c.bound("small")).toBe("a");
     });
 
@@ -301,9 +303,9 @@ describe("Scheduler", () => {
       await using c = await cluster(node("a", { cpu: "2" }));
       await c.create(on("old", "a", "2", 0));
       await until("it to be seen", () => c.api.drained);
-      await c.create(wants("first", "2", 10));
+      await c.create(podRequesting("first", "2", 10));
       await until("its nomination", async () => (await c.get("first")).status?.nominatedNodeName === "a");
-      await c.create(wants("second", "2", 20));
+      await c.create(podRequesting("second", "2", 20));
       await until("the other's", async () => (await c.get("second")).status?.nominatedNodeName === "a");
       await until("the end of the first", async () => !(await c.get("first")).status?.nominatedNodeName);
       await c.remove("old");

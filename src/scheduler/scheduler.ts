@@ -254,8 +254,8 @@ export class Scheduler implements Component {
       const queued = this.#queue.pop(now);
       if (!queued) break;
       // Nominations, resizes and framework plugins must be evaluated for each pod separately.
-      const alone = this.#nominator.size > 0 || isResize(queued.info) || this.#pluginRunner.appliesTo(queued.info);
-      const key = alone ? undefined : this.#cycle.batchKey(queued.info, batchKey);
+      const cannotBatch = this.#nominator.size > 0 || isResize(queued.info) || this.#pluginRunner.appliesTo(queued.info);
+      const key = cannotBatch ? undefined : this.#cycle.batchKey(queued.info, batchKey);
       if (batch.length > 0 && (key === undefined || key !== batchKey)) return [batch, [queued]];
       batch.push(queued);
       if (key === undefined) break;
@@ -277,7 +277,7 @@ export class Scheduler implements Component {
   #scheduleBatch(batch: QueuedPodInfo[]): void {
     if (isResize(batch[0]!.info)) return this.#scheduleResize(batch[0]!);
     if (this.#pluginRunner.appliesTo(batch[0]!.info)) return this.#results.spawn(this.#scheduleOne(batch[0]!));
-    const began = performance.now();
+    const startedAt = performance.now();
     const found =
       batch.length > 1
         ? this.#cycle.run(
@@ -285,7 +285,7 @@ export class Scheduler implements Component {
             true,
           )
         : [this.#algorithm.find(batch[0]!.info)];
-    this.metrics.algorithm((performance.now() - began) / batch.length, batch.length);
+    this.metrics.algorithm((performance.now() - startedAt) / batch.length, batch.length);
     // Assume all placed pods first, because the diagnoses below must see them.
     batch.forEach((queued, i) => {
       const nodeInfo = found[i];
@@ -293,18 +293,18 @@ export class Scheduler implements Component {
     });
     batch.forEach((queued, i) => {
       const nodeInfo = found[i];
-      if (nodeInfo) return this.#results.spawn(this.#results.bindingCycle(queued, nodeInfo.name, began));
+      if (nodeInfo) return this.#results.spawn(this.#results.bindingCycle(queued, nodeInfo.name, startedAt));
       // Evaluate the pod again: the kernel keeps only the last pod's verdicts, and capacity may have been freed.
       const outcome = this.#algorithm.schedulePod(queued.info);
-      if ("row" in outcome) this.#results.assumeAndBind(queued, outcome, began);
-      else this.#results.handleSchedulingFailure(queued, outcome, began);
+      if ("row" in outcome) this.#results.assumeAndBind(queued, outcome, startedAt);
+      else this.#results.handleSchedulingFailure(queued, outcome, startedAt);
     });
   }
 
   #scheduleResize(queued: QueuedPodInfo): void {
-    const began = performance.now();
+    const startedAt = performance.now();
     const outcome = this.#algorithm.evaluateResize(queued.info);
-    this.metrics.resizeAlgorithm(performance.now() - began);
+    this.metrics.resizeAlgorithm(performance.now() - startedAt);
     if (outcome) this.#results.handleResizeFailure(queued, outcome);
     else this.#results.spawn(this.#results.acceptResize(queued));
   }
@@ -312,7 +312,7 @@ export class Scheduler implements Component {
   /** The asynchronous scheduling cycle, for a pod with framework plugins or extenders. */
   async #scheduleOne(queued: QueuedPodInfo): Promise<void> {
     const { info } = queued;
-    const began = performance.now();
+    const startedAt = performance.now();
     const attempt = newAttempt(info);
     // While the plugins run, the pod may be deleted, recreated or bound by another scheduler.
     const isObsolete = () => this.#queue.get(info.key) !== queued || this.#stopped;
@@ -321,14 +321,14 @@ export class Scheduler implements Component {
       const evaluation = await this.#algorithm.runPlugins(info, attempt);
       if (isObsolete()) return;
       const outcome = this.#algorithm.schedulePod(info, { attempt, evaluation });
-      if ("row" in outcome) return this.#results.assumeAndBind(queued, outcome, began, attempt);
+      if ("row" in outcome) return this.#results.assumeAndBind(queued, outcome, startedAt, attempt);
       await this.#algorithm.postFilter(info, { attempt, evaluation }, outcome);
       if (outcome.found) outcome.found = await this.#algorithm.callExtenders(info, outcome.found);
-      if (!isObsolete()) this.#results.handleSchedulingFailure(queued, outcome, began);
+      if (!isObsolete()) this.#results.handleSchedulingFailure(queued, outcome, startedAt);
     } catch (error) {
       if (isObsolete()) return;
-      if (error instanceof Rejected) this.#results.reject(queued, began, error);
-      else this.#results.failed(queued, began, error instanceof Error ? error.message : String(error));
+      if (error instanceof Rejected) this.#results.reject(queued, startedAt, error);
+      else this.#results.failed(queued, startedAt, error instanceof Error ? error.message : String(error));
     } finally {
       this.#awaitingPlugins = false;
       // Plugins that resolve immediately would otherwise starve the event loop until the queue is empty.

@@ -1,4 +1,4 @@
-// What tests of the scheduler share: objects, and an apiserver that can bind.
+// Test helpers for the scheduler: objects, and an API server that can bind.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
 import { conflict } from "../api/status.ts";

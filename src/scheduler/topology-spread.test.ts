@@ -65,15 +65,15 @@ class Oracle {
     return found;
   }
 
-  refusal(at: coreV1.Node): string | undefined {
+  rejection(at: coreV1.Node): string | undefined {
     const all = this.#constraints("DoNotSchedule");
     for (const c of all) {
       const domain = at.metadata.labels?.[c.topologyKey];
       if (domain === undefined) return `${SKEWED} (missing required label)`;
       const counts = this.#perDomain(c, all);
       const min = counts.size < (c.minDomains ?? 1) ? 0 : Math.min(...counts.values());
-      const itself = this.#selects(c, this.#pod.metadata.labels) ? 1 : 0;
-      if ((counts.get(domain) ?? 0) + itself - min > c.maxSkew) return SKEWED;
+      const selfMatch = this.#selects(c, this.#pod.metadata.labels) ? 1 : 0;
+      if ((counts.get(domain) ?? 0) + selfMatch - min > c.maxSkew) return SKEWED;
     }
     return undefined;
   }
@@ -169,7 +169,7 @@ describe("PodTopologySpread", () => {
           const rules = topology.rules(info)!;
           const oracle = new Oracle(all, existing, incoming);
           const at = all.map((n) => cache.node(n.metadata.name!)!);
-          expect(at.map((a) => topologyRejection(rules, a)?.reason)).toEqual(all.map((n) => oracle.refusal(n)));
+          expect(at.map((a) => topologyRejection(rules, a)?.reason)).toEqual(all.map((n) => oracle.rejection(n)));
           if (topologySpreadConstraints.some((c) => c.whenUnsatisfiable === "ScheduleAnyway"))
             expect([...rules.scores!(Int32Array.from(at, (a) => a.row))]).toEqual(oracle.scores(all).map((score) => 2 * score));
         },
@@ -178,9 +178,9 @@ describe("PodTopologySpread", () => {
     );
   });
 
-  const spread = (more: Partial<Constraint> = {}): Partial<coreV1.PodSpec> => ({
+  const spread = (overrides: Partial<Constraint> = {}): Partial<coreV1.PodSpec> => ({
     topologySpreadConstraints: [
-      { topologyKey: "zone", maxSkew: 1, whenUnsatisfiable: "DoNotSchedule", labelSelector: { matchLabels: { app: "web" } }, ...more },
+      { topologyKey: "zone", maxSkew: 1, whenUnsatisfiable: "DoNotSchedule", labelSelector: { matchLabels: { app: "web" } }, ...overrides },
     ],
   });
   const web = (name: string, spec: Partial<coreV1.PodSpec>, requests?: Record<string, string>): coreV1.Pod => {

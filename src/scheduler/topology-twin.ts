@@ -54,8 +54,8 @@ export class TopologyTwin {
   /** Whether the row passes the affinity and spread filters. */
   allows(row: number): boolean {
     const required = this.#of(L.TERM_AFFINITY);
-    const alone = required.every((t) => Array.from({ length: t.size }, (_, d) => t.count(d)).every((n) => n === 0));
-    const first = this.word(L.TOPOLOGY_MAY_BE_FIRST) !== 0 && alone;
+    const noPodMatches = required.every((t) => Array.from({ length: t.size }, (_, d) => t.count(d)).every((n) => n === 0));
+    const first = this.word(L.TOPOLOGY_MAY_BE_FIRST) !== 0 && noPodMatches;
     return (
       required.every((t) => t.domainOf(row) >= 0 && (first || t.count(t.domainOf(row)) > 0)) &&
       this.#of(L.TERM_ANTI_AFFINITY).every((t) => t.domainOf(row) < 0 || t.count(t.domainOf(row)) === 0) &&

@@ -28,8 +28,8 @@ async function cluster(kubernetesVersion?: KubernetesVersion) {
   const inDefault = { namespace: "default" };
   return {
     api,
-    storageClass: (name: string, provisioner: string, more: object = {}) =>
-      api.create(storageClasses, { metadata: { name }, provisioner, volumeBindingMode: "WaitForFirstConsumer", ...more }),
+    storageClass: (name: string, provisioner: string, overrides: object = {}) =>
+      api.create(storageClasses, { metadata: { name }, provisioner, volumeBindingMode: "WaitForFirstConsumer", ...overrides }),
     volume: (name: string, on: string, storageClassName = "", storage = "1Gi", claimRef?: coreV1.ObjectReference) =>
       api.create(persistentVolumes, {
         metadata: { name },
@@ -61,7 +61,7 @@ async function cluster(kubernetesVersion?: KubernetesVersion) {
     getClaim: (name: string) => api.get<coreV1.PersistentVolumeClaim>({ ...persistentVolumeClaims, ...inDefault, name }),
     nodeOf: (name: string) =>
       until(`${name} to be bound`, async () => (await api.get<coreV1.Pod>({ ...pods, ...inDefault, name })).spec.nodeName),
-    why: (name: string) =>
+    rejectionOf: (name: string) =>
       until(`${name} to be refused`, async () => {
         const { status } = await api.get<coreV1.Pod>({ ...pods, ...inDefault, name });
         return status?.conditions?.find((c) => c.type === "PodScheduled" && c.status === "False")?.message;
@@ -76,9 +76,9 @@ async function cluster(kubernetesVersion?: KubernetesVersion) {
 test("a pod waits for its claim, and then follows the volume to its node", async () => {
   await using c = await cluster();
   await c.pod("db", "data");
-  expect(await c.why("db")).toBe('0/2 nodes are available: persistentvolumeclaim "data" not found. not found');
+  expect(await c.rejectionOf("db")).toBe('0/2 nodes are available: persistentvolumeclaim "data" not found. not found');
   await c.claim("data");
-  await until("another reason", async () => (await c.why("db")).includes("pod has unbound immediate PersistentVolumeClaims"));
+  await until("another reason", async () => (await c.rejectionOf("db")).includes("pod has unbound immediate PersistentVolumeClaims"));
   await c.volume("disk", "b");
   expect(await c.nodeOf("db")).toBe("b");
 });
@@ -103,7 +103,7 @@ test("a pod whose unbound PVCs fit on no node reports that", async () => {
   await c.storageClass("disks", "kubernetes.io/no-provisioner");
   await c.claim("data", "disks");
   await c.pod("db", "data");
-  expect(await c.why("db")).toStartWith("0/2 nodes are available: 2 node(s) didn't find available persistent volumes to bind.");
+  expect(await c.rejectionOf("db")).toStartWith("0/2 nodes are available: 2 node(s) didn't find available persistent volumes to bind.");
 });
 
 test("a provisioner learns the node, and the pod is bound once the volume is there", async () => {
@@ -138,7 +138,7 @@ test("a volume is provisioned where its driver reports enough capacity", async (
   await createCapacity("of-another-class", "a", { capacity: "1Ti" }, "other");
   await c.claim("data", "made", "5Gi");
   await c.pod("db", "data");
-  expect(await c.why("db")).toStartWith("0/2 nodes are available: 2 node(s) did not have enough free storage.");
+  expect(await c.rejectionOf("db")).toStartWith("0/2 nodes are available: 2 node(s) did not have enough free storage.");
   await createCapacity("enough", "b", { capacity: "5Gi" });
   const selected = async () => (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
   expect(await until("a node for the claim", selected)).toBe("b");
@@ -153,7 +153,7 @@ test("a claim of ReadWriteOncePod is for one pod at a time", async () => {
   await c.pod("first", "data");
   expect(await c.nodeOf("first")).toBe("b");
   await c.pod("second", "data");
-  expect(await c.why("second")).toStartWith(
+  expect(await c.rejectionOf("second")).toStartWith(
     "0/2 nodes are available: " +
       "2 node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod.",
   );
@@ -186,13 +186,13 @@ test("a node's attach limit is respected, and a shared volume counts once", asyn
   await c.pod("shares", "one");
   expect([await c.nodeOf("first"), await c.nodeOf("shares")]).toEqual(["a", "a"]);
   await c.pod("second", "two");
-  expect(await c.why("second")).toStartWith("0/2 nodes are available: 2 node(s) exceed max volume count.");
+  expect(await c.rejectionOf("second")).toStartWith("0/2 nodes are available: 2 node(s) exceed max volume count.");
   const attached = { attacher: "csi.example", nodeName: "a", source: { persistentVolumeName: "one" } };
   await c.api.create(volumeAttachments, { metadata: { name: "still" }, spec: attached });
   for (const name of ["first", "shares"]) await c.remove(name);
   await until("that to be seen", () => c.api.drained);
   await c.pod("third", "two");
-  expect(await c.why("third")).toContain("exceed max volume count");
+  expect(await c.rejectionOf("third")).toContain("exceed max volume count");
   await c.api.delete({ ...volumeAttachments, name: "still" });
   expect(await c.nodeOf("second")).toBe("a");
 });
@@ -249,7 +249,9 @@ test("since 1.37 a CSIDriver can keep pods from nodes that lack it", async () =>
   await c.storageClass("fast", "example.com");
   await c.claim("data", "fast");
   await c.pod("db", "data");
-  expect(await c.why("db")).toStartWith("0/2 nodes are available: 2 example.com CSI driver is not installed on the node. preemption:");
+  expect(await c.rejectionOf("db")).toStartWith(
+    "0/2 nodes are available: 2 example.com CSI driver is not installed on the node. preemption:",
+  );
   await c.api.create(csiNodes, { metadata: { name: "b" }, spec: { drivers: [{ name: "example.com", nodeID: "b" }] } });
   const selected = async () => (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
   expect(await until("a node to be selected", selected)).toBe("b");
@@ -265,7 +267,7 @@ test("no pod is preempted on a node that cannot access the pod's volume", async 
   await create("important", { nodeName: "a", priority: 9 });
   await create("humble", { nodeName: "b", priority: 0 });
   await create("db", { priority: 5, volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] });
-  expect(await c.why("db")).toEndWith(
+  expect(await c.rejectionOf("db")).toEndWith(
     "1 No preemption victims found for incoming pod, 1 node(s) didn't match PersistentVolume's node affinity.",
   );
 });

@@ -22,11 +22,11 @@ async function simulated(options: Partial<SimulationOptions> = {}) {
     simulation,
     pod,
     node: (name: string) => api.get<core.Node>({ ...nodes, name }),
-    run: (name: string, more: Partial<core.Pod["metadata"]> = {}, nodeName = "simulated-0") =>
+    run: (name: string, overrides: Partial<core.Pod["metadata"]> = {}, nodeName = "simulated-0") =>
       api.create(
         { ...pods, namespace: "default" },
         {
-          metadata: { name, namespace: "default", ...more },
+          metadata: { name, namespace: "default", ...overrides },
           spec: { nodeName, containers: [{ name: "c", image: "x" }] },
           status: { phase: "Pending" },
         },
@@ -183,7 +183,7 @@ test("the example's pods are slow to start and to end, and some crash", async ()
 });
 
 test("an unsupported stage is rejected by name", () => {
-  const refusal = (spec: Partial<Stage["spec"]>) => {
+  const errorOf = (spec: Partial<Stage["spec"]>) => {
     try {
       new Simulation({ transport: new MemoryApi(), stages: [stage("bad", { resourceRef: ofPods, selector: {}, ...spec })] });
       return "";
@@ -191,9 +191,9 @@ test("an unsupported stage is rejected by name", () => {
       return (error as Error).message;
     }
   };
-  expect(refusal({ next: { statusTemplate: "{{ frob }}" } })).toBe('stage "bad": function "frob" not defined in {{frob}}');
-  expect(refusal({ delay: { miliseconds: 5 } as object })).toBe('stage "bad": unknown field "spec.delay.miliseconds"');
-  expect(refusal({ selector: { matchExpressions: [{ key: ".a", operator: "Like", values: ["x"] }] } })).toContain("is not supported");
-  expect(refusal({ next: { statusTemplate: "a: 1", statusPatchAs: { username: "x" } } })).toContain("impersonation is not supported");
-  expect(refusal({ selector: { matchExpressions: [{ cel: { expression: "self.(" } }] } })).toContain("Syntax error");
+  expect(errorOf({ next: { statusTemplate: "{{ frob }}" } })).toBe('stage "bad": function "frob" not defined in {{frob}}');
+  expect(errorOf({ delay: { miliseconds: 5 } as object })).toBe('stage "bad": unknown field "spec.delay.miliseconds"');
+  expect(errorOf({ selector: { matchExpressions: [{ key: ".a", operator: "Like", values: ["x"] }] } })).toContain("is not supported");
+  expect(errorOf({ next: { statusTemplate: "a: 1", statusPatchAs: { username: "x" } } })).toContain("impersonation is not supported");
+  expect(errorOf({ selector: { matchExpressions: [{ cel: { expression: "self.(" } }] } })).toContain("Syntax error");
 });

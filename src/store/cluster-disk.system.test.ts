@@ -77,8 +77,8 @@ test("in a multi-member cluster, a disk failure is also reported to a handler th
     const { member } = members.get("a");
     member.failed(new WalError("it broke", true, undefined));
     let error: Error | undefined;
-    member.onBroken = (why) => {
-      error = why;
+    member.onBroken = (reason) => {
+      error = reason;
     };
     return error?.message;
   };

@@ -43,9 +43,9 @@ test("a cluster grows from one member to three and back, and keeps its data", as
   }
   await until("alone", () => members.get("a").member.consensus.isSingleMember);
   await members.stop("a");
-  const again = await members.start("a");
-  expect((await keys(again.client())).sort()).toEqual(expected.sort());
-  await put(again.client(), "last");
+  const restarted = await members.start("a");
+  expect((await keys(restarted.client())).sort()).toEqual(expected.sort());
+  await put(restarted.client(), "last");
 }, 60_000);
 
 test("a member starts after a crash between receiving and installing a snapshot", async () => {

@@ -28,9 +28,9 @@ for (const [what, lose] of Object.entries(losses)) {
     await members.stop(name);
     const copy = `${members.dataDir(name)}.copy`;
     cpSync(members.dataDir(name), copy, { recursive: true });
-    const again = await members.start(name);
+    const restarted = await members.start(name);
     await put(await members.leader(), "after");
-    await until("it has that too", () => again.member.state.index === leader.member.state.index);
+    await until("it has that too", () => restarted.member.state.index === leader.member.state.index);
     await members.stop(name);
 
     lose(members.dataDir(name), copy);

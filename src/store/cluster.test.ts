@@ -49,25 +49,25 @@ test("a write through any member is read from any other, and survives the leader
     await put(store.client(), "k", String(i));
     for (const other of members.stores.values()) expect(await get(other.client(), "k")).toBe(String(i));
   }
-  const gone = [...members.stores].find(([, s]) => s === leader)![0];
-  await members.stop(gone);
+  const stopped = [...members.stores].find(([, s]) => s === leader)![0];
+  await members.stop(stopped);
   const next = await members.leader();
   expect(next).not.toBe(leader);
-  await put(next.client(), "without", gone);
-  const back = await members.start(gone);
-  expect(await get(back.client(), "without")).toBe(gone);
+  await put(next.client(), "without", stopped);
+  const restarted = await members.start(stopped);
+  expect(await get(restarted.client(), "without")).toBe(stopped);
   for (const name of ["a", "b", "c"]) await members.stop(name);
   await Promise.all(["a", "b", "c"].map((name) => members.start(name)));
   await members.leader();
-  for (const store of members.stores.values()) expect(await get(store.client(), "without")).toBe(gone);
+  for (const store of members.stores.values()) expect(await get(store.client(), "without")).toBe(stopped);
 }, 30_000);
 
 test("clients get the members, the leader, and each member's latency or error", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   const leader = await members.leader();
   const over = new EtcdClient({ endpoints: [leader.address!] });
-  const leads = [...members.stores].find(([, s]) => s === leader)![0];
-  const gone = ["a", "b", "c"].find((name) => name !== leads)!;
+  const leaderName = [...members.stores].find(([, s]) => s === leader)![0];
+  const stopped = ["a", "b", "c"].find((name) => name !== leaderName)!;
   const seen = async (client: StoreClient) => (await client.members!()).sort((a, b) => a.name.localeCompare(b.name));
   const answers = ({ latency, problem }: StoreMember) => latency !== undefined && problem === undefined;
   // Followers exchange no Raft messages, but still report each other's status.
@@ -77,12 +77,12 @@ test("clients get the members, the leader, and each member's latency or error", 
       (await seen(client)).every((m) => answers(m) || (client !== over && m.latency === undefined && m.problem === undefined)),
     );
     expect((await seen(client)).map(({ name, role }) => [name, role])).toEqual(
-      ["a", "b", "c"].map((name) => [name, name === leads ? "leader" : "follower"]),
+      ["a", "b", "c"].map((name) => [name, name === leaderName ? "leader" : "follower"]),
     );
   }
-  await members.stop(gone);
+  await members.stop(stopped);
   for (const client of [leader.client(), over])
-    await until(`${gone} does not`, async () => (await seen(client)).every((m) => (m.problem !== undefined) === (m.name === gone)));
+    await until(`${stopped} does not`, async () => (await seen(client)).every((m) => (m.problem !== undefined) === (m.name === stopped)));
   await over.close();
 });
 
@@ -273,7 +273,7 @@ test("a lease is kept alive through any member, outlives its leader, and expires
   expect((await failure(follower.client().leaseKeepAlive(id))).message).toBe("etcdserver: requested lease not found");
 }, 30_000);
 
-test("a member that was away for long gets a snapshot, and its watches miss nothing", async () => {
+test("a member that was down for long gets a snapshot, and its watches miss nothing", async () => {
   await using members = await Members.start(["a", "b", "c"], { snapshotCount: 20 });
   await members.leader();
   const first = await put(members.get("a").client(), "k", "0");

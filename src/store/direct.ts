@@ -174,8 +174,8 @@ class DirectWatch implements Watch {
         {
           events: (events, revision) => {
             this.#isIdle = false;
-            const given = this.#options.prevKv ? [...events] : events.map(withoutPrevious);
-            this.#call(() => this.#handler.events(given, revision));
+            const delivered = this.#options.prevKv ? [...events] : events.map(withoutPrevious);
+            this.#call(() => this.#handler.events(delivered, revision));
             this.#notifyProgress();
           },
           compacted: (compacted) => this.#end({ compacted, error: new StoreError("compacted", new Refused("compacted").message) }),
@@ -229,9 +229,9 @@ class DirectWatch implements Watch {
       run();
     } catch (error) {
       logger("etcd").error("Watch handler failed; canceling the watch", error);
-      const was = this.#ended;
+      const wasEnded = this.#ended;
       this.#end(undefined);
-      if (!was) this.#handler.closed({ error: error as Error });
+      if (!wasEnded) this.#handler.closed({ error: error as Error });
     }
   }
 }

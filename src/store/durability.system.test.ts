@@ -29,10 +29,10 @@ async function open(dataDir: string, options: Partial<StoreOptions> = {}): Promi
 const bytes = (s: string) => new TextEncoder().encode(s);
 const text = (b: Uint8Array) => new TextDecoder().decode(b);
 const end = Uint8Array.of(0);
-const everything = (client: StoreClient) => client.range(end, { end: end });
+const readAll = (client: StoreClient) => client.range(end, { end: end });
 const put = (client: StoreClient, key: string, value: string | Uint8Array, lease?: bigint) =>
   client.txn([], [{ type: "put", key: bytes(key), value: typeof value === "string" ? bytes(value) : value, lease }]);
-const refusal = async (promise: Promise<unknown>) =>
+const errorOf = async (promise: Promise<unknown>) =>
   (await promise.then(
     () => undefined,
     (e: unknown) => e,
@@ -61,21 +61,21 @@ test("acknowledged writes survive repeated kill -9", async () => {
   const acknowledged: string[] = [];
   for (let round = 0; round < 6; round++) {
     const child = Bun.spawn([process.execPath, "-e", WRITER, join(import.meta.dir, "mod.ts"), dir, String(round)], { stderr: "pipe" });
-    const enough = 150 + round * 170;
+    const minWrites = 150 + round * 170;
     let seen = "";
     for await (const chunk of child.stdout) {
       seen += text(chunk);
-      if (seen.split("\n").length > enough) child.kill("SIGKILL");
+      if (seen.split("\n").length > minWrites) child.kill("SIGKILL");
     }
     await child.exited;
     expect(await new Response(child.stderr).text()).toBe("");
     acknowledged.push(...seen.split("\n").slice(0, -1));
 
     const { store, client } = await open(dir, { segmentBytes: 65_536, snapshotCount: 200 });
-    const { kvs, revision, count } = await everything(client);
+    const { kvs, revision, count } = await readAll(client);
     const found = new Map(kvs.map((kv) => [text(kv.key).slice(3), text(kv.value)]));
     for (const id of acknowledged) expect(found.get(id)).toBe(id.repeat(20));
-    // Nothing was invented: each revision made one key.
+    // There are no extra writes: each revision created one key.
     expect(revision).toBe(count + 1);
     await store.stop();
   }
@@ -87,7 +87,7 @@ test("a data directory is locked while a store uses it", async () => {
   const dir = tempDirectory();
   const { store } = await open(dir);
   const second = new Store({ dataDir: dir });
-  expect((await refusal(second.start())).message).toBe(`data directory ${dir} is in use by process ${process.pid}`);
+  expect((await errorOf(second.start())).message).toBe(`data directory ${dir} is in use by process ${process.pid}`);
   await store.stop();
   await open(dir);
 });
@@ -116,7 +116,7 @@ test("keys, leases, history and watches from the past survive a restart, from th
     expect(text(seen.seen[2]!.prevKv!.value)).toBe("2");
   }
   await client.leaseRevoke(id);
-  expect((await everything(client)).kvs.map((kv) => text(kv.key))).toEqual(["a"]);
+  expect((await readAll(client)).kvs.map((kv) => text(kv.key))).toEqual(["a"]);
 });
 
 test("a snapshot releases the log before it, and concurrent writes are kept", async () => {
@@ -132,9 +132,9 @@ test("a snapshot releases the log before it, and concurrent writes are kept", as
   await writing;
   expect(readdirSync(join(dir, "wal")).length).toBeLessThan(before);
   await store.stop();
-  const again = await open(dir);
-  expect((await everything(again.client)).count).toBe(2500);
-  expect((await refusal(again.client.range(bytes("k1"), { revision: 1400 }))).reason).toBe("compacted");
+  const reopened = await open(dir);
+  expect((await readAll(reopened.client)).count).toBe(2500);
+  expect((await errorOf(reopened.client.range(bytes("k1"), { revision: 1400 }))).reason).toBe("compacted");
 });
 
 test("a damaged snapshot is refused, naming file and offset", async () => {
@@ -149,11 +149,11 @@ test("a damaged snapshot is refused, naming file and offset", async () => {
     const damaged = Buffer.from(whole);
     damaged[at]! ^= 4;
     writeFileSync(path, damaged);
-    expect((await refusal(new Store({ dataDir: dir }).start())).message).toMatch(/\.snap: corrupt at offset \d+/);
+    expect((await errorOf(new Store({ dataDir: dir }).start())).message).toMatch(/\.snap: corrupt at offset \d+/);
   }
   for (const size of [whole.length - 1, whole.length - 12, 20, 3]) {
     writeFileSync(path, whole.subarray(0, size));
-    expect((await refusal(new Store({ dataDir: dir }).start())).message).toMatch(/\.snap: corrupt at offset \d+/);
+    expect((await errorOf(new Store({ dataDir: dir }).start())).message).toMatch(/\.snap: corrupt at offset \d+/);
   }
   writeFileSync(path, whole);
   await open(dir);
@@ -162,24 +162,24 @@ test("a damaged snapshot is refused, naming file and offset", async () => {
 test("upstream etcd's data directory is rejected", async () => {
   const dir = tempDirectory();
   mkdirSync(join(dir, "member"));
-  expect((await refusal(new Store({ dataDir: dir }).start())).message).toContain("is the data directory of upstream etcd");
+  expect((await errorOf(new Store({ dataDir: dir }).start())).message).toContain("is the data directory of upstream etcd");
 });
 
 test("a store as large as its quota raises NOSPACE, and takes puts again after compaction, defragmentation and disarming", async () => {
   const { store, client } = await open(tempDirectory(), { quotaBackendBytes: 100_000 });
   const value = new Uint8Array(10_000);
   let error: StoreError | undefined;
-  for (let i = 0; i < 20 && !error; i++) error = await refusal(put(client, "a", value));
+  for (let i = 0; i < 20 && !error; i++) error = await errorOf(put(client, "a", value));
   expect([error?.reason, error?.message]).toEqual(["no-space", "etcdserver: mvcc: database space exceeded"]);
   const { revision, errors } = await client.status();
   expect(errors).toEqual([`memberID:${store.member.identity.memberId} alarm:NOSPACE `]);
   expect(store.notReady()).toBe("alarm NOSPACE");
   await client.compact(revision, { physical: true });
-  expect((await refusal(put(client, "a", "small"))).reason).toBe("no-space");
+  expect((await errorOf(put(client, "a", "small"))).reason).toBe("no-space");
   const nospace = { memberId: store.member.identity.memberId, kind: "nospace" } as const;
   await store.member.alarm(false, nospace);
   // As in etcd, freed space counts until defragmentation.
-  expect((await refusal(put(client, "a", value))).reason).toBe("no-space");
+  expect((await errorOf(put(client, "a", value))).reason).toBe("no-space");
   await store.member.defragment();
   await store.member.alarm(false, nospace);
   await put(client, "a", value);
@@ -188,7 +188,7 @@ test("a store as large as its quota raises NOSPACE, and takes puts again after c
 
 test("a request larger than the limit is refused", async () => {
   const { client } = await open(tempDirectory());
-  expect((await refusal(put(client, "a", new Uint8Array(1.5 * 1024 * 1024)))).message).toBe("etcdserver: request is too large");
+  expect((await errorOf(put(client, "a", new Uint8Array(1.5 * 1024 * 1024)))).message).toBe("etcdserver: request is too large");
 });
 
 test.skipIf(lacks("root", "mount"))("a full disk stops the writes, says so, and loses nothing", async () => {
@@ -203,7 +203,7 @@ test.skipIf(lacks("root", "mount"))("a full disk stops the writes, says so, and 
   const acknowledged: string[] = [];
   let error: StoreError | undefined;
   for (let i = 0; i < 1000 && !error; i++) {
-    error = await refusal(put(client, `k${i}`, new Uint8Array(5000).fill(i)));
+    error = await errorOf(put(client, `k${i}`, new Uint8Array(5000).fill(i)));
     if (!error) acknowledged.push(`k${i}`);
   }
   expect([error?.reason, error?.message]).toEqual(["no-space", "etcdserver: mvcc: database space exceeded"]);
@@ -211,12 +211,12 @@ test.skipIf(lacks("root", "mount"))("a full disk stops the writes, says so, and 
   expect(store.member.alarms).toEqual([{ memberId: store.member.identity.memberId, kind: "nospace" }]);
   expect(store.notReady()).toMatch(/no space left on device/);
   // Still serves reads.
-  expect((await everything(client)).count).toBe(acknowledged.length);
+  expect((await readAll(client)).count).toBe(acknowledged.length);
 
   await store.stop();
   ({ store, client } = await open(dataDir, { segmentBytes: 256 * 1024 }));
-  expect((await everything(client)).kvs.map((kv) => text(kv.key)).sort()).toEqual(acknowledged.sort());
-  expect((await refusal(put(client, "still-full", new Uint8Array(300_000)))).reason).toBe("no-space");
+  expect((await readAll(client)).kvs.map((kv) => text(kv.key)).sort()).toEqual(acknowledged.sort());
+  expect((await errorOf(put(client, "still-full", new Uint8Array(300_000)))).reason).toBe("no-space");
   rmSync(filler);
   const { memberId } = store.member.identity;
   expect(await store.member.alarm(false, { memberId, kind: "nospace" })).toBe(true);
@@ -224,5 +224,5 @@ test.skipIf(lacks("root", "mount"))("a full disk stops the writes, says so, and 
   expect(store.notReady()).toBeUndefined();
   await store.stop();
   ({ client } = await open(dataDir));
-  expect((await everything(client)).count).toBe(acknowledged.length + 1);
+  expect((await readAll(client)).count).toBe(acknowledged.length + 1);
 });

@@ -4,8 +4,28 @@ import type * as core from "../../src/api/gen/core/v1.ts";
 import type * as discovery from "../../src/api/gen/discovery/v1.ts";
 import type { HttpTransport } from "../../src/client/http.ts";
 import { run, type TestCluster } from "../e2e/support/cluster.ts";
-import { Outages } from "./outages.ts";
 import { MAX_SURGE, NAMESPACE, PORT, pods, WEB_REPLICAS } from "./workload.ts";
+
+class Outages {
+  /** The start of each current outage, in milliseconds. */
+  readonly #since = new Map<string, number>();
+  /** Seconds. */
+  longest = 0;
+
+  /** Records a probe's result, and returns the length of the current outage in seconds. */
+  record(key: string, isFailing: boolean, now: number): number {
+    if (!isFailing) this.#since.delete(key);
+    else if (!this.#since.has(key)) this.#since.set(key, now);
+    const seconds = (now - (this.#since.get(key) ?? now)) / 1000;
+    this.longest = Math.max(this.longest, seconds);
+    return seconds;
+  }
+
+  /** Call when probing was impossible, because an outage may have ended unobserved. */
+  reset(): void {
+    this.#since.clear();
+  }
+}
 
 /** A process of one of our pods. */
 interface PodProcess {

@@ -1,4 +1,4 @@
-// What both directions read of a packet and change in it.
+// Packet accessors shared by the inbound and outbound paths.
 import { sum } from "./checksum";
 import { CHECKSUM, MALFORMED } from "./layout";
 

@@ -48,7 +48,7 @@ let count: i32 = 0;
 let bytes: i32 = 0;
 let open: bool = false;
 
-/** Whether another datagram has room. */
+/** Whether another datagram fits. */
 export function hasCapacity(): bool {
   return datagrams < OUT_MAX;
 }

@@ -46,8 +46,8 @@ export class Bfd {
     const config = JSON.stringify(neighbors);
     if (config === this.#lastConfig) return;
     this.#lastConfig = config;
-    const wanted = new Set(neighbors.map(({ address }) => address));
-    for (const address of this.#sessions.keys()) if (!wanted.has(address)) this.#sessions.delete(address);
+    const desired = new Set(neighbors.map(({ address }) => address));
+    for (const address of this.#sessions.keys()) if (!desired.has(address)) this.#sessions.delete(address);
     for (const neighbor of neighbors) {
       const known = this.#sessions.get(neighbor.address);
       if (known) known.neighbor = neighbor;
@@ -100,13 +100,13 @@ export class Bfd {
     if (session) Object.assign(session, { interval, timeout });
   }
 
-  #changed({ address, state, why, independent }: Report & { type: "changed" }): void {
+  #changed({ address, state, diagnostic, independent }: Report & { type: "changed" }): void {
     const session = this.#sessions.get(address);
     if (!session) return;
     session.state = stateNames[state as State];
     session.since = performance.now();
     this.#log.info("BFD session state changed", { peer: address, state: session.state }, 2);
     if (state === State.up) this.#events.found(address);
-    else if (why !== Diagnostic.administrativelyDown) this.#events.lost(address, independent);
+    else if (diagnostic !== Diagnostic.administrativelyDown) this.#events.lost(address, independent);
   }
 }

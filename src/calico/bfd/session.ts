@@ -58,7 +58,7 @@ export class BfdSession {
     return this.#state;
   }
 
-  /** Whether the peer's BFD goes on without its routing daemon. */
+  /** Whether the peer's BFD is independent of its control plane (the C bit). */
   get isIndependent(): boolean {
     return this.#remote?.independent ?? false;
   }

@@ -24,15 +24,16 @@ class Link {
         this.sent++;
         if (!this.isCut) this.#inFlight.push({ at: this.now + 1, to: address, from: name, bytes });
       },
-      changed: (address, state, why) => this.log.push(`${this.now} ${name}: ${address} ${stateNames[state]}${why ? ` ${why}` : ""}`),
+      changed: (address, state, reason) =>
+        this.log.push(`${this.now} ${name}: ${address} ${stateNames[state]}${reason ? ` ${reason}` : ""}`),
       agreed: () => undefined,
     });
     this.hosts.set(name, sessions);
     return sessions;
   }
 
-  watch(name: string, more: Partial<BfdTimers> = {}): void {
-    const neighbor: BfdNeighbor = { address: name === "a" ? "b" : "a", link: "eth0", timers: { ...timers, ...more } };
+  watch(name: string, overrides: Partial<BfdTimers> = {}): void {
+    const neighbor: BfdNeighbor = { address: name === "a" ? "b" : "a", link: "eth0", timers: { ...timers, ...overrides } };
     (this.hosts.get(name) ?? this.start(name)).configure([neighbor], this.now);
   }
 

@@ -14,8 +14,8 @@ export interface BfdNeighbor {
 
 export interface SessionsOptions {
   send(neighbor: BfdNeighbor, bytes: Uint8Array): void;
-  /** @param independent whether the neighbour's BFD goes on without its routing daemon */
-  changed(address: string, state: State, why: number, independent: boolean): void;
+  /** @param independent whether the neighbour's BFD is independent of its control plane */
+  changed(address: string, state: State, diagnostic: number, independent: boolean): void;
   /** Called when the negotiated transmit interval or detection time changes. Both are in milliseconds. */
   agreed(address: string, interval: number, timeout: number): void;
   /** From 0 up to 1. */
@@ -40,9 +40,9 @@ export class BfdSessions {
 
   /** Replaces the set of monitored neighbours. */
   configure(neighbors: readonly BfdNeighbor[], now: number): void {
-    const wanted = new Map(neighbors.map((n) => [n.address, n]));
+    const desired = new Map(neighbors.map((n) => [n.address, n]));
     for (const [address, { neighbor, session }] of this.#byAddress) {
-      const next = wanted.get(address);
+      const next = desired.get(address);
       if (next?.source === neighbor.source && next) continue;
       session.adminDown();
       this.#byAddress.delete(address);
@@ -64,7 +64,7 @@ export class BfdSessions {
     while (discriminator === 0 || this.#byDiscriminator.has(discriminator)) discriminator = Math.floor(random() * 2 ** 32);
     const effects = {
       send: (packet: Parameters<typeof encodePacket>[0]) => send(entry.neighbor, encodePacket(packet)),
-      changed: (state: State, why: number) => changed(neighbor.address, state, why, entry.session.isIndependent),
+      changed: (state: State, diagnostic: number) => changed(neighbor.address, state, diagnostic, entry.session.isIndependent),
     };
     const entry: Entry = { neighbor, session: new BfdSession(discriminator, neighbor.timers, effects, random, now), times: "" };
     this.#byAddress.set(neighbor.address, entry);

@@ -7,7 +7,7 @@ import { type BfdNeighbor, BfdSessions } from "./sessions.ts";
 export type Command = readonly BfdNeighbor[] | "end";
 
 export type Report =
-  | { type: "changed"; address: string; state: number; why: number; independent: boolean }
+  | { type: "changed"; address: string; state: number; diagnostic: number; independent: boolean }
   | { type: "agreed"; address: string; interval: number; timeout: number }
   /** A packet could not be sent. */
   | { type: "trouble"; message: string }
@@ -42,7 +42,7 @@ class BfdServer {
   readonly #sessions = new BfdSessions({
     random: Math.random,
     send: (neighbor, bytes) => this.#send(neighbor, bytes),
-    changed: (address, state, why, independent) => post({ type: "changed", address, state, why, independent }),
+    changed: (address, state, diagnostic, independent) => post({ type: "changed", address, state, diagnostic, independent }),
     agreed: (address, interval, timeout) => post({ type: "agreed", address, interval, timeout }),
   });
 
@@ -50,14 +50,14 @@ class BfdServer {
     this.#listener ??= await this.#listen();
     const before = this.#senders;
     this.#senders = new Map(before);
-    const wanted = new Set(neighbors.map(keyOf));
+    const desired = new Set(neighbors.map(keyOf));
     for (const neighbor of neighbors) {
       const key = keyOf(neighbor);
       if (!this.#senders.has(key)) this.#senders.set(key, await openSender(neighbor));
     }
     this.#sessions.configure(neighbors, performance.now());
     for (const [key, sender] of before) {
-      if (wanted.has(key)) continue;
+      if (desired.has(key)) continue;
       sender.close();
       this.#senders.delete(key);
     }

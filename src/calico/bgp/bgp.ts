@@ -245,9 +245,9 @@ export class Bgp implements Component {
     this.refused = 0;
     this.#findPods(kernel);
     for (const family of families) kernel.resync(this.speaker.fibs[family], this.speaker.ribs[family].prefixes);
-    const took = performance.now() - now;
-    this.#resyncAt = now + took + RESYNC_INTERVAL;
-    this.#resyncNotBefore = now + took * (1 + RESYNC_BACKOFF_FACTOR);
+    const duration = performance.now() - now;
+    this.#resyncAt = now + duration + RESYNC_INTERVAL;
+    this.#resyncNotBefore = now + duration * (1 + RESYNC_BACKOFF_FACTOR);
     this.#schedule();
   }
 }

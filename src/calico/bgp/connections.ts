@@ -24,7 +24,7 @@ interface Connection {
 const LINGER = 5;
 /** The bytes that are processed per connection and event loop turn: about 10 000 routes. */
 const READ_BUDGET = 65_536;
-const nothing = new Uint8Array(0);
+const empty = new Uint8Array(0);
 const IPV4_ANY = "0.0.0.0";
 const IPV6_ANY = "::";
 
@@ -43,7 +43,7 @@ export class Connections {
   readonly #changed: () => void;
   readonly #connections = new Map<number, Connection>();
   #transports = new Map<string, Transport>();
-  /** Those with something in their inbox. */
+  /** Connections with unprocessed input. */
   readonly #waiting = new Set<Connection>();
   #immediate: ReturnType<typeof setImmediate> | undefined;
   #listeners: { width: 4 | 16; listener: PeerListener }[] = [];
@@ -87,7 +87,7 @@ export class Connections {
 
   connect(id: number, name: string): void {
     const transport = this.#transports.get(name)!;
-    const connection: Connection = { id, backlog: [], inbox: nothing, attempt: new AbortController() };
+    const connection: Connection = { id, backlog: [], inbox: empty, attempt: new AbortController() };
     this.#connections.set(id, connection);
     const { address: to, port, source: from, password, hops } = transport;
     const options = { ...(from ? { from } : {}), ...(password ? { password } : {}), ...(hops ? { hops } : {}) };
@@ -169,7 +169,7 @@ export class Connections {
       this.#log.info("Rejected incoming BGP connection", { peer: remoteAddress }, 2);
       return socket.terminate();
     }
-    const connection: Connection = { id, socket, backlog: [], inbox: nothing, attempt: new AbortController() };
+    const connection: Connection = { id, socket, backlog: [], inbox: empty, attempt: new AbortController() };
     connection.local = chosenSource(socket, transport);
     socket.data = connection;
     this.#connections.set(id, connection);
@@ -210,9 +210,9 @@ export class Connections {
     if (!socket) return;
     while (backlog.length > 0) {
       const bytes = backlog[0]!;
-      const taken = Math.max(0, socket.write(bytes));
-      if (taken < bytes.length) {
-        backlog[0] = bytes.subarray(taken);
+      const written = Math.max(0, socket.write(bytes));
+      if (written < bytes.length) {
+        backlog[0] = bytes.subarray(written);
         return;
       }
       backlog.shift();
@@ -222,14 +222,14 @@ export class Connections {
     this.#changed();
   }
 
-  #ended(connection: Connection, why?: string): void {
+  #ended(connection: Connection, reason?: string): void {
     // The remaining input may contain a NOTIFICATION.
     if (this.#waiting.has(connection)) this.#read(connection, connection.inbox.length);
     const { id } = connection;
     connection.id = 0;
     if (id === 0) return;
     this.#connections.delete(id);
-    this.#speaker.closed(id, why);
+    this.#speaker.closed(id, reason);
     this.#changed();
   }
 }

@@ -119,7 +119,7 @@ export class BgpNode implements Component {
   }
 }
 
-/** What can't change while a speaker runs. */
+/** The settings that cannot change while a speaker runs. */
 function identityOf({ speaker, port, listen }: Compiled): string {
   const { as, identifier, priority, maxPaths, addresses } = speaker;
   return JSON.stringify([as, identifier, priority, maxPaths, addresses.map((a) => a && [...a]), port, listen]);

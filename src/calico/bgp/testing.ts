@@ -12,7 +12,7 @@ export const address = (text: string): Uint8Array => bytesOf(parseAddress(text)!
 const all = new Filter([]);
 
 /** Returns a neighbour with default settings. */
-export const neighbor = (ip: string, more: Partial<NeighborConfig> = {}): NeighborConfig => ({
+export const neighbor = (ip: string, overrides: Partial<NeighborConfig> = {}): NeighborConfig => ({
   name: ip,
   address: address(ip),
   families: [ip.includes(":") ? IPV6 : IPV4],
@@ -29,22 +29,22 @@ export const neighbor = (ip: string, more: Partial<NeighborConfig> = {}): Neighb
   addPaths: false,
   import: [all, all],
   export: [all, all],
-  ...more,
+  ...overrides,
 });
 
-export const own = (network: string, more: Partial<Attributes> = {}): OwnRoute => ({
+export const ownRoute = (network: string, overrides: Partial<Attributes> = {}): OwnRoute => ({
   network: parseNetwork(network),
-  attributes: { origin: 0, asPath: [], nextHop: new Uint8Array(0), ...more },
+  attributes: { origin: 0, asPath: [], nextHop: new Uint8Array(0), ...overrides },
 });
 
 /** A speaker at 10.0.x.y. */
-export const speakerConfig = (ip: string, more: Partial<SpeakerConfig> = {}): SpeakerConfig => {
+export const speakerConfig = (ip: string, overrides: Partial<SpeakerConfig> = {}): SpeakerConfig => {
   const bytes = address(ip);
   const identifier = Buffer.from(bytes).readUInt32BE(0);
   return {
     ...{ as: 64_512, identifier, clusterId: identifier, addresses: [bytes, undefined], priority: [1024, 1024] as const, maxPaths: 8 },
     ...{ neighbors: [], routes: [], others: [] },
-    ...more,
+    ...overrides,
   };
 };
 
@@ -57,7 +57,7 @@ interface Event {
 interface Connection {
   from: Node;
   to: Node | undefined;
-  /** The other end's number. */
+  /** The connection ID at the other end. */
   peer: number;
 }
 
@@ -67,7 +67,7 @@ export class Node {
   speaker: Speaker;
   readonly connections = new Map<number, Connection>();
   readonly log: string[] = [];
-  /** Its connections take no more bytes. */
+  /** Whether its connections have stopped reading. */
   isStuck = false;
   /** When its next timer is due. */
   next = 0;
@@ -148,7 +148,7 @@ export class Simulation {
     this.#silent.add(this.#key(a, b));
   }
 
-  /** Puts bytes into what one speaker sends another. */
+  /** Injects bytes into the stream between two speakers. */
   inject(from: Node, to: Node, bytes: Uint8Array): void {
     const connection = [...from.connections.values()].find((c) => c.to === to)!;
     to.speaker.received(connection.peer, bytes);
@@ -173,7 +173,7 @@ export class Simulation {
     this.#after(node);
   }
 
-  /** Lets so many milliseconds pass. */
+  /** Advances the simulation by this many milliseconds. */
   run(ms: number): void {
     const end = this.now + ms;
     for (;;) {
@@ -194,7 +194,7 @@ export class Simulation {
     this.now = end;
   }
 
-  #later(node: Node, act: () => void): void {
+  #schedule(node: Node, act: () => void): void {
     this.#queue.push({ at: this.now + 1, node, act });
   }
 
@@ -209,14 +209,14 @@ export class Simulation {
         const connection = node.connections.get(id);
         const { to, peer } = connection ?? {};
         const isDelivered = to && !this.#silent.has(this.#key(node.ip, to.ip));
-        if (isDelivered) this.#later(to, () => to.speaker.received(peer!, bytes));
-        if (!node.isStuck) this.#later(node, () => node.speaker.written(id));
+        if (isDelivered) this.#schedule(to, () => to.speaker.received(peer!, bytes));
+        if (!node.isStuck) this.#schedule(node, () => node.speaker.written(id));
       } else {
         const connection = node.connections.get(effect.connection);
         node.connections.delete(effect.connection);
         const { to, peer } = connection ?? {};
         const isDelivered = to && !this.#silent.has(this.#key(node.ip, to.ip));
-        if (isDelivered) this.#later(to, () => to.connections.delete(peer!) && to.speaker.closed(peer!));
+        if (isDelivered) this.#schedule(to, () => to.connections.delete(peer!) && to.speaker.closed(peer!));
       }
     }
     node.next = node.speaker.next();
@@ -225,20 +225,20 @@ export class Simulation {
   #connect(node: Node, id: number, ip: string): void {
     const to = this.nodes.get(ip);
     if (!to || !this.isUp(node.ip, ip) || this.#silent.has(this.#key(node.ip, ip)))
-      return this.#later(node, () => node.speaker.closed(id, "No route to host"));
-    this.#later(to, () => {
+      return this.#schedule(node, () => node.speaker.closed(id, "No route to host"));
+    this.#schedule(to, () => {
       const peer = this.isUp(node.ip, ip) ? to.speaker.accept(address(node.ip)) : undefined;
-      if (peer === undefined) return this.#later(node, () => node.speaker.closed(id, "Connection reset by peer"));
+      if (peer === undefined) return this.#schedule(node, () => node.speaker.closed(id, "Connection reset by peer"));
       to.connections.set(peer, { from: to, to: node, peer: id });
       node.connections.set(id, { from: node, to, peer });
-      this.#later(node, () => node.speaker.connected(id));
+      this.#schedule(node, () => node.speaker.connected(id));
     });
   }
 
   #break(node: Node, id: number, { to, peer }: Connection): void {
     node.connections.delete(id);
-    if (this.nodes.get(node.ip) === node) this.#later(node, () => node.speaker.closed(id));
-    if (to?.connections.delete(peer)) this.#later(to, () => to.speaker.closed(peer));
+    if (this.nodes.get(node.ip) === node) this.#schedule(node, () => node.speaker.closed(id));
+    if (to?.connections.delete(peer)) this.#schedule(to, () => to.speaker.closed(peer));
   }
 
   /** Every speaker is a neighbour on the link, whether it runs or not, until the link is cut. */

@@ -66,6 +66,6 @@ test.each([
   ["ipAddrs", '["10.0.0.1","10.0.0.2"]', "at most one address per IP family is allowed"],
   ["hwAddr", "here", '"here" is not a MAC address'],
   ["floatingIPs", "[]", "floatingIPs is not supported"],
-])("%s of %s is refused", (name, text, why) => {
-  expect(() => podRequest({ [key(name)]: text }, {}, undefined)).toThrow(why);
+])("%s of %s is refused", (name, text, reason) => {
+  expect(() => podRequest({ [key(name)]: text }, {}, undefined)).toThrow(reason);
 });

@@ -1,5 +1,4 @@
-// Calico's CNI plugins: `calico` connects a pod, and `calico-ipam` gives it addresses.
-// Both run in the process of whoever calls them.
+// Calico's CNI plugins: `calico` connects a pod, and `calico-ipam` assigns its addresses. Both run in the caller's process.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Address, formatAddress, parseAddress, widthOf } from "../../api/rules/ip.ts";
 import { namespaces, pods, resource } from "../../client/resources.ts";

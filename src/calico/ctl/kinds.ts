@@ -1,4 +1,4 @@
-// What calicoctl calls each of Calico's kinds, and the columns that it shows of them. Pure.
+// calicoctl's names and table columns for each of Calico's kinds.
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, collection } from "../../client/resources.ts";
 

@@ -187,7 +187,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
   });
 
   describe("in a cluster without IPv6", () => {
-    /** Starts it again with one policy, which lets nobody reach pod 0. */
+    /** Restarts Felix with one policy, which denies all traffic to pod 0. */
     async function restart(commandPrefix: readonly string[]): Promise<string[]> {
       await felix.stop();
       await cleanup(tableName, node.prefix("node"));

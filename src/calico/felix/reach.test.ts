@@ -3,10 +3,10 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as networkingV1 from "../../api/gen/networking/v1.ts";
 import { type PolicyObjects, reach } from "./reach.ts";
 
-const pod = (name: string, ip: string, more: Partial<coreV1.PodSpec> = {}): coreV1.Pod =>
+const pod = (name: string, ip: string, overrides: Partial<coreV1.PodSpec> = {}): coreV1.Pod =>
   ({
     metadata: { name, namespace: "x", labels: { app: name } },
-    spec: { nodeName: "n1", containers: [], ...more },
+    spec: { nodeName: "n1", containers: [], ...overrides },
     status: { phase: "Running", podIP: ip, hostIP: "192.0.2.1" },
   }) as coreV1.Pod;
 

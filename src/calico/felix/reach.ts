@@ -85,11 +85,11 @@ export function reach({ from, to, protocol, port }: Question, objects: PolicyObj
   const { family } = parseAddress(destination)!;
   // A pod is always reachable from its node and from itself.
   const ownNode = typeof to !== "string" && from.spec.hostNetwork && from.spec.nodeName === to.spec.nodeName;
-  const itself = source === destination;
+  const isSelf = source === destination;
   const results = verdicts(graph, { family, protocol, source, destination, destinationPort: port });
   const of = (direction: Direction): Verdict | undefined => (ownNode && direction === "ingress" ? { allowed: true } : results[direction]);
   const explain = (direction: Direction): string => {
-    if (itself) return "a pod always reaches itself";
+    if (isSelf) return "a pod always reaches itself";
     if (ownNode && direction === "ingress") return "a node always reaches its own pods";
     return explainVerdict(of(direction));
   };

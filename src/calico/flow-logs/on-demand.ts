@@ -22,7 +22,7 @@ export class FlowsOnDemand implements Component {
 
   async start(): Promise<void> {}
 
-  /** A recorder that fails is reported to whoever asks for flows; the node works without it. */
+  /** A recorder failure is reported only in flow queries, because the node works without it. */
   notReady(): undefined {}
 
   /** Answers a binary ListFlowsRequest with a binary ListFlowsResponse. */

@@ -112,7 +112,7 @@ export class FlowRecorder {
     });
   }
 
-  /** Connections that were open before: a policy that is made from the log must not cut a connection pool. */
+  /** Include existing connections, so that a policy generated from the log does not break connection pools. */
   async #addTracked(): Promise<void> {
     const conntrack = new Conntrack([], this.#o.log, "flow logs lack the connections that were already open");
     const own = ownAddresses();

@@ -19,7 +19,7 @@ export const stagedKinds: readonly Collection[] = [
 export const replacedBy = (kind: string, object: KubeObject): string =>
   kind === KUBERNETES_KIND ? networkPolicyName(object as networkingV1.NetworkPolicy) : calicoPolicyName(object);
 
-/** What would be in that place: a policy, null for none, or undefined for no change. Throws for an invalid policy. */
+/** Returns the staged policy, null for a staged deletion, or undefined for no change. Throws for an invalid policy. */
 export function stagedPolicy(kind: string, object: KubeObject): Policy | null | undefined {
   const { spec = {} } = object as { spec?: { stagedAction?: string } };
   if (spec.stagedAction === "Delete") return null;

@@ -98,10 +98,10 @@ export const isEmpty = (block: BlockSpec): boolean =>
   block.allocations.every((index) => index === null || block.attributes[index]?.handle_id?.toLowerCase() === WINDOWS);
 
 /** Releases the matching addresses. They can be reused after `cooldown` seconds. */
-export function release(block: BlockSpec, which: (allocation: Allocation) => boolean, cooldown: number, now: number): BlockSpec {
+export function release(block: BlockSpec, matches: (allocation: Allocation) => boolean, cooldown: number, now: number): BlockSpec {
   const chosen = new Set(
     allocationsOf(block)
-      .filter(which)
+      .filter(matches)
       .map(({ address }) => ordinalOf(block, address)),
   );
   if (chosen.size === 0) return block;

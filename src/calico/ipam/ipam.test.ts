@@ -87,9 +87,9 @@ describe("pools", () => {
   test.each([
     ["off", "the given pool (off) does not exist, or is not enabled"],
     ["tunnel", "the given pool (tunnel) does not allow the use Workload"],
-  ])("%s cannot be requested", async (pool, why) => {
+  ])("%s cannot be requested", async (pool, reason) => {
     const { assign } = await cluster(pools);
-    await expect(assign("n1", "h", { pools: [pool] })).rejects.toThrow(why);
+    await expect(assign("n1", "h", { pools: [pool] })).rejects.toThrow(reason);
   });
 });
 

@@ -293,34 +293,34 @@ export class Ipam {
     const block = blockOf(poolOf(found), address.value);
     const isOwn = cluster.configuration.strictAffinity;
     if (!(await this.#store.find(ipamBlocks, blockName(block)))) await this.#blocksOf(owner).claim(block, owner.node, false);
-    const given = await this.#allocate(block, owner, (spec) => {
+    const allocated = await this.#allocate(block, owner, (spec) => {
       const current = this.#afterCooldown(spec, cluster);
       if (isOwn && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node))
         throw new Error(`${text} is in another node's block, and strictAffinity forbids borrowing from it`);
       return { address, from: current };
     });
-    if (!given) throw new Error(`${text} cannot be assigned: its block has just been removed, try again`);
+    if (!allocated) throw new Error(`${text} cannot be assigned: its block has just been removed, try again`);
   }
 
   async #release(block: Network, which: (attribute: Attribute, address: Address) => boolean): Promise<void> {
     const configuration = await this.#store.find(ipamConfigurations, "default");
     const cooldown = configuration?.spec.ipCooldownSeconds ?? defaults.ipCooldownSeconds;
-    let given = new Map<string, number>();
+    let allocated = new Map<string, number>();
     const left = await this.#store.change(ipamBlocks, blockName(block), (spec) => {
-      given = new Map();
+      allocated = new Map();
       return release(
         spec,
         ({ address, attribute }) => {
           if (!which(attribute, address)) return false;
           const handle = attribute.handle_id ?? "";
-          given.set(handle, (given.get(handle) ?? 0) + 1);
+          allocated.set(handle, (allocated.get(handle) ?? 0) + 1);
           return true;
         },
         cooldown,
         this.#clock.now(),
       );
     });
-    for (const [handle, count] of given) if (handle) await this.#updateHandle(handle, block, -count);
+    for (const [handle, count] of allocated) if (handle) await this.#updateHandle(handle, block, -count);
     // A block without an affinity is deleted once it is empty.
     if (left && left.spec.affinity === undefined && isEmpty(left.spec)) await this.#store.delete(ipamBlocks, left);
   }

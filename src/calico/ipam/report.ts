@@ -68,17 +68,17 @@ export function checkAddresses({ pools, blocks, handles, pods }: CheckInput): Fi
   const networks = pools.map(({ spec }) => parseNetwork(spec.cidr));
   const live = pods.filter(({ spec, status }) => !spec.hostNetwork && status?.phase !== "Succeeded" && status?.phase !== "Failed");
   const used = new Set(live.flatMap(({ status }) => (status?.podIPs ?? []).map(({ ip }) => ip ?? "")));
-  const given = blocks.flatMap(({ spec }) => allocationsOf(spec));
-  const known = new Set(given.map(({ address }) => formatAddress(address)));
-  const named = new Set(given.flatMap(({ attribute }) => (attribute.handle_id ? [handleName(attribute.handle_id)] : [])));
+  const allocations = blocks.flatMap(({ spec }) => allocationsOf(spec));
+  const known = new Set(allocations.map(({ address }) => formatAddress(address)));
+  const named = new Set(allocations.flatMap(({ attribute }) => (attribute.handle_id ? [handleName(attribute.handle_id)] : [])));
   const existing = new Set(handles.map(({ metadata }) => metadata.name!));
   const isPooled = (ip: string) => {
     const address = parseAddress(ip);
     return address !== undefined && networks.some((network) => contains(network, address));
   };
   return {
-    ...{ allocations: given.length, podAddresses: used.size },
-    leaked: given
+    ...{ allocations: allocations.length, podAddresses: used.size },
+    leaked: allocations
       .filter(({ attribute }) => attribute.secondary?.pod)
       .map(({ address }) => formatAddress(address))
       .filter((ip) => !used.has(ip)),

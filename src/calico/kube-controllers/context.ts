@@ -1,4 +1,4 @@
-// What Calico's controllers share.
+// The context of Calico's controllers.
 
 import type { EventSink } from "../../client/events.ts";
 import type { InformerFactory } from "../../client/informer.ts";

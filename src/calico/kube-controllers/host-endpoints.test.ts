@@ -54,7 +54,7 @@ test("a node's default endpoint is open, for all interfaces, and has the node's 
   expect(planHostEndpoints(nodeWith(), on, existing)).toEqual({ create: [], update: [], remove: [], problems: [] });
 });
 
-test("an endpoint follows its node's labels, and goes with the node or the setting", () => {
+test("an endpoint follows its node's labels, and is deleted with the node or the setting", () => {
   expect(planHostEndpoints(nodeWith({ labels: { rack: "1" } }), on, existing).update[0]?.metadata.labels).toEqual({
     rack: "1",
     ...creator,

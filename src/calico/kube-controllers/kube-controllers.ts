@@ -16,7 +16,7 @@ import { hostEndpointController } from "./host-endpoint-controller.ts";
 import { loadBalancerController } from "./load-balancer-controller.ts";
 
 interface Controller {
-  /** It runs while the cluster has the CRDs of these. */
+  /** The controller runs only while these CRDs exist. */
   needs: readonly Collection[];
   make(context: Context): WorkQueue;
 }

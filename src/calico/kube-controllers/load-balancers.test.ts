@@ -4,9 +4,9 @@ import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import type { IpPool } from "../ipam/model/resources.ts";
 import { type AssignmentContext, isClaimed, planLoadBalancer } from "./load-balancers.ts";
 
-const pool = (name: string, cidr: string, more: Partial<IpPool["spec"]> = {}): IpPool => ({
+const pool = (name: string, cidr: string, overrides: Partial<IpPool["spec"]> = {}): IpPool => ({
   metadata: { name },
-  spec: { cidr, allowedUses: ["LoadBalancer"], ...more },
+  spec: { cidr, allowedUses: ["LoadBalancer"], ...overrides },
 });
 const pods = pool("pods", "10.244.0.0/16", { allowedUses: ["Workload"] });
 const manual = pool("manual", "198.51.100.0/24", { assignmentMode: "Manual" });
@@ -18,21 +18,21 @@ interface Case extends Partial<AssignmentContext> {
   annotations?: Record<string, string>;
   spec?: coreV1.ServiceSpec;
   held?: string[];
-  /** By default what is held. */
+  /** Defaults to `held`. */
   ingress?: string[];
 }
 
-function outcome({ annotations = {}, spec, held = [], ingress = held, ...more }: Case): string {
+function outcome({ annotations = {}, spec, held = [], ingress = held, ...overrides }: Case): string {
   const service: coreV1.Service = {
     metadata: { annotations: Object.fromEntries(Object.entries(annotations).map(([key, value]) => [`projectcalico.org/${key}`, value])) },
     spec: { type: "LoadBalancer", ipFamilies: ["IPv4"], ...spec },
     status: { loadBalancer: { ingress: ingress.map((ip) => ({ ip })) } },
   };
-  const around: AssignmentContext = { assignIPs: "AllServices", pools, namespaceLabels: {}, ...more };
+  const context: AssignmentContext = { assignIPs: "AllServices", pools, namespaceLabels: {}, ...overrides };
   const addresses = held.map((ip) => parseAddress(ip)!);
-  const { isManaged, keep, assign, problem } = planLoadBalancer(service, addresses, around);
+  const { isManaged, keep, assign, problem } = planLoadBalancer(service, addresses, context);
   // Otherwise both controllers, or neither, would serve a new Service.
-  if (ingress.length === 0 && !problem) expect(isClaimed(service, around)).toBe(assign.length > 0);
+  if (ingress.length === 0 && !problem) expect(isClaimed(service, context)).toBe(assign.length > 0);
   return [
     ...(isManaged ? [] : ["unmanaged"]),
     ...keep.map((address) => `keep ${formatAddress(address)}`),

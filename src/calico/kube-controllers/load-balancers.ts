@@ -38,7 +38,7 @@ const ingressOf = ({ status }: coreV1.Service): readonly coreV1.LoadBalancerIngr
 const automatic = (family: Family, { pools, namespaceLabels }: AssignmentContext): string[] =>
   automaticPools(usable(pools), { family, nodeLabels: {}, namespaceLabels, use: "LoadBalancer" }).map(({ name }) => name);
 
-/** Whether a Service asks for Calico, leaves the choice open, or is not Calico's to serve. */
+/** Whether a Service selects Calico, has no preference, or selects another implementation. */
 function choiceOf({ metadata, spec }: coreV1.Service, assignIPs: AssignIps): "calico" | "open" | "other" {
   if (spec?.type !== "LoadBalancer" || (spec.loadBalancerClass ?? CLASS) !== CLASS) return "other";
   if (spec.loadBalancerClass || [ADDRESSES, ...Object.values(poolAnnotations)].some((key) => metadata.annotations?.[key])) return "calico";

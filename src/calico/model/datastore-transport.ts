@@ -32,7 +32,7 @@ interface Route<T> {
   received<O>(object: O): O;
 }
 
-const same = <O>(object: O): O => object;
+const identity = <O>(object: O): O => object;
 
 function fromV1<O>(received: O): O {
   const object = received as KubeObject;
@@ -47,7 +47,7 @@ function renamed<O>(received: O): O {
 }
 
 function routeToV1<T extends Target>(target: T): Route<T> {
-  if (target.group !== V3_GROUP) return { target, sent: same, received: renamed };
+  if (target.group !== V3_GROUP) return { target, sent: identity, received: renamed };
   const next: T = { ...target, group: V1_GROUP, version: "v1", resource: nameIn(V1_GROUP, target.resource) };
   // Its v1 CRD has no status subresource.
   if (target.resource === "caliconodestatuses") delete next.subresource;
@@ -61,19 +61,19 @@ export function datastoreTransport(api: ApiTransport, group = process.env.CALICO
   async function routeOf<T extends Target>(target: T): Promise<Route<T>> {
     const isAffected = target.group === V3_GROUP || target.resource === "customresourcedefinitions";
     if (isAffected) isV1 ??= await storesInV1(api);
-    return isAffected && isV1 ? routeToV1(target) : { target, sent: same, received: same };
+    return isAffected && isV1 ? routeToV1(target) : { target, sent: identity, received: identity };
   }
-  const through = async <T extends Target, O>(target: T, request: (route: Route<T>) => Promise<O>): Promise<O> => {
+  const routed = async <T extends Target, O>(target: T, request: (route: Route<T>) => Promise<O>): Promise<O> => {
     const route = await routeOf(target);
     return route.received(await request(route));
   };
   return {
     ...(api.host ? { host: api.host } : {}),
-    get: (target, options) => through(target, (r) => api.get(r.target, options)),
-    create: (target, object, options) => through(target, (r) => api.create(r.target, r.sent(object), options)),
-    update: (target, object, options) => through(target, (r) => api.update(r.target, r.sent(object), options)),
-    patch: (target, type, patch, options) => through(target, (r) => api.patch(r.target, type, patch, options)),
-    delete: (target, options) => through(target, (r) => api.delete(r.target, options)),
+    get: (target, options) => routed(target, (r) => api.get(r.target, options)),
+    create: (target, object, options) => routed(target, (r) => api.create(r.target, r.sent(object), options)),
+    update: (target, object, options) => routed(target, (r) => api.update(r.target, r.sent(object), options)),
+    patch: (target, type, patch, options) => routed(target, (r) => api.patch(r.target, type, patch, options)),
+    delete: (target, options) => routed(target, (r) => api.delete(r.target, options)),
     deleteCollection: async (target, options) => api.deleteCollection((await routeOf(target)).target, options),
     async list<T>(target: Target, options?: object): Promise<KubeList<T>> {
       const route = await routeOf(target);

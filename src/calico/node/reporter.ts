@@ -52,11 +52,11 @@ export class Reporter {
     const name = metadata.name!;
     this.#cancel(name);
     if (spec.node !== nodeName) return;
-    const again = () => {
+    const reportAgain = () => {
       const now = this.#informer.lister.get(name);
       if (now) void this.#updateStatus(now);
     };
-    if (spec.updatePeriodSeconds > 0) this.#timers.set(name, clock.after(spec.updatePeriodSeconds * 1000, again));
+    if (spec.updatePeriodSeconds > 0) this.#timers.set(name, clock.after(spec.updatePeriodSeconds * 1000, reportAgain));
     const found = report(spec.classes);
     if (!found) return;
     try {

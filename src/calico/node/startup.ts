@@ -1,4 +1,4 @@
-// What calico-node does from its environment before it starts: finds the node's address and creates the first pool.
+// calico-node's startup step: detects the node's address and creates the first pool, as the environment specifies.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseAddress } from "../../api/rules/ip.ts";
 import { isAlreadyExists } from "../../api/status.ts";

@@ -25,9 +25,9 @@ export class NatTables {
   }
 
   /** Syncs the tables, and returns descriptions of the changes. */
-  async ensure(wanted: (family: Family) => Omit<NatOptions, "family">): Promise<string[]> {
+  async ensure(desired: (family: Family) => Omit<NatOptions, "family">): Promise<string[]> {
     const tables = (["IPv4", "IPv6"] as const).flatMap((family) => {
-      const base = natBase({ family, ...wanted(family) });
+      const base = natBase({ family, ...desired(family) });
       return base ? [{ id: { family: families[family], name: this.#name }, base }] : [];
     });
     const rules = JSON.stringify(tables);

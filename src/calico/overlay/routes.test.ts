@@ -13,12 +13,12 @@ const hosts = [host(1, "192.0.2.1"), host(2, "192.0.2.2"), host(3, "198.51.100.3
 const nodeNetworks = [1, 2, 3].map((n) => ({ network: parseNetwork(`10.1.${n}.0/26`), host: `n${n}` }));
 
 /** "10.1.2.0/26 via 192.0.2.2 dev eth0" */
-const routes = (modes: { vxlan?: Encapsulation; ipip?: Encapsulation }, more: Partial<Parameters<typeof overlayRoutes>[0]> = {}) =>
+const routes = (modes: { vxlan?: Encapsulation; ipip?: Encapsulation }, overrides: Partial<Parameters<typeof overlayRoutes>[0]> = {}) =>
   overlayRoutes({
     ...{ family: "IPv4", self: { name: "n1", within: parseNetwork("192.0.2.1/24") }, hosts, nodeNetworks },
     pools: [{ network: parseNetwork("10.1.0.0/16"), vxlan: "Never", ipip: "Never", ...modes }],
     links: { uplink: "eth0", vxlan: "vxlan.calico", ipip: "tunl0" },
-    ...more,
+    ...overrides,
   });
 const text = ({ routes }: ReturnType<typeof overlayRoutes>) =>
   routes.map(({ subnet, via, dev, onlink }) => `${formatNetwork(subnet)} via ${via} dev ${dev}${onlink ? " onlink" : ""}`);

@@ -67,13 +67,13 @@ export function wireguardPlan({ self, hosts, pools, nodeNetworks, port, keepaliv
 const cidrOf = ({ dst }: ListedRoute): string => (dst.includes("/") ? dst : `${dst}/${dst.includes(":") ? 128 : 32}`);
 
 /** The commands of `ip` that bring the routes of a table to what is wanted. */
-export function tableChanges(id: number, device: string, wanted: Table, found: readonly ListedRoute[]): string[] {
+export function tableChanges(id: number, device: string, desired: Table, found: readonly ListedRoute[]): string[] {
   const has = new Map(found.map((route) => [cidrOf(route), route]));
   const isRight = (route: ListedRoute | undefined, type: string) => route?.type === type && (type !== "unicast" || route.dev === device);
   return [
-    ...[...wanted]
+    ...[...desired]
       .filter(([cidr, type]) => !isRight(has.get(cidr), type))
       .map(([cidr, type]) => `route replace ${type} ${cidr}${type === "unicast" ? ` dev ${device}` : ""} table ${id}`),
-    ...[...has].filter(([cidr]) => !wanted.has(cidr)).map(([cidr, { type }]) => `route delete ${type} ${cidr} table ${id}`),
+    ...[...has].filter(([cidr]) => !desired.has(cidr)).map(([cidr, { type }]) => `route delete ${type} ${cidr} table ${id}`),
   ];
 }

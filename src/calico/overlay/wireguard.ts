@@ -93,13 +93,13 @@ async function syncRule(family: Family, table: number, priority: number | undefi
 async function syncTable(
   family: Family,
   { table, links }: Omit<WireGuardNames, "keyFile">,
-  wanted: Table,
+  desired: Table,
   problems: string[],
 ): Promise<string[]> {
   const ip = new IpRoute();
   const [all] = await ip.list<ListedRoute>("ip", ["route show table all"]);
   const found = all!.rows.filter((route) => route.table === String(table) && route.dst.includes(":") === (family === "IPv6"));
-  return runCommands(ip, "ip", tableChanges(table, links[family], wanted, found), problems);
+  return runCommands(ip, "ip", tableChanges(table, links[family], desired, found), problems);
 }
 
 /** Removes the rule, the routes and the device, where they exist. */

@@ -17,7 +17,7 @@ test("the API server accepts the CRDs, and validates objects as Calico does", as
     if (code === 404) return errorFor(kind, spec);
     return code === 201 ? "" : body.message;
   };
-  const rule = (more: object) => ({ exportV4: [{ action: "Accept", ...more }] });
+  const rule = (overrides: object) => ({ exportV4: [{ action: "Accept", ...overrides }] });
   const cases: [kind: string, spec: object, why: string][] = [
     ["BGPConfiguration", { asNumber: 4_200_000_000, serviceClusterIPs: [{ cidr: "10.96.0.0/12" }], nodeMeshMaxRestartTime: "2m" }, ""],
     [
@@ -38,8 +38,8 @@ test("the API server accepts the CRDs, and validates objects as Calico does", as
     ["BGPFilter", rule({ operations: [{ addCommunity: { value: "1:2" }, setPriority: { value: 1 } }] }), "must have at most 1"],
   ];
   const found = await Promise.all(cases.map(([kind, spec]) => errorFor(kind, spec)));
-  for (const [i, [kind, spec, why]] of cases.entries()) {
-    if (why === "") expect([kind, spec, found[i]]).toEqual([kind, spec, ""]);
-    else expect(found[i]).toContain(why);
+  for (const [i, [kind, spec, reason]] of cases.entries()) {
+    if (reason === "") expect([kind, spec, found[i]]).toEqual([kind, spec, ""]);
+    else expect(found[i]).toContain(reason);
   }
 });

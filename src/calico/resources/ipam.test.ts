@@ -35,17 +35,17 @@ test("the API server accepts the CRDs, valid pools, and IPAM's objects", async (
     [{ cidr: "10.1.0.0/16", allowedUses: ["LoadBalancer"], disableBGPExport: true }, "cannot have disableBGPExport"],
     [{ cidr: "10.1.0.0/16", allowedUses: ["LoadBalancer"], nodeSelector: "has(a)" }, "must have the nodeSelector all()"],
   ];
-  for (const [spec, why] of refused) expect(await errorFor("refused", spec)).toContain(why);
+  for (const [spec, reason] of refused) expect(await errorFor("refused", spec)).toContain(reason);
 
   const transport = new HttpTransport({ server: cluster.server, ca: cluster.ca, cert: cluster.admin.cert, key: cluster.admin.key });
   await resource(transport, nodes).create({ metadata: { name: "n1" } } as never);
   const ipam = new Ipam(transport);
-  const give = (handle: string, family: "IPv4" | "IPv6") => ipam.assign({ family, node: "n1", handle });
-  const given = [await give("a", "IPv4"), await give("b", "IPv4"), await give("a", "IPv6")].map(formatAddress);
+  const assign = (handle: string, family: "IPv4" | "IPv6") => ipam.assign({ family, node: "n1", handle });
+  const assigned = [await assign("a", "IPv4"), await assign("b", "IPv4"), await assign("a", "IPv6")].map(formatAddress);
   await ipam.releaseHandle("a");
   const { body } = await cluster.call("GET", "/apis/projectcalico.org/v3/ipamblocks");
-  expect(given[1]).toStartWith("10.1.");
-  expect(given[2]).toStartWith("fd00::");
+  expect(assigned[1]).toStartWith("10.1.");
+  expect(assigned[2]).toStartWith("fd00::");
   const counts = body.items.map(({ spec }: { spec: { allocations: (number | null)[] } }) => spec.allocations.filter((a) => a !== null));
   expect(counts).toEqual([[0], []]);
 });

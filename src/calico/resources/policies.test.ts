@@ -19,7 +19,7 @@ test("the API server accepts the CRDs and supported policies, and rejects unsupp
     });
     return code === 201 ? "" : (body.message as string);
   };
-  const rule = (more: object) => ({ selector: "all()", ingress: [{ action: "Allow", ...more }] });
+  const rule = (overrides: object) => ({ selector: "all()", ingress: [{ action: "Allow", ...overrides }] });
   const valid: [plural: string, spec: object][] = [
     [
       "globalnetworkpolicies",
@@ -56,5 +56,5 @@ test("the API server accepts the CRDs and supported policies, and rejects unsupp
     ["hostendpoints", { node: "n1" }, "spec.interfaceName"],
     ["tiers", { defaultAction: "Allow" }, "spec.defaultAction"],
   ];
-  for (const [plural, spec, why] of refused) expect([spec, await make(plural, spec)]).toEqual([spec, expect.stringContaining(why)]);
+  for (const [plural, spec, reason] of refused) expect([spec, await make(plural, spec)]).toEqual([spec, expect.stringContaining(reason)]);
 });

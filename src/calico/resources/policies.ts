@@ -2,14 +2,14 @@
 import { selector as labelSelector } from "./cluster-policy.ts";
 import { conditions, ignored, inBothGroups, intOrText, type Schema, unsupported } from "./schema.ts";
 
-const text = (more: Schema = {}): Schema => ({ type: "string", ...more });
+const text = (overrides: Schema = {}): Schema => ({ type: "string", ...overrides });
 const list = (items: Schema, maxItems?: number, type = "atomic"): Schema => ({
   type: "array",
   items,
   ...(maxItems ? { maxItems } : {}),
   "x-kubernetes-list-type": type,
 });
-const object = (properties: Record<string, Schema>, more: Schema = {}): Schema => ({ type: "object", properties, ...more });
+const object = (properties: Record<string, Schema>, overrides: Schema = {}): Schema => ({ type: "object", properties, ...overrides });
 
 // The selector pattern does not check that parentheses are balanced.
 const LABEL = "[-A-Za-z0-9_./]+";
@@ -158,10 +158,10 @@ const policyColumns = [
   { name: "Order", type: "number", jsonPath: ".spec.order" },
 ];
 
-const namespacedPolicy = (more: Record<string, Schema> = {}): Schema =>
-  object({ ...policy, ...more }, checks(notGlobal("selector"), notGlobal("serviceAccountSelector")));
+const namespacedPolicy = (overrides: Record<string, Schema> = {}): Schema =>
+  object({ ...policy, ...overrides }, checks(notGlobal("selector"), notGlobal("serviceAccountSelector")));
 
-const globalPolicy = (more: Record<string, Schema> = {}): Schema =>
+const globalPolicy = (overrides: Record<string, Schema> = {}): Schema =>
   object(
     {
       ...policy,
@@ -169,7 +169,7 @@ const globalPolicy = (more: Record<string, Schema> = {}): Schema =>
       doNotTrack: { type: "boolean" },
       preDNAT: { type: "boolean" },
       applyOnForward: { type: "boolean" },
-      ...more,
+      ...overrides,
     },
     checks(...hostChecks, notGlobal("selector"), notGlobal("serviceAccountSelector"), notGlobal("namespaceSelector")),
   );

@@ -3,16 +3,25 @@ import { ALSO_SERVED, CRD_V1, IGNORED_FIELD } from "../../api/rules/calico-group
 
 export type Schema = Record<string, unknown>;
 
-export const text = (more: Schema = {}): Schema => ({ type: "string", ...more });
+export const text = (overrides: Schema = {}): Schema => ({ type: "string", ...overrides });
 export const flag: Schema = { type: "boolean" };
 export const integer = (minimum?: number, maximum?: number): Schema => ({
   ...{ type: "integer", format: "int64" },
   ...(minimum === undefined ? {} : { minimum }),
   ...(maximum === undefined ? {} : { maximum }),
 });
-export const object = (properties: Record<string, Schema>, more: Schema = {}): Schema => ({ type: "object", properties, ...more });
+export const object = (properties: Record<string, Schema>, overrides: Schema = {}): Schema => ({
+  type: "object",
+  properties,
+  ...overrides,
+});
 export const mapOf = (values: Schema): Schema => ({ type: "object", additionalProperties: values });
-export const list = (items: Schema, more: Schema = {}): Schema => ({ type: "array", items, "x-kubernetes-list-type": "atomic", ...more });
+export const list = (items: Schema, overrides: Schema = {}): Schema => ({
+  type: "array",
+  items,
+  "x-kubernetes-list-type": "atomic",
+  ...overrides,
+});
 export const checks = (...rules: [rule: string, message: string][]): Schema => ({
   "x-kubernetes-validations": rules.map(([rule, message]) => ({ rule, message })),
 });

@@ -34,7 +34,7 @@ export function generate(seed: number): Generated[] {
   const random = seeded(seed);
   const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)]!;
   const maybe = (chance: number, fields: () => object): object => (random() < chance ? fields() : {});
-  const some = <T>(min: number, max: number, make: (i: number) => T): T[] =>
+  const randomList = <T>(min: number, max: number, make: (i: number) => T): T[] =>
     Array.from({ length: min + Math.floor(random() * (max - min + 1)) }, (_, i) => make(i));
   const object = (kind: string, metadata: Generated["metadata"], spec: object): Generated => ({ apiVersion: CRD_V1, kind, metadata, spec });
 
@@ -56,23 +56,23 @@ export function generate(seed: number): Generated[] {
       ...{ source: ends.source, destination: { ...ends.destination, ...ports } },
     };
   };
-  const tiers = some(0, 2, (i) =>
+  const tiers = randomList(0, 2, (i) =>
     object("Tier", { name: `t${i}` }, { order: pick([10, 20, 2_000_000]), defaultAction: pick(["Deny", "Pass"]) }),
   );
-  const sets = some(1, 2, (i) => {
+  const sets = randomList(1, 2, (i) => {
     const [metadata, spec] = [{ name: `s${i}`, labels: { app: pick(["set", "web"]) } }, { nets: [pick(nets)] }];
     return random() < 0.5
       ? object("GlobalNetworkSet", metadata, spec)
       : object("NetworkSet", { ...metadata, namespace: pick(teams) }, spec);
   });
-  const policies = some(2, 6, (i) => {
+  const policies = randomList(2, 6, (i) => {
     const types = pick([["Ingress"], ["Egress"], ["Ingress", "Egress"]]);
     const name = `${pick(["a", "z"])}${i}`;
     const spec = {
       ...{ tier: pick(["default", ...tiers.map(({ metadata }) => metadata.name)]), selector: pick(selectors), types },
       ...maybe(0.8, () => ({ order: pick([1, 1, 1000, 2000]) })),
-      ...(types.includes("Ingress") ? { ingress: some(1, 4, () => rule("source")) } : {}),
-      ...(types.includes("Egress") ? { egress: some(1, 4, () => rule("destination")) } : {}),
+      ...(types.includes("Ingress") ? { ingress: randomList(1, 4, () => rule("source")) } : {}),
+      ...(types.includes("Egress") ? { egress: randomList(1, 4, () => rule("destination")) } : {}),
     };
     return random() < 0.5
       ? object("NetworkPolicy", { name, namespace: pick(teams) }, spec)

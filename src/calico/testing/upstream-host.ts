@@ -1,6 +1,5 @@
-// A host in a network namespace of its own, started by a test with `unshare --net`: our
-// API, IPAM and CNI plugin, and upstream's Felix and calicoctl. Prints what they make of
-// each other.
+// A test host, started with `unshare --net`. It runs our API server, IPAM and CNI plugin with upstream's Felix and
+// calicoctl, and prints the results.
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HttpTransport } from "../../client/http.ts";

@@ -1,4 +1,4 @@
-// Who may use `kubun console`'s port: a sign-in code is exchanged once for a session token.
+// Authentication for `kubun console`: a sign-in code is exchanged once for a session token.
 import { createHash, randomBytes } from "node:crypto";
 import type { Clock } from "../../platform/clock.ts";
 

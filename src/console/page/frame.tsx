@@ -31,17 +31,17 @@ const pageTitle = (kind: Kind | undefined, { name, kind: at }: Route): string =>
 
 /** The overview and namespaced lists have the namespace in their URL. Other views keep the one that was chosen last. */
 function useChosenNamespace(route: Route, kind: Kind | undefined): [string, (namespace: string) => void] {
-  const [kept, keep] = useState(() => localStorage.getItem(NAMESPACE_KEY) ?? "");
+  const [saved, setSaved] = useState(() => localStorage.getItem(NAMESPACE_KEY) ?? "");
   const isInUrl = !route.kind || (kind?.namespaced === true && !route.name);
-  const namespace = isInUrl ? (route.query.get("namespace") ?? "") : kept;
+  const namespace = isInUrl ? (route.query.get("namespace") ?? "") : saved;
   useLayoutEffect(() => {
-    keep(namespace);
+    setSaved(namespace);
     localStorage.setItem(NAMESPACE_KEY, namespace);
   }, [namespace]);
   const choose = (chosen: string) => {
     if (isInUrl) setQuery({ namespace: chosen });
     else if (kind?.namespaced) location.hash = listLink(kind, chosen);
-    else keep(chosen);
+    else setSaved(chosen);
   };
   return [namespace, choose];
 }

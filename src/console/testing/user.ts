@@ -1,4 +1,4 @@
-// What a user does in the console, for tests in Chromium.
+// User actions for console tests in Chromium.
 import { fileURLToPath } from "node:url";
 import type { BrowserPage } from "../../testing/chromium.ts";
 
@@ -32,10 +32,10 @@ export function userOf(page: BrowserPage): User {
   return {
     async loaded() {
       // Chromium aborts its requests when the machine gets a new address, as it does when a pod starts.
-      const isThere = "document.querySelector('main')";
-      await page.until(`${isThere} || document.querySelector(".late")?.checkVisibility({ visibilityProperty: true })`, 60_000);
-      if (!(await page.evaluate(`Boolean(${isThere} || !document.querySelector(".late"))`))) await page.evaluate("location.reload()");
-      await page.until(isThere, 60_000);
+      const exists = "document.querySelector('main')";
+      await page.until(`${exists} || document.querySelector(".late")?.checkVisibility({ visibilityProperty: true })`, 60_000);
+      if (!(await page.evaluate(`Boolean(${exists} || !document.querySelector(".late"))`))) await page.evaluate("location.reload()");
+      await page.until(exists, 60_000);
     },
     async go(hash) {
       await page.evaluate(`location.hash = ${JSON.stringify(hash)}; ${RENDERED}`);

@@ -122,13 +122,13 @@ class AttachDetachController implements Controller {
 
   async #reconcile(name: string): Promise<Outcome> {
     const now = this.#ctx.clock.elapsed();
-    const wanted = this.#desiredVolumes(name);
-    for (const key of wanted.keys()) this.#detachRequestedAt.delete(key);
+    const desired = this.#desiredVolumes(name);
+    for (const key of desired.keys()) this.#detachRequestedAt.delete(key);
     const planWith = (node: core.Node | undefined) =>
       reconcileNode({
         name,
         node,
-        wanted,
+        desired,
         attachments: this.#attachments.lister.byIndex(BY_NODE, name),
         volume: (volume) => this.#volumes.lister.get(volume),
         otherAttachments: ({ metadata }) =>
@@ -160,7 +160,7 @@ class AttachDetachController implements Controller {
   }
 
   #desiredVolumes(node: string): Map<string, VolumeToAttach> {
-    const wanted = new Map<string, VolumeToAttach>();
+    const desired = new Map<string, VolumeToAttach>();
     for (const pod of this.#pods.lister.byIndex(podsByNode.name, node)) {
       if (isTerminal(pod)) continue;
       for (const key of claimsOf(pod)) {
@@ -168,10 +168,10 @@ class AttachDetachController implements Controller {
         const csi = volume?.spec.csi;
         if (!csi || this.#drivers.lister.get(csi.driver)?.spec.attachRequired === false) continue;
         const name = attachmentName(csi, node);
-        wanted.set(name, { volume, pods: [...(wanted.get(name)?.pods ?? []), pod] });
+        desired.set(name, { volume, pods: [...(desired.get(name)?.pods ?? []), pod] });
       }
     }
-    return wanted;
+    return desired;
   }
 
   /** Records the result of an attach as an event on each pod that uses the volume. */

@@ -33,7 +33,7 @@ export interface NodeInput {
   /** Undefined if the node was deleted. */
   node: core.Node | undefined;
   /** Attachable volumes by the names of their attachments. */
-  wanted: ReadonlyMap<string, VolumeToAttach>;
+  desired: ReadonlyMap<string, VolumeToAttach>;
   attachments: readonly storage.VolumeAttachment[];
   volume(name: string): core.PersistentVolume | undefined;
   /** The volume's attachments to other nodes. */
@@ -55,7 +55,7 @@ const isMultiAttachAllowed = ({ spec }: core.PersistentVolume) =>
   !spec.accessModes?.length || spec.accessModes.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany");
 
 export function reconcileNode(input: NodeInput): NodePlan {
-  const { node, wanted, attachments, now } = input;
+  const { node, desired, attachments, now } = input;
   const inUse = new Set(node?.status?.volumesInUse);
   const isOutOfService = node?.spec?.taints?.some((t) => t.key === OUT_OF_SERVICE) ?? false;
   const attached: string[] = [];
@@ -67,7 +67,7 @@ export function reconcileNode(input: NodeInput): NodePlan {
     const csi = input.volume(attachment.spec.source.persistentVolumeName ?? "")?.spec.csi;
     // The attachment belongs to another controller.
     if (csi ? name !== attachmentName(csi, input.name) : !ATTACHMENT_NAME_PATTERN.test(name)) continue;
-    if (wanted.has(name) && !deletionTimestamp) {
+    if (desired.has(name) && !deletionTimestamp) {
       if (csi && attachment.status?.attached) attached.push(uniqueVolumeName(csi));
       continue;
     }
@@ -79,11 +79,11 @@ export function reconcileNode(input: NodeInput): NodePlan {
       soonest = Math.min(soonest ?? MAX_WAIT_FOR_UNMOUNT, Math.max(1000, left));
     } else if (!deletionTimestamp) detaches.push(remove(volumeAttachments, attachment));
   }
-  for (const [name, { volume, pods: users }] of wanted) {
+  for (const [name, { volume, pods: users }] of desired) {
     if (!node || attachments.some((a) => a.metadata.name === name)) continue;
     if (!isMultiAttachAllowed(volume) && input.otherAttachments(volume).length > 0) {
-      const why = "Volume is already exclusively attached to one node and can't be attached to another";
-      const message = `Multi-Attach error for volume ${JSON.stringify(volume.metadata.name)} ${why}`;
+      const reason = "Volume is already exclusively attached to one node and can't be attached to another";
+      const message = `Multi-Attach error for volume ${JSON.stringify(volume.metadata.name)} ${reason}`;
       attaches.push(...users.map((pod) => event(pods, pod, "Warning", "FailedAttachVolume", message)));
     } else attaches.push(create(volumeAttachments, newAttachment(name, volume, input.name)));
   }

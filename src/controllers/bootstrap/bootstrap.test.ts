@@ -13,14 +13,13 @@ afterEach(async () => {
 });
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
-const token = (id: string, more: Record<string, string> = {}): core.Secret => ({
+const token = (id: string, overrides: Record<string, string> = {}): core.Secret => ({
   metadata: { name: `bootstrap-token-${id}`, namespace: "kube-system" },
   type: "bootstrap.kubernetes.io/token",
   data: Object.fromEntries(
-    Object.entries({ "token-id": id, "token-secret": "0123456789abcdef", "usage-bootstrap-signing": "true", ...more }).map(([k, v]) => [
-      k,
-      base64(v),
-    ]),
+    Object.entries({ "token-id": id, "token-secret": "0123456789abcdef", "usage-bootstrap-signing": "true", ...overrides }).map(
+      ([k, v]) => [k, base64(v)],
+    ),
   ),
 });
 

@@ -38,9 +38,9 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
   const recordEvent = (type: EventType, reason: string, message: string) => writes.push(event(cronJobs, cron, type, reason, message));
   const status: batchV1.CronJobStatus = { ...cron.status };
   let active = (status.active ?? []).filter((a) => !owned.some((job) => job.metadata.uid === a.uid && isManual(job)));
-  const plan = (more: Partial<CronPlan> = {}): CronPlan => {
+  const plan = (overrides: Partial<CronPlan> = {}): CronPlan => {
     const { active: _, ...rest } = status;
-    return { writes, status: { ...rest, ...(active.length > 0 ? { active } : {}) }, ...more };
+    return { writes, status: { ...rest, ...(active.length > 0 ? { active } : {}) }, ...overrides };
   };
 
   const tooMany = jobsOverHistoryLimit(cron, owned);
@@ -181,9 +181,9 @@ function formatInZone(at: number, name = "UTC"): string {
 function jobsOverHistoryLimit(cron: CronJob, owned: readonly Job[]): Job[] {
   const limits = { Complete: cron.spec.successfulJobsHistoryLimit ?? 3, Failed: cron.spec.failedJobsHistoryLimit ?? 1 };
   // A Job that never started counts as the newest.
-  const began = (j: Job) => Date.parse(j.status?.startTime ?? "") || Number.POSITIVE_INFINITY;
+  const startTime = (j: Job) => Date.parse(j.status?.startTime ?? "") || Number.POSITIVE_INFINITY;
   const older = (a: Job, b: Job) =>
-    began(a) === began(b) ? ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1) : began(a) - began(b);
+    startTime(a) === startTime(b) ? ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1) : startTime(a) - startTime(b);
   return Object.entries(limits).flatMap(([type, limit]) => {
     const done = owned.filter((j) => finishedCondition(j)?.type === type && !j.metadata.deletionTimestamp).sort(older);
     return done.slice(0, Math.max(0, done.length - limit));

@@ -65,8 +65,8 @@ class DaemonSetController implements Controller {
     for (const ds of this.#control.owners.lister.list()) {
       const now = nodeShouldRunDaemonPod(ds.spec.template, node);
       if (before) {
-        const then = nodeShouldRunDaemonPod(ds.spec.template, before);
-        if (then.shouldRun === now.shouldRun && then.shouldContinueRunning === now.shouldContinueRunning) continue;
+        const previous = nodeShouldRunDaemonPod(ds.spec.template, before);
+        if (previous.shouldRun === now.shouldRun && previous.shouldContinueRunning === now.shouldContinueRunning) continue;
       } else if (!now.shouldRun && !now.shouldContinueRunning) continue;
       this.#queue.add(keyOf(ds));
     }

@@ -52,7 +52,7 @@ const surge = set({ maxSurge: 1, maxUnavailable: 0 });
 
 describe("a DaemonSet", () => {
   const cases: [name: string, appsV1.DaemonSet, pods: string, todo: string][] = [
-    ["makes a pod where there is none", one, "a:v2", "+b +c"],
+    ["creates a missing pod", one, "a:v2", "+b +c"],
     ["waits for a terminating pod", one, "a:v2 b:v2 c:v2-", ""],
     ["does not wait for a finished pod that a finalizer holds", one, "a:v2 b:v2 c:v2h", "+c"],
     ["deletes finished pods, and pods that may not keep running", one, "a:v2s b:v2 c:v2 e:v2", "-a:v2s -e:v2"],
@@ -65,7 +65,7 @@ describe("a DaemonSet", () => {
     ["with maxSurge deletes the old pod when it becomes unready", surge, "a:v1! a:v2! b:v1 c:v1", "-a:v1!"],
     ["with maxSurge does not wait for a terminating pod", surge, "a:v2- b:v2 c:v2", "+a"],
     ["with maxSurge keeps a misscheduled pod until enough others are available", surge, "a:v2 b:v2! c:v2! d:v1", ""],
-    ["and no longer", surge, "a:v2 b:v2 c:v2 d:v1", "-d:v1"],
+    ["with maxSurge deletes a misscheduled pod once enough others are available", surge, "a:v2 b:v2 c:v2 d:v1", "-d:v1"],
   ];
   for (const [name, of, pods, todo] of cases) test(name, () => expect(sync(of, pods).todo).toBe(todo));
 

@@ -42,7 +42,7 @@ interface Rollout {
   /** maxUnavailable and maxSurge, resolved to numbers of pods. */
   unavailable: number;
   surge: number;
-  wanted: number;
+  desired: number;
   isNew(pod: coreV1.Pod): boolean;
   isAvailable(pod: coreV1.Pod): boolean;
 }
@@ -50,13 +50,13 @@ interface Rollout {
 export function reconcileDaemonSet(input: DaemonInput): DaemonPlan {
   const { set, now } = input;
   const nodePods = getNodesToDaemonPods(input);
-  const wanted = nodePods.filter((entry) => entry.shouldRun).length;
+  const desired = nodePods.filter((entry) => entry.shouldRun).length;
   const { type, rollingUpdate } = set.spec.updateStrategy ?? {};
-  const surge = type === "OnDelete" ? 0 : scaledValueFromIntOrPercent(rollingUpdate?.maxSurge ?? 0, wanted, true);
+  const surge = type === "OnDelete" ? 0 : scaledValueFromIntOrPercent(rollingUpdate?.maxSurge ?? 0, desired, true);
   const rollout: Rollout = {
     surge,
-    unavailable: surge > 0 ? 0 : Math.max(1, scaledValueFromIntOrPercent(rollingUpdate?.maxUnavailable ?? 1, wanted, true)),
-    wanted,
+    unavailable: surge > 0 ? 0 : Math.max(1, scaledValueFromIntOrPercent(rollingUpdate?.maxUnavailable ?? 1, desired, true)),
+    desired,
     isNew: (pod) => pod.metadata.labels?.[REVISION_LABEL] === input.hash,
     isAvailable: (pod) => isAvailable(pod, set.spec.minReadySeconds ?? 0, now),
   };
@@ -169,7 +169,7 @@ function nodesToSurge(nodePods: readonly NodePods[], rollout: Rollout, plan: Dae
     else plan.remove.push(old);
   }
   // A pod on a node that no longer matches stays until enough others are available.
-  plan.remove.push(...misplaced.slice(0, Math.max(0, available - rollout.wanted)));
+  plan.remove.push(...misplaced.slice(0, Math.max(0, available - rollout.desired)));
   return [...unserved, ...served.slice(0, Math.max(0, rollout.surge - surging))];
 }
 
@@ -211,11 +211,11 @@ function statusOf(set: appsV1.DaemonSet, nodePods: readonly NodePods[], rollout:
     if (rollout.isAvailable(pod)) s.available++;
     if (rollout.isNew(pod)) s.updated++;
   }
-  const unavailable = rollout.wanted - s.available;
+  const unavailable = rollout.desired - s.available;
   return {
     currentNumberScheduled: s.current,
     numberMisscheduled: s.misscheduled,
-    desiredNumberScheduled: rollout.wanted,
+    desiredNumberScheduled: rollout.desired,
     numberReady: s.ready,
     observedGeneration: set.metadata.generation,
     ...(s.updated ? { updatedNumberScheduled: s.updated } : {}),

@@ -167,8 +167,8 @@ class DeploymentController implements Controller {
   }
 
   /** Either the cache is stale and the ReplicaSet is ours, or the hash collides and `collisionCount` must increase. */
-  async #handleNameCollision(d: appsV1.Deployment, wanted: appsV1.ReplicaSet, error: unknown): Promise<boolean> {
-    const { namespace, name = "" } = wanted.metadata;
+  async #handleNameCollision(d: appsV1.Deployment, desired: appsV1.ReplicaSet, error: unknown): Promise<boolean> {
+    const { namespace, name = "" } = desired.metadata;
     const found = await this.#ctx.transport.get<appsV1.ReplicaSet>({ ...replicaSets, namespace, name });
     if (isControlledBy(found, d) && equalIgnoreHash(found.spec.template, d.spec.template)) return false;
     const status = { ...d.status, collisionCount: (d.status?.collisionCount ?? 0) + 1 };

@@ -1,5 +1,4 @@
-// The sequence of a rolling update as data, and that no order of events breaks
-// its bounds.
+// Tests the steps of a rolling update, and that no order of events violates its bounds.
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { KubeObject } from "../../api/object.ts";
@@ -125,10 +124,10 @@ const template = (image: string) => ({ metadata: { labels: { app: "web" } }, spe
 describe("a rolling update goes through these sizes", () => {
   // Each step: every ReplicaSet has the pods it asks for, one more new pod is available, one reconcile.
   const cases: [name: string, replicas: number, surge: number | string, unavailable: number | string, sizes: string[]][] = [
-    ["one more at a time", 3, 1, 0, ["v1:3 v2:1", "v1:2 v2:1", "v1:2 v2:2", "v1:1 v2:2", "v1:1 v2:3", "v1:0 v2:3"]],
-    ["one less at a time", 3, 0, 1, ["v1:2 v2:0", "v1:2 v2:1", "v1:1 v2:1", "v1:1 v2:2", "v1:0 v2:2", "v1:0 v2:3"]],
-    ["all new ones first", 2, "100%", 0, ["v1:2 v2:2", "v1:1 v2:2", "v1:0 v2:2"]],
-    ["a quarter both ways", 4, "25%", "25%", ["v1:3 v2:1", "v1:3 v2:2", "v1:1 v2:2", "v1:1 v2:4", "v1:0 v2:4"]],
+    ["a surge of one", 3, 1, 0, ["v1:3 v2:1", "v1:2 v2:1", "v1:2 v2:2", "v1:1 v2:2", "v1:1 v2:3", "v1:0 v2:3"]],
+    ["one unavailable", 3, 0, 1, ["v1:2 v2:0", "v1:2 v2:1", "v1:1 v2:1", "v1:1 v2:2", "v1:0 v2:2", "v1:0 v2:3"]],
+    ["a full surge", 2, "100%", 0, ["v1:2 v2:2", "v1:1 v2:2", "v1:0 v2:2"]],
+    ["25% surge and 25% unavailable", 4, "25%", "25%", ["v1:3 v2:1", "v1:3 v2:2", "v1:1 v2:2", "v1:1 v2:4", "v1:0 v2:4"]],
   ];
   for (const [name, replicas, surge, unavailable, sizes] of cases) {
     test(`${name}: ${replicas} pods, maxSurge ${surge}, maxUnavailable ${unavailable}`, () => {

@@ -285,8 +285,8 @@ class Rollout {
   #isSaturated(): boolean {
     const rs = this.#new;
     if (!rs) return false;
-    const wanted = replicasOf(this.#d);
-    return replicasOf(rs) === wanted && desiredAnnotation(rs) === wanted && (rs.status?.availableReplicas ?? 0) === wanted;
+    const desired = replicasOf(this.#d);
+    return replicasOf(rs) === desired && desiredAnnotation(rs) === desired && (rs.status?.availableReplicas ?? 0) === desired;
   }
 
   #cleanUpWhenDone(): void {

@@ -67,13 +67,13 @@ export function calculateStatus(
     availableReplicas: available,
     unavailableReplicas: unavailable,
   };
-  const enough = available >= replicasOf(d) - maxUnavailable(d);
+  const hasMinimumAvailability = available >= replicasOf(d) - maxUnavailable(d);
   return {
     ...(d.metadata.generation === undefined ? {} : { observedGeneration: d.metadata.generation }),
     ...Object.fromEntries(Object.entries(counts).filter(([, n]) => n !== 0)),
     conditions: withCondition(
       conditions,
-      enough
+      hasMinimumAvailability
         ? newCondition("Available", "True", "MinimumReplicasAvailable", "Deployment has minimum availability.", now)
         : newCondition("Available", "False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.", now),
     ),
@@ -83,11 +83,11 @@ export function calculateStatus(
 
 /** Whether all pods are updated and available, and no old pod is left. */
 export function isComplete(d: Deployment, status: DeploymentStatus): boolean {
-  const wanted = replicasOf(d);
+  const desired = replicasOf(d);
   return (
-    (status.updatedReplicas ?? 0) === wanted &&
-    (status.replicas ?? 0) === wanted &&
-    (status.availableReplicas ?? 0) === wanted &&
+    (status.updatedReplicas ?? 0) === desired &&
+    (status.replicas ?? 0) === desired &&
+    (status.availableReplicas ?? 0) === desired &&
     (status.observedGeneration ?? 0) >= (d.metadata.generation ?? 0)
   );
 }

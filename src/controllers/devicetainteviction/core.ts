@@ -39,8 +39,8 @@ function evictionTime(
 ): number | undefined {
   // Before 1.38, a toleration without an effect allows the allocation, but does not prevent the eviction.
   const limits = tolerations
-    .filter((one) => (one.effect || gates.has("DeviceTolerationAnyEffect")) && tolerates(one, taint))
-    .map((one) => one.tolerationSeconds);
+    .filter((singular) => (singular.effect || gates.has("DeviceTolerationAnyEffect")) && tolerates(singular, taint))
+    .map((singular) => singular.tolerationSeconds);
   if (taint.effect !== "NoExecute" || limits.includes(undefined)) return undefined;
   const seconds = limits.length === 0 ? 0 : Math.max(0, Math.min(...(limits as number[])));
   return (Date.parse(taint.timeAdded ?? "") || 0) + seconds * 1000;
@@ -76,7 +76,7 @@ export interface Impact {
   readonly evicted: number;
 }
 
-const count = (n: number, one: string, several: string): string => `${n} ${n === 1 ? one : several}`;
+const count = (n: number, singular: string, plural: string): string => `${n} ${n === 1 ? singular : plural}`;
 
 /** The rule's condition EvictionInProgress. */
 export function progressOf(effect: string, impact: Impact): { status: "True" | "False"; reason: string; message: string } {

@@ -5,10 +5,10 @@ import { syncStalePodDisruption } from "./stale.ts";
 const now = Date.parse("2026-01-01T00:02:00Z");
 const disrupted = (
   condition: Partial<coreV1.PodCondition>,
-  more: Partial<coreV1.Pod["metadata"]> = {},
+  overrides: Partial<coreV1.Pod["metadata"]> = {},
   phase: coreV1.PodPhase = "Running",
 ): coreV1.Pod => ({
-  metadata: { name: "p", uid: "P", ...more },
+  metadata: { name: "p", uid: "P", ...overrides },
   spec: { containers: [] },
   status: { phase, conditions: [{ type: "DisruptionTarget", status: "True", lastTransitionTime: "2026-01-01T00:00:00Z", ...condition }] },
 });

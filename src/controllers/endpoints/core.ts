@@ -34,10 +34,10 @@ export function reconcileEndpoints(
   changedAt?: string,
 ): Write | undefined {
   const { subsets, cut } = truncate(subsetsOf(service, pods));
-  const wanted: Record<string, string> = { ...service.metadata.labels };
-  delete wanted[labels.headless];
-  if (isHeadless(service)) wanted[labels.headless] = "";
-  wanted[MANAGED_BY] = "endpoint-controller";
+  const desired: Record<string, string> = { ...service.metadata.labels };
+  delete desired[labels.headless];
+  if (isHeadless(service)) desired[labels.headless] = "";
+  desired[MANAGED_BY] = "endpoint-controller";
   const annotated = (others: Record<string, string>) => {
     const annotations = withTriggerTime(cut ? { ...others, [OVER_CAPACITY]: "truncated" } : others, changedAt);
     return Object.keys(annotations).length > 0 ? { annotations } : {};
@@ -49,7 +49,7 @@ export function reconcileEndpoints(
       metadata: {
         name: service.metadata.name,
         namespace: service.metadata.namespace,
-        labels: wanted,
+        labels: desired,
         ...annotated({}),
       },
       ...(subsets.length > 0 ? { subsets } : {}),
@@ -58,8 +58,8 @@ export function reconcileEndpoints(
   const { annotations, ...metadata } = present.metadata;
   const { [OVER_CAPACITY]: overCapacity, ...others } = annotations ?? {};
   const sameCut = (overCapacity === "truncated") === cut;
-  if (sameCut && deepEqual(sorted(present.subsets ?? []), subsets) && deepEqual(present.metadata.labels ?? {}, wanted)) return undefined;
-  return update(endpoints, { ...present, metadata: { ...metadata, labels: wanted, ...annotated(others) }, subsets });
+  if (sameCut && deepEqual(sorted(present.subsets ?? []), subsets) && deepEqual(present.metadata.labels ?? {}, desired)) return undefined;
+  return update(endpoints, { ...present, metadata: { ...metadata, labels: desired, ...annotated(others) }, subsets });
 }
 
 /**
@@ -79,10 +79,10 @@ export function reconcileDnsEndpoints(
         : [];
     }),
   );
-  const wanted = { ...own, [labels.skipMirror]: "true", [MANAGED_BY]: "kubun.dev" };
+  const desired = { ...own, [labels.skipMirror]: "true", [MANAGED_BY]: "kubun.dev" };
   if (!present)
     return subsets.length > 0
-      ? create(endpoints, { apiVersion: "v1", kind: "Endpoints", metadata: { name, namespace, labels: wanted }, subsets })
+      ? create(endpoints, { apiVersion: "v1", kind: "Endpoints", metadata: { name, namespace, labels: desired }, subsets })
       : undefined;
   if (present.metadata.labels?.[MANAGED_BY] !== "kubun.dev" || deepEqual(sorted(present.subsets ?? []), subsets)) return undefined;
   return update(endpoints, { ...present, subsets });

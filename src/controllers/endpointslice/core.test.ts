@@ -279,16 +279,16 @@ describe("topology-mode Auto", () => {
   });
 
   test("reports why hints are disabled", () => {
-    const why = (nodes: coreV1.Node[], pods: string[]) => {
+    const reason = (nodes: coreV1.Node[], pods: string[]) => {
       const writes = sync(nodes, pods);
       expect([...hints(writes).keys()]).toEqual(["none"]);
       return event(writes)[0]!.replace(", addressType: IPv4", "").replace("TopologyAwareHintsDisabled: ", "");
     };
     const unknown = "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
-    expect(why([inZone(1, "a"), inZone(2, "b", "0")], ["n1", "n2"])).toBe(unknown);
-    expect(why([inZone(1, "a"), inZone(2, "b", "4", "False")], ["n1", "n1"])).toBe(unknown);
-    expect(why([inZone(1, "a"), inZone(2, "b")], ["n1"])).toBe("Insufficient number of endpoints (1 endpoints, 2 zones)");
-    expect(why([inZone(1, "a"), inZone(2, "b"), inZone(3, "c")], ["n1", "n1", "n1", "n1"])).toBe(
+    expect(reason([inZone(1, "a"), inZone(2, "b", "0")], ["n1", "n2"])).toBe(unknown);
+    expect(reason([inZone(1, "a"), inZone(2, "b", "4", "False")], ["n1", "n1"])).toBe(unknown);
+    expect(reason([inZone(1, "a"), inZone(2, "b")], ["n1"])).toBe("Insufficient number of endpoints (1 endpoints, 2 zones)");
+    expect(reason([inZone(1, "a"), inZone(2, "b"), inZone(3, "c")], ["n1", "n1", "n1", "n1"])).toBe(
       "Unable to allocate minimum required endpoints to each zone without exceeding overload threshold (4 endpoints, 3 zones)",
     );
   });

@@ -131,10 +131,10 @@ class SlicePlan {
     const drafts = present.map((slice) => {
       const endpoints: Endpoint[] = [];
       for (const e of slice.endpoints ?? []) {
-        const wanted = left.get(endpointKey(e));
-        if (!wanted) continue;
+        const desired = left.get(endpointKey(e));
+        if (!desired) continue;
         left.delete(endpointKey(e));
-        endpoints.push(deepEqual(wanted, e) ? e : wanted);
+        endpoints.push(deepEqual(desired, e) ? e : desired);
       }
       const old = slice.endpoints ?? [];
       const changed = endpoints.length !== old.length || endpoints.some((e, i) => e !== old[i]);

@@ -36,8 +36,8 @@ export function endpointSliceMirroringController(ctx: ControllerContext, workers
       if (expectations.pending(key, mirrored).length > 0) return { requeueAfter: RECHECK_INTERVAL };
       const slices = cached();
       const found = allEndpoints.lister.get(key);
-      const wanted = found && shouldMirror(found, allServices.lister.get(key));
-      const writes = wanted ? mirror({ endpoints: found, slices, limit }) : slices.map((s) => remove(endpointSlices, s));
+      const desired = found && shouldMirror(found, allServices.lister.get(key));
+      const writes = desired ? mirror({ endpoints: found, slices, limit }) : slices.map((s) => remove(endpointSlices, s));
       for (const write of writes) {
         try {
           const done = await execute(ctx.transport, sink, write);

@@ -26,7 +26,7 @@ export interface MirrorInput {
 }
 
 export function mirror({ endpoints, slices, limit }: MirrorInput): Write[] {
-  const { wanted, invalid, skipped } = wantedSlices(endpoints, limit);
+  const { desired, invalid, skipped } = desiredSlices(endpoints, limit);
   const present = Map.groupBy(slices, sliceKey);
   const keep = (slice: Slice, next: Slice): Write[] => {
     const { labels, annotations, ownerReferences } = next.metadata;
@@ -36,7 +36,7 @@ export function mirror({ endpoints, slices, limit }: MirrorInput): Write[] {
   };
   const writes: Write[] = [];
   const toCreate: Slice[] = [];
-  for (const slice of wanted) {
+  for (const slice of desired) {
     const found = present.get(sliceKey(slice))?.shift();
     if (found) writes.push(...keep(found, slice));
     else toCreate.push(slice);
@@ -61,8 +61,8 @@ export function mirror({ endpoints, slices, limit }: MirrorInput): Write[] {
 const sliceKey = ({ addressType, ports }: Slice) => `${addressType} ${portsKey(ports ?? [])}`;
 
 /** One slice for each family of addresses and set of ports. */
-function wantedSlices(endpoints: coreV1.Endpoints, limit: number): { wanted: Slice[]; invalid: number; skipped: number } {
-  const wanted: Slice[] = [];
+function desiredSlices(endpoints: coreV1.Endpoints, limit: number): { desired: Slice[]; invalid: number; skipped: number } {
+  const desired: Slice[] = [];
   let [invalid, skipped] = [0, 0];
   for (const { ports, addresses } of repackSubsets(endpoints.subsets ?? [])) {
     const byType = new Map<AddressType, discoveryV1.Endpoint[]>();
@@ -80,9 +80,9 @@ function wantedSlices(endpoints: coreV1.Endpoints, limit: number): { wanted: Sli
       taken++;
       byType.set(ip.family, [...(byType.get(ip.family) ?? []), endpointOf(entry, formatAddress(ip))]);
     }
-    for (const [type, list] of byType) wanted.push(newSlice(endpoints, type, list, ports));
+    for (const [type, list] of byType) desired.push(newSlice(endpoints, type, list, ports));
   }
-  return { wanted, invalid, skipped };
+  return { desired, invalid, skipped };
 }
 
 interface AddressState {

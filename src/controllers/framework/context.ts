@@ -1,4 +1,4 @@
-// What every controller is given, and how its writes are carried out.
+// The context that every controller receives, and the execution of its writes.
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isNotFound, isReason } from "../../api/status.ts";

@@ -3,8 +3,8 @@ import type { KubeObject } from "../../api/object.ts";
 import { SimulatedClock } from "../../platform/clock.ts";
 import { type Cache, compareVersions, Expectations } from "./expectations.ts";
 
-const object = (name: string, resourceVersion: string, more = {}): KubeObject => ({
-  metadata: { name, uid: name, resourceVersion, ...more },
+const object = (name: string, resourceVersion: string, overrides = {}): KubeObject => ({
+  metadata: { name, uid: name, resourceVersion, ...overrides },
 });
 const cacheAt = (resourceVersion: string, ...objects: KubeObject[]): Cache => ({
   resourceVersion,

@@ -41,7 +41,7 @@ export class Expectations {
   readonly #clock: Clock;
   readonly #groups = new Map<string, Map<string, Write>>();
   /** Groups with a request that may have been carried out although it failed. */
-  readonly #unsure = new Set<string>();
+  readonly #uncertainGroups = new Set<string>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -63,15 +63,15 @@ export class Expectations {
 
   /** Only a refusal is known to have changed nothing: after any other error, the response may have been lost. */
   failed(group: string, error: unknown): void {
-    if (!(error instanceof StatusError && error.code < 500)) this.#unsure.add(group);
+    if (!(error instanceof StatusError && error.code < 500)) this.#uncertainGroups.add(group);
   }
 
   /** After such an error, asks the API server for the group's objects, and counts every difference from the cache as a write. */
   async confirm(group: string, live: () => Promise<readonly KubeObject[]>, cached: () => readonly KubeObject[]): Promise<void> {
-    if (!this.#unsure.has(group)) return;
+    if (!this.#uncertainGroups.has(group)) return;
     const before = cached();
     const objects = await live();
-    this.#unsure.delete(group);
+    this.#uncertainGroups.delete(group);
     for (const object of objects) this.wrote(group, object);
     const present = new Set(objects.map(uidOf));
     for (const object of before) if (!present.has(uidOf(object))) this.deleted(group, object);
@@ -99,7 +99,7 @@ export class Expectations {
   }
 
   forget(group: string): void {
-    this.#unsure.delete(group);
+    this.#uncertainGroups.delete(group);
     this.#groups.delete(group);
   }
 }

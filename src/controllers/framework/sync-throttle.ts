@@ -25,12 +25,12 @@ export class SyncThrottle {
 
   /** Runs `work`, and delays the key's next sync in proportion to its duration. */
   run<T>(key: string, work: () => T): T {
-    const began = this.#clock.elapsed();
+    const startedAt = this.#clock.elapsed();
     try {
       return work();
     } finally {
       const ended = this.#clock.elapsed();
-      if (ended - began > MIN_SYNC_DURATION) this.#next.set(key, ended + Math.min(MAX_DELAY, DELAY_FACTOR * (ended - began)));
+      if (ended - startedAt > MIN_SYNC_DURATION) this.#next.set(key, ended + Math.min(MAX_DELAY, DELAY_FACTOR * (ended - startedAt)));
     }
   }
 

@@ -172,12 +172,12 @@ function manageJob(
   const { parallelism = 1, completions, backoffLimitPerIndex } = job.spec;
   const left = completions === undefined ? Number.POSITIVE_INFINITY : Math.max(0, completions - counts.succeeded);
   // Without `completions`, one success is enough, and running pods are left to finish.
-  const wanted = completions === undefined && counts.succeeded > 0 ? active.length : Math.min(parallelism, left);
-  plan.removeUncounted = activePodsForRemoval(job, active, active.length - wanted, now).slice(0, MAX_POD_CREATE_DELETE_PER_SYNC);
+  const desired = completions === undefined && counts.succeeded > 0 ? active.length : Math.min(parallelism, left);
+  plan.removeUncounted = activePodsForRemoval(job, active, active.length - desired, now).slice(0, MAX_POD_CREATE_DELETE_PER_SYNC);
   if (plan.removeUncounted.length > 0) return;
 
   const waitedFor = onlyReplaceFailedPods(job) ? pods.filter(isTerminating) : [];
-  const missing = Math.min(MAX_POD_CREATE_DELETE_PER_SYNC, wanted - active.length - waitedFor.length);
+  const missing = Math.min(MAX_POD_CREATE_DELETE_PER_SYNC, desired - active.length - waitedFor.length);
   if (missing <= 0) return;
   const wait = backoffLimitPerIndex === undefined ? getRemainingTime(plan.backoff, now) : 0;
   if (wait > 0) {

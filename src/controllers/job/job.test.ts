@@ -72,10 +72,10 @@ class Cluster {
     this.#change(name, (p) => ({ ...p, metadata: { ...p.metadata, ...deletion } }));
   }
 
-  end(name: string, phase: "Succeeded" | "Failed", exitCode = phase === "Failed" ? 1 : 0, more: Partial<coreV1.PodStatus> = {}): this {
+  end(name: string, phase: "Succeeded" | "Failed", exitCode = phase === "Failed" ? 1 : 0, overrides: Partial<coreV1.PodStatus> = {}): this {
     const state = { terminated: { exitCode, finishedAt: timestamp(this.now) } } as coreV1.ContainerState;
     const containerStatuses = [{ name: "c", state } as coreV1.ContainerStatus];
-    this.#change(name, (p) => ({ ...p, status: { phase, containerStatuses, ...more } }));
+    this.#change(name, (p) => ({ ...p, status: { phase, containerStatuses, ...overrides } }));
     return this.settle();
   }
 
@@ -196,7 +196,7 @@ describe("an Indexed Job", () => {
     expect(c.running).toEqual(["j-0-0"]);
   });
 
-  test("fails index by index with backoffLimitPerIndex, and goes on with the others", () => {
+  test("fails single indexes with backoffLimitPerIndex, and continues with the others", () => {
     const c = indexed({ backoffLimitPerIndex: 1, backoffLimit: 2 ** 31 - 1, completions: 3, parallelism: 3 });
     c.end("j-0-0", "Failed").end("j-1-1", "Succeeded");
     expect(c.job.status?.failedIndexes).toBe("");
@@ -271,9 +271,9 @@ describe("failures", () => {
       c.end(c.created.at(-1)!, "Failed");
       c.pods = [];
       const { length } = c.created;
-      const began = c.now;
+      const startedAt = c.now;
       while (c.created.length === length) c.wait(1);
-      pauses.push((c.now - began) / 1000);
+      pauses.push((c.now - startedAt) / 1000);
     }
     expect(pauses).toEqual([10, 20, 40]);
     c.end(c.created.at(-1)!, "Succeeded");

@@ -24,13 +24,13 @@ export interface PodFailurePolicyMatch {
 /** Applies the first rule that matches the failed pod. */
 export function matchPodFailurePolicy(job: batchV1.Job, pod: coreV1.Pod): PodFailurePolicyMatch {
   for (const [index, rule] of (job.spec.podFailurePolicy?.rules ?? []).entries()) {
-    const why = matches(rule, pod);
-    if (why === undefined) continue;
+    const reason = matches(rule, pod);
+    if (reason === undefined) continue;
     const { action } = rule;
     return {
       action,
       counts: action !== "Ignore",
-      ...(action === "FailJob" ? { message: `${why} matching FailJob rule at index ${index}` } : {}),
+      ...(action === "FailJob" ? { message: `${reason} matching FailJob rule at index ${index}` } : {}),
     };
   }
   return { counts: true };

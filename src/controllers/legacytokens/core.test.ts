@@ -6,8 +6,8 @@ const DAY = 86_400_000;
 const now = Date.UTC(2026, 5, 1);
 const PERIOD = 365 * DAY;
 
-function decide(labels: Record<string, string>, more: { listed?: boolean; mounted?: boolean; age?: number } = {}) {
-  const { listed = true, mounted = false, age = 2 * 365 } = more;
+function decide(labels: Record<string, string>, overrides: { listed?: boolean; mounted?: boolean; age?: number } = {}) {
+  const { listed = true, mounted = false, age = 2 * 365 } = overrides;
   const secret: core.Secret = {
     metadata: {
       name: "robot-token",

@@ -12,28 +12,31 @@ const service = (spec: Partial<coreV1.ServiceSpec> = {}, ...ingress: string[]): 
 });
 const planOf = (s: coreV1.Service | undefined, held: string[] = [], taken: string[] = []): Plan =>
   plan({ service: s, held, isTaken: (ip) => held.includes(ip) || taken.includes(ip), networks });
-const given = (...ips: string[]) => ips.map((ip) => ({ ip, ipMode: "VIP" }));
+const ingressOf = (...ips: string[]) => ips.map((ip) => ({ ip, ipMode: "VIP" }));
 
 test("a Service gets the last free address of each of its families, and keeps it", () => {
-  expect(planOf(service())).toEqual({ take: ["10.96.0.14"], free: [], ingress: given("10.96.0.14") });
+  expect(planOf(service())).toEqual({ take: ["10.96.0.14"], free: [], ingress: ingressOf("10.96.0.14") });
   expect(planOf(service(), [], ["10.96.0.14", "10.96.0.13"]).take).toEqual(["10.96.0.12"]);
-  const both = planOf(service({ ipFamilies: ["IPv6", "IPv4"] }));
-  expect(both).toEqual({ take: ["fd96::e", "10.96.0.14"], free: [], ingress: given("fd96::e", "10.96.0.14") });
+  const dualStack = planOf(service({ ipFamilies: ["IPv6", "IPv4"] }));
+  expect(dualStack).toEqual({ take: ["fd96::e", "10.96.0.14"], free: [], ingress: ingressOf("fd96::e", "10.96.0.14") });
   expect(planOf(service({}, "10.96.0.7"), ["10.96.0.7"])).toEqual({ take: [], free: [] });
   // The object that held it was deleted by hand.
   expect(planOf(service({}, "10.96.0.7"))).toEqual({ take: ["10.96.0.7"], free: [] });
 });
 
 test("spec.loadBalancerIP is allocated, or the reason against it is reported", () => {
-  expect(planOf(service({ loadBalancerIP: "10.96.0.9" }))).toEqual({ take: ["10.96.0.9"], free: [], ingress: given("10.96.0.9") });
+  expect(planOf(service({ loadBalancerIP: "10.96.0.9" }))).toEqual({ take: ["10.96.0.9"], free: [], ingress: ingressOf("10.96.0.9") });
   expect(planOf(service({ loadBalancerIP: "10.96.0.9" }, "10.96.0.14"), ["10.96.0.14"])).toEqual({
     take: ["10.96.0.9"],
     free: ["10.96.0.14"],
-    ingress: given("10.96.0.9"),
+    ingress: ingressOf("10.96.0.9"),
   });
   expect(() => planOf(service({ loadBalancerIP: "10.96.0.9" }), [], ["10.96.0.9"])).toThrow("spec.loadBalancerIP 10.96.0.9 is in use");
-  const elsewhere = planOf(service({ loadBalancerIP: "34.1.2.3" }));
-  expect(elsewhere).toMatchObject({ ingress: given("10.96.0.14"), warning: expect.stringContaining("34.1.2.3 is not in 10.96.0.0/28 or") });
+  const outOfRange = planOf(service({ loadBalancerIP: "34.1.2.3" }));
+  expect(outOfRange).toMatchObject({
+    ingress: ingressOf("10.96.0.14"),
+    warning: expect.stringContaining("34.1.2.3 is not in 10.96.0.0/28 or"),
+  });
   expect(planOf(service({ loadBalancerIP: "34.1.2.3" }, "10.96.0.14"), ["10.96.0.14"])).toEqual({ take: [], free: [] });
 });
 
@@ -91,18 +94,18 @@ test("Services share the node's address by port, and keep their own", () => {
   });
   const sharing = (s: coreV1.Service, ...users: coreV1.Service[]) =>
     plan({ service: s, held: [own], isTaken: () => false, networks, shared: { ip: node, users } });
-  expect(sharing(on(80, "b"), on(443, "a", node)).ingress).toEqual(given(node, own));
+  expect(sharing(on(80, "b"), on(443, "a", node)).ingress).toEqual(ingressOf(node, own));
   expect(sharing(on(80, "a"), on(80, "b", node))).toMatchObject({
-    ingress: given(own),
+    ingress: ingressOf(own),
     warning: expect.stringContaining("in use by Service default/b"),
   });
   expect(sharing(on(22, "a")).warning).toContain("reserved");
-  // Two got it at the same time.
+  // Two Services got the address concurrently.
   expect([sharing(on(80, "a", node, own), on(80, "b", node)).ingress, sharing(on(80, "b", node, own), on(80, "a", node)).ingress]).toEqual([
     undefined,
-    given(own),
+    ingressOf(own),
   ]);
   // The machine has another address now, or none is shared any more.
-  expect(sharing(on(80, "a", "192.0.2.4", own)).ingress).toEqual(given(node, own));
-  expect(planOf(on(80, "a", node, own), [own]).ingress).toEqual(given(own));
+  expect(sharing(on(80, "a", "192.0.2.4", own)).ingress).toEqual(ingressOf(node, own));
+  expect(planOf(on(80, "a", node, own), [own]).ingress).toEqual(ingressOf(own));
 });

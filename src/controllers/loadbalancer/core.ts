@@ -100,11 +100,11 @@ export function plan({ service, held, isTaken, isClaimed, networks, shared }: In
   const all = sharing && !blocked ? [sharing.ip, ...ips] : ips;
   const isUpToDate = ingress.length === all.length && ingress.every(({ ip }, i) => ip === all[i]);
   const isUnknown = requested !== undefined && !networkOf(requested) && requested !== sharing?.ip;
-  const why = isUnknown ? `spec.loadBalancerIP ${requested} is not in ${networks.map(formatNetwork).join(" or ")}` : blocked;
+  const reason = isUnknown ? `spec.loadBalancerIP ${requested} is not in ${networks.map(formatNetwork).join(" or ")}` : blocked;
   return {
     take: ips.filter((ip) => !held.includes(ip)),
     free: held.filter((ip) => !ips.includes(ip)),
     ...(isUpToDate ? {} : { ingress: all.map((ip) => ({ ip, ipMode: "VIP" })) }),
-    ...(why && !isUpToDate ? { warning: `${why}, so the Service has ${all.join(" and ")}` } : {}),
+    ...(reason && !isUpToDate ? { warning: `${reason}, so the Service has ${all.join(" and ")}` } : {}),
   };
 }

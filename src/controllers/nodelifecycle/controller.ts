@@ -22,8 +22,8 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
   const zoneLimiters = new Map<string, EvictionLimiter>();
 
   // Use monotonic time, so that neither a suspend nor a clock change counts as missed heartbeats.
-  const began = ctx.clock.now() - ctx.clock.elapsed();
-  const now = () => began + ctx.clock.elapsed();
+  const startedAt = ctx.clock.now() - ctx.clock.elapsed();
+  const now = () => startedAt + ctx.clock.elapsed();
   const renewTime = (name: string) => nodeLeases.lister.get(`kube-node-lease/${name}`)?.spec.renewTime;
 
   /** Records a heartbeat on arrival, however long the node then waits in the queue. */

@@ -89,25 +89,25 @@ export function unknownConditions(node: Node, now: number): Condition[] | undefi
  */
 export function nextTaints(node: Node, evict: "now" | "later" | "never", now: number): Taint[] | undefined {
   const present = node.spec?.taints ?? [];
-  const wanted: Taint[] = [];
+  const desired: Taint[] = [];
   for (const [type, status, key] of conditionTaints)
-    if (conditionOf(node, type)?.status === status) wanted.push({ key, effect: "NoSchedule" });
-  if (node.spec?.unschedulable) wanted.push({ key: nodeTaints.unschedulable, effect: "NoSchedule" });
+    if (conditionOf(node, type)?.status === status) desired.push({ key, effect: "NoSchedule" });
+  if (node.spec?.unschedulable) desired.push({ key: nodeTaints.unschedulable, effect: "NoSchedule" });
   const ready = conditionOf(node, "Ready")?.status;
   const key = ready === "False" ? nodeTaints.notReady : ready === "Unknown" ? nodeTaints.unreachable : undefined;
   if (key) {
     const other = key === nodeTaints.notReady ? nodeTaints.unreachable : nodeTaints.notReady;
     const marked = present.some((t) => t.effect === "NoExecute" && (t.key === key || t.key === other));
-    if (evict === "now" || (evict === "later" && marked)) wanted.push({ key, effect: "NoExecute" });
+    if (evict === "now" || (evict === "later" && marked)) desired.push({ key, effect: "NoExecute" });
   }
   const managed = (t: Taint) => owned.has(t.key) && (t.effect === "NoSchedule" || (t.effect === "NoExecute" && isReadiness(t.key)));
   const kept = present.filter((t) => {
     if (!managed(t)) return true;
     // The not-ready taint from the node's registration stays until its first status report.
     if (ready === undefined && t.key === nodeTaints.notReady && t.effect === "NoSchedule") return true;
-    return wanted.some((w) => w.key === t.key && w.effect === t.effect);
+    return desired.some((w) => w.key === t.key && w.effect === t.effect);
   });
-  const added = wanted
+  const added = desired
     .filter((w) => !present.some((t) => t.key === w.key && t.effect === w.effect))
     .map((w): Taint => ({ ...w, timeAdded: timestamp(now) }));
   const next = [...kept, ...added];

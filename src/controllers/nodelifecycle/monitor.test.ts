@@ -24,8 +24,8 @@ const pod = (ready: "True" | "False", phase: coreV1.PodStatus["phase"] = "Runnin
 });
 
 const none: State = { health: undefined, evictionAllowed: false, limiter: undefined };
-const sync = (state: State, n: coreV1.Node, more: { at?: number; others?: coreV1.Node[]; pods?: coreV1.Pod[] } = {}) => {
-  const { at = 0, others = [], pods = [] } = more;
+const sync = (state: State, n: coreV1.Node, overrides: { at?: number; others?: coreV1.Node[]; pods?: coreV1.Pod[] } = {}) => {
+  const { at = 0, others = [], pods = [] } = overrides;
   const time = now + at * 1000;
   return monitorNodeHealth(
     state,

@@ -26,13 +26,13 @@ async function cluster(...controllers: string[]) {
   };
 }
 
-const volume = (name: string, storage: string, more: Partial<core.PersistentVolumeSpec> = {}): core.PersistentVolume => ({
+const volume = (name: string, storage: string, overrides: Partial<core.PersistentVolumeSpec> = {}): core.PersistentVolume => ({
   metadata: { name },
-  spec: { capacity: { storage }, accessModes: ["ReadWriteOnce"], hostPath: { path: `/data/${name}` }, ...more },
+  spec: { capacity: { storage }, accessModes: ["ReadWriteOnce"], hostPath: { path: `/data/${name}` }, ...overrides },
 });
-const claim = (name: string, storage: string, more: Partial<core.PersistentVolumeClaimSpec> = {}): core.PersistentVolumeClaim => ({
+const claim = (name: string, storage: string, overrides: Partial<core.PersistentVolumeClaimSpec> = {}): core.PersistentVolumeClaim => ({
   metadata: { name, namespace: "default" },
-  spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage } }, ...more },
+  spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage } }, ...overrides },
 });
 const BINDER = "persistentvolume-binder-controller";
 

@@ -52,8 +52,8 @@ export function hostPathToDelete(volume: Volume, claim: core.PersistentVolumeCla
 
 function noDeleterMessage({ metadata, spec }: Volume): string {
   if (spec.hostPath) return `host_path deleter only supports /tmp/.+ but received provided ${spec.hostPath.path}`;
-  const why = spec.nfs || spec.local ? "no deletable volume plugin matched" : "no volume plugin matched";
-  return `error getting deleter volume plugin for volume ${JSON.stringify(metadata.name)}: ${why}`;
+  const cause = spec.nfs || spec.local ? "no deletable volume plugin matched" : "no volume plugin matched";
+  return `error getting deleter volume plugin for volume ${JSON.stringify(metadata.name)}: ${cause}`;
 }
 
 /** A provisioner deletes its own released PVs. Other PVs that should be deleted or recycled become Failed, and keep their data. */

@@ -19,14 +19,17 @@ export interface NormalizedReplicas {
   replicas: number;
   ableToScale: [reason: string, message: string];
   limited: boolean;
-  why: [reason: string, message: string];
+  limitReason: [reason: string, message: string];
 }
 
-const within: NormalizedReplicas["why"] = ["DesiredWithinRange", "the desired count is within the acceptable range"];
-const tooMany: NormalizedReplicas["why"] = ["TooManyReplicas", "the desired replica count is more than the maximum replica count"];
-const tooFew: NormalizedReplicas["why"] = ["TooFewReplicas", "the desired replica count is less than the minimum replica count"];
-const tooFastUp: NormalizedReplicas["why"] = ["ScaleUpLimit", "the desired replica count is increasing faster than the maximum scale rate"];
-const tooFastDown: NormalizedReplicas["why"] = [
+const within: NormalizedReplicas["limitReason"] = ["DesiredWithinRange", "the desired count is within the acceptable range"];
+const tooMany: NormalizedReplicas["limitReason"] = ["TooManyReplicas", "the desired replica count is more than the maximum replica count"];
+const tooFew: NormalizedReplicas["limitReason"] = ["TooFewReplicas", "the desired replica count is less than the minimum replica count"];
+const tooFastUp: NormalizedReplicas["limitReason"] = [
+  "ScaleUpLimit",
+  "the desired replica count is increasing faster than the maximum scale rate",
+];
+const tooFastDown: NormalizedReplicas["limitReason"] = [
   "ScaleDownLimit",
   "the desired replica count is decreasing faster than the maximum scale rate",
 ];
@@ -83,9 +86,9 @@ export class History {
     // At most double, to limit the effect of a wrong metric.
     const scaleLimit = Math.max(2 * current, 4);
     const top = Math.min(max, scaleLimit);
-    if (stable < min) return { replicas: min, ableToScale, limited: true, why: tooFew };
-    if (stable > top) return { replicas: top, ableToScale, limited: true, why: max > scaleLimit ? tooFastUp : tooMany };
-    return { replicas: stable, ableToScale, limited: false, why: within };
+    if (stable < min) return { replicas: min, ableToScale, limited: true, limitReason: tooFew };
+    if (stable > top) return { replicas: top, ableToScale, limited: true, limitReason: max > scaleLimit ? tooFastUp : tooMany };
+    return { replicas: stable, ableToScale, limited: false, limitReason: within };
   }
 
   #normalizeWithBehaviors(
@@ -105,13 +108,13 @@ export class History {
     if (stable > current) {
       const scaleLimit = Math.max(current, this.#calculateScaleLimit(now, current, scaleUp, 1));
       const top = Math.min(max, scaleLimit);
-      if (stable > top) return { replicas: top, ableToScale, limited: true, why: max > scaleLimit ? tooFastUp : tooMany };
+      if (stable > top) return { replicas: top, ableToScale, limited: true, limitReason: max > scaleLimit ? tooFastUp : tooMany };
     } else if (stable < current) {
       const scaleLimit = Math.min(current, this.#calculateScaleLimit(now, current, scaleDown, -1));
       const bottom = Math.max(min, scaleLimit);
-      if (stable < bottom) return { replicas: bottom, ableToScale, limited: true, why: min < scaleLimit ? tooFastDown : tooFew };
+      if (stable < bottom) return { replicas: bottom, ableToScale, limited: true, limitReason: min < scaleLimit ? tooFastDown : tooFew };
     }
-    return { replicas: stable, ableToScale, limited: false, why: within };
+    return { replicas: stable, ableToScale, limited: false, limitReason: within };
   }
 
   /** The replica limit in one direction. Each policy counts from the size at the start of its period. */

@@ -143,9 +143,9 @@ class PodAutoscaler implements Controller {
       of = await this.#collection(scaleTargetRef);
       scale = await this.#ctx.transport.get<Scale>({ group: of.group, version: of.version, resource: of.resource, ...target });
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
-      warn("FailedGetScale", why);
-      conditions.set("AbleToScale", false, "FailedGetScale", `the HPA controller was unable to get the target's current scale: ${why}`);
+      const cause = error instanceof Error ? error.message : String(error);
+      warn("FailedGetScale", cause);
+      conditions.set("AbleToScale", false, "FailedGetScale", `the HPA controller was unable to get the target's current scale: ${cause}`);
       await this.#updateStatusIfNeeded(
         autoscaler,
         { ...autoscaler.status, desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 },
@@ -172,9 +172,9 @@ class PodAutoscaler implements Controller {
       try {
         await this.#rescale({ group: of.group, version: of.version, resource: of.resource, ...target }, scale, decided.replicas);
       } catch (error) {
-        const why = error instanceof Error ? error.message : String(error);
-        warn("FailedRescale", `${size}; error: ${why}`);
-        conditions.set("AbleToScale", false, "FailedUpdateScale", `the HPA controller was unable to update the target scale: ${why}`);
+        const cause = error instanceof Error ? error.message : String(error);
+        warn("FailedRescale", `${size}; error: ${cause}`);
+        conditions.set("AbleToScale", false, "FailedUpdateScale", `the HPA controller was unable to update the target scale: ${cause}`);
         await this.#updateStatusIfNeeded(autoscaler, { ...status, desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 }, conditions);
         throw error;
       }
@@ -232,7 +232,7 @@ class PodAutoscaler implements Controller {
       behavior,
     );
     conditions.set("AbleToScale", true, ...normalized.ableToScale);
-    conditions.set("ScalingLimited", normalized.limited, ...normalized.why);
+    conditions.set("ScalingLimited", normalized.limited, ...normalized.limitReason);
     if (current === 0 && normalized.replicas < min) return { ...belowMin, metrics: measured.metrics };
     const reason = measured.replicas > current ? `${measured.name} above target` : "All metrics below target";
     return { replicas: normalized.replicas, reason, metrics: measured.metrics };

@@ -114,8 +114,8 @@ export class RestMetricsClient implements MetricsClient {
     return found.items.reduce((sum, m) => sum + toMilli(m.value), 0);
   }
 
-  async #custom(path: string, { selector }: autoscaling.MetricIdentifier, more: Record<string, string>): Promise<CustomValues> {
-    const url = `${path}${query({ ...more, metricLabelSelector: selectorText(selector) })}`;
+  async #custom(path: string, { selector }: autoscaling.MetricIdentifier, overrides: Record<string, string>): Promise<CustomValues> {
+    const url = `${path}${query({ ...overrides, metricLabelSelector: selectorText(selector) })}`;
     try {
       this.#version ??= await this.#customVersion();
       return (await this.#transport.raw(`/apis/${CUSTOM}/${this.#version}/${url}`)) as CustomValues;

@@ -34,13 +34,13 @@ const pod = (name: string, o: Options = {}): coreV1.Pod => ({
     containerStatuses: [{ name: "c", restartCount: o.restarts ?? 0 } as coreV1.ContainerStatus],
   },
 });
-const spec = (replicas: number, more: Partial<ReplicaSpec> = {}): ReplicaSpec => ({
+const spec = (replicas: number, overrides: Partial<ReplicaSpec> = {}): ReplicaSpec => ({
   replicas,
   minReadySeconds: 0,
   templateLabels: { app: "web" },
   deleting: false,
   reportsTerminating: true,
-  ...more,
+  ...overrides,
 });
 
 describe("of two pods the first to be deleted is the one", () => {
@@ -48,13 +48,13 @@ describe("of two pods the first to be deleted is the one", () => {
     ["without a node", pod("b", { node: "" }), pod("a", { phase: "Pending" })],
     ["that is pending", pod("b", { phase: "Pending" }), pod("a")],
     ["that is not ready", pod("b"), pod("a", { readyFor: 10 })],
-    ["that costs less", pod("b", { readyFor: 10, cost: "-5" }), pod("a", { readyFor: 10 })],
+    ["with a lower deletion cost", pod("b", { readyFor: 10, cost: "-5" }), pod("a", { readyFor: 10 })],
     ["that has been ready for a shorter time", pod("b", { readyFor: 10 }), pod("a", { readyFor: 1000 })],
     ["that restarted more often", pod("b", { readyFor: 10, restarts: 3 }), pod("a", { readyFor: 10 })],
     ["that is younger", pod("b", { readyFor: 10, age: 10 }), pod("a", { readyFor: 10, age: 1000 })],
   ];
-  for (const [why, first, second] of cases)
-    test(why, () => {
+  for (const [reason, first, second] of cases)
+    test(reason, () => {
       expect(podsToDelete([second, first], [second, first], 1, now)[0]).toBe(first);
       expect(podsToDelete([first, second], [second, first], 1, now)[0]).toBe(first);
     });

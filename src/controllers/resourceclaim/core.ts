@@ -11,7 +11,7 @@ export const POD_CLAIM = "resource.kubernetes.io/pod-claim-name";
 /** Protects a claim while it is allocated. */
 export const FINALIZER = "resource.kubernetes.io/delete-protection";
 const RESERVED_FOR_MAX_SIZE = 256;
-/** Room for a hyphen and five random characters in a name of 63. */
+/** Leaves space for a hyphen and five random characters within 63. */
 const MAX_BASE_LENGTH = 57;
 
 /** The name of the ResourceClaim: undefined if it has not been created yet, and null if none is needed. */

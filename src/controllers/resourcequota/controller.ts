@@ -84,15 +84,15 @@ class ResourceQuotaController implements Controller {
     this.#notBefore.delete(key);
     if (!this.#ctx.informers.for(resourceQuotas).lister.get(key)) return;
     const { clock } = this.#ctx;
-    const began = clock.elapsed();
+    const startedAt = clock.elapsed();
     try {
       return await this.#syncResourceQuota(key);
     } catch (error) {
       if (!isConflict(error)) throw error;
-      return { requeueAfter: Math.max(CONFLICT_RETRY_DELAY, syncDelay(clock.elapsed() - began)) };
+      return { requeueAfter: Math.max(CONFLICT_RETRY_DELAY, syncDelay(clock.elapsed() - startedAt)) };
     } finally {
       const now = clock.elapsed();
-      this.#notBefore.set(key, now + syncDelay(now - began));
+      this.#notBefore.set(key, now + syncDelay(now - startedAt));
     }
   }
 

@@ -81,7 +81,7 @@ export const isUncounted = ({ status }: core.ResourceQuota): boolean =>
 export function nextStatus(quota: core.ResourceQuota, used: List): core.ResourceQuotaStatus | undefined {
   const { spec, status } = quota;
   const hard = spec.hard ?? {};
-  // What could not be counted stays as it was.
+  // Usage that could not be counted keeps its previous value.
   const all = Object.fromEntries(Object.entries({ ...status?.used, ...used }).filter(([name]) => hard[name] !== undefined));
   return isOutdated(quota) || !status?.used || !isSame(all, status.used) ? { hard, used: all } : undefined;
 }
@@ -97,5 +97,5 @@ const DELAY_FACTOR = 20;
 /** Caps that delay in milliseconds, unless the sync took more than half as long. */
 const MAX_DELAY = 2000;
 
-/** The delay after a sync that took `took` milliseconds. */
-export const syncDelay = (took: number): number => Math.max(2 * took, Math.min(DELAY_FACTOR * took, MAX_DELAY));
+/** The delay after a sync that took `duration` milliseconds. */
+export const syncDelay = (duration: number): number => Math.max(2 * duration, Math.min(DELAY_FACTOR * duration, MAX_DELAY));

@@ -24,7 +24,7 @@ test("a ServiceCIDR first gets its finalizer, then its Ready condition", () => {
 test("the finalizer is removed once no address needs the ServiceCIDR and the grace period has passed", () => {
   const old = terminating(DELETION_GRACE_PERIOD);
   const rows: [title: string, range: networking.ServiceCIDR, others: networking.ServiceCIDR[], addresses: string[], expected: string][] = [
-    ["an address is in it alone", old, [own], ["10.200.0.7"], "report"],
+    ["only it contains an allocated address", old, [own], ["10.200.0.7"], "report"],
     ["another range has the address too", old, [own, cidr("wide", ["10.0.0.0/8"])], ["10.200.0.7"], "release"],
     ["addresses are elsewhere", old, [own], ["10.96.0.1", "fd00::1"], "release"],
     ["it was deleted a moment ago", terminating(0), [own], [], "wait"],

@@ -51,11 +51,11 @@ export function ownership(set: StatefulSet, claim: Claim, pod: coreV1.Pod, stays
   if (hasStaleOwnerRef(claim, statefulSets, set) || hasStaleOwnerRef(claim, pods, pod)) return { isForeign: false };
   const others = present.filter((ref) => !matchesRef(ref, statefulSets, set) && !matchesRef(ref, pods, pod));
   const isForeign = (whenDeleted === "Delete" || whenScaled === "Delete") && others.some((ref) => ref.controller);
-  const wanted = [
+  const desired = [
     ...(whenDeleted === "Delete" && (stays || whenScaled === "Retain") ? [controllerReference(statefulSets, set)] : []),
     ...(whenScaled === "Delete" && !stays ? [controllerReference(pods, pod)] : []),
   ];
-  const owners = isForeign ? others : [...others, ...wanted];
+  const owners = isForeign ? others : [...others, ...desired];
   const key = (refs: readonly metaV1.OwnerReference[]) =>
     refs
       .map((ref) => `${ref.uid} ${ref.controller ?? false}`)

@@ -56,20 +56,35 @@ const missing = (maxUnavailable: number | string) => ({
 
 describe("a StatefulSet", () => {
   const cases: [name: string, Partial<appsV1.StatefulSetSpec>, pods: string, todo: string][] = [
-    ["makes its pods in order", { replicas: 3 }, "0:v2", "+1:v2"],
+    ["creates its pods in order", { replicas: 3 }, "0:v2", "+1:v2"],
     ["may have a huge replica count", { replicas: 2 ** 31 - 1 }, "0:v2", "+1:v2"],
     ["replaces a parallel pod that a bad template broke", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1! 2:v1!", "-2"],
-    ["and the next once that is ready", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1! 2:v2", "-1"],
-    ["but not before", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1! 2:v2!", ""],
-    ["nor while it is missing", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1!", "+2:v2"],
+    [
+      "replaces the next parallel pod once the previous is ready",
+      { replicas: 3, podManagementPolicy: "Parallel" },
+      "0:v1! 1:v1! 2:v2",
+      "-1",
+    ],
+    [
+      "does not replace the next parallel pod before the previous is ready",
+      { replicas: 3, podManagementPolicy: "Parallel" },
+      "0:v1! 1:v1! 2:v2!",
+      "",
+    ],
+    [
+      "does not replace the next parallel pod while the previous is missing",
+      { replicas: 3, podManagementPolicy: "Parallel" },
+      "0:v1! 1:v1!",
+      "+2:v2",
+    ],
     ["waits for one that is not ready", { replicas: 3 }, "0:v2!", ""],
-    ["makes all at once where they are parallel", { replicas: 3, podManagementPolicy: "Parallel" }, "1:v2!", "+0:v2 +2:v2"],
+    ["creates parallel pods all at once", { replicas: 3, podManagementPolicy: "Parallel" }, "1:v2!", "+0:v2 +2:v2"],
     ["begins at its first ordinal", { replicas: 2, ...from(5) }, "", "+5:v2"],
     ["recreates a finished pod", { replicas: 2 }, "0:v2x 1:v2", "-0"],
-    ["keeps a canary's others at the old revision, also when they are lost", { replicas: 2, ...from(0, 1) }, "1:v2", "+0:v1"],
+    ["recreates pods below the partition at the old revision", { replicas: 2, ...from(0, 1) }, "1:v2", "+0:v1"],
     ["counts the partition from its first ordinal", { replicas: 4, ...from(5, 2) }, "5:v1 6:v1 7:v1 8:v1", "-8"],
-    ["and goes no further than that", { replicas: 4, ...from(5, 2) }, "5:v1 6:v1 7:v2 8:v2", ""],
-    ["and makes those below it of the old revision", { replicas: 4, ...from(5, 2) }, "5:v1 7:v2 8:v2", "+6:v1"],
+    ["stops at a partition counted from its first ordinal", { replicas: 4, ...from(5, 2) }, "5:v1 6:v1 7:v2 8:v2", ""],
+    ["creates pods below that partition at the old revision", { replicas: 4, ...from(5, 2) }, "5:v1 7:v2 8:v2", "+6:v1"],
     ["replaces the next pod only when the last is healthy", { replicas: 3 }, "0:v1 1:v1 2:v2!", ""],
     ["replaces up to maxUnavailable pods at once", { replicas: 4, ...missing(2) }, "0:v1 1:v1 2:v1 3:v1", "-3 -2"],
     [
@@ -84,7 +99,7 @@ describe("a StatefulSet", () => {
     ["scales down an unhealthy pod if all lower ones are healthy", { replicas: 1 }, "0:v2 1:v2 2:v2!", "-2"],
     ["waits for a terminating pod", { replicas: 1 }, "0:v2 1:v2 2:v2-", ""],
     ["scales down when its first ordinal moves up", { replicas: 2, ...from(2) }, "0:v2 1:v2 2:v2 3:v2", "-1"],
-    ["scales down all at once where they are parallel", { replicas: 0, podManagementPolicy: "Parallel" }, "0:v2! 1:v2 2:v2-", "-1 -0"],
+    ["scales down parallel pods all at once", { replicas: 0, podManagementPolicy: "Parallel" }, "0:v2! 1:v2 2:v2-", "-1 -0"],
   ];
   for (const [name, spec, pods, todo] of cases) {
     const gates = new FeatureGates({ MaxUnavailableStatefulSet: spec.updateStrategy?.rollingUpdate?.maxUnavailable !== undefined });
@@ -100,7 +115,7 @@ describe("a StatefulSet", () => {
     ["deletes a failed old pod once", "1.37", parallel, "0:v1 1:v1 2:v1 3:v1x", "-3"],
     ["deletes all old pods for Recreate", "1.38", recreate, "0:v1 1:v1! 2:v1", "-0 -1 -2"],
     ["creates none for Recreate while an old one terminates", "1.38", recreate, "1:v1-", ""],
-    ["then creates new ones", "1.38", recreate, "", "+0:v2"],
+    ["creates new pods for Recreate once the old ones are gone", "1.38", recreate, "", "+0:v2"],
   ])("%s in %s", (_, version, spec, pods, todo) => expect(sync(set(spec), pods, new FeatureGates({}, version)).todo).toBe(todo));
 
   test("with OnDelete or Recreate has a new current revision since 1.37", () => {

@@ -122,7 +122,7 @@ const isOld = ({ update }: StatefulInput, pod: coreV1.Pod): boolean => pod.metad
 /** Deletes outdated pods from the highest ordinal down, within maxUnavailable. */
 function rollingUpdate(input: StatefulInput, replicas: Replicas, plan: StatefulPlan): void {
   const { set, gates } = input;
-  const wanted = replicasOf(set);
+  const desired = replicasOf(set);
   if (!isRolling(set)) return;
   // The partition counts from the first pod, whatever its ordinal.
   const { partition = 0, maxUnavailable = 1 } = set.spec.updateStrategy?.rollingUpdate ?? {};
@@ -132,12 +132,12 @@ function rollingUpdate(input: StatefulInput, replicas: Replicas, plan: StatefulP
     // Update one pod at a time. Only higher pods must be healthy, so a fixed template can replace a broken pod.
     const next = highestFirst.find(([, pod]) => needsUpdate(pod) || !isHealthy(input, pod));
     const above = highestFirst.filter(([index]) => next !== undefined && index > next[0]);
-    if (next && needsUpdate(next[1]) && above.length === wanted - 1 - next[0]) plan.remove.push(next[1]);
+    if (next && needsUpdate(next[1]) && above.length === desired - 1 - next[0]) plan.remove.push(next[1]);
     return;
   }
   // From 1.38 on, pods below the partition count neither for a percentage nor as unavailable.
-  const lowest = gates.has("MaxUnavailableAbovePartition") ? Math.min(partition, wanted) : 0;
-  const counted = wanted - lowest;
+  const lowest = gates.has("MaxUnavailableAbovePartition") ? Math.min(partition, desired) : 0;
+  const counted = desired - lowest;
   const healthy = [...replicas].filter(([index, pod]) => index >= lowest && isHealthy(input, pod)).length;
   const allowed = Math.max(1, scaledValueFromIntOrPercent(maxUnavailable, counted, false)) - (counted - healthy);
   const outdated = highestFirst.map(([, pod]) => pod).filter(needsUpdate);
@@ -205,9 +205,9 @@ function statusOf(input: StatefulInput, replicas: Replicas, condemned: readonly 
 function completeRollingUpdate(input: StatefulInput, status: appsV1.StatefulSetStatus): void {
   const { set, gates } = input;
   if (!isRolling(set) && !gates.has("OnDeleteCurrentRevision")) return;
-  const wanted = replicasOf(set);
+  const desired = replicasOf(set);
   const { replicas, updatedReplicas = 0, readyReplicas = 0 } = status;
-  if (replicas !== wanted || updatedReplicas !== wanted || readyReplicas !== wanted) return;
+  if (replicas !== desired || updatedReplicas !== desired || readyReplicas !== desired) return;
   if (updatedReplicas > 0) status.currentReplicas = updatedReplicas;
   status.currentRevision = input.update.name;
   if (set.spec.updateStrategy?.type === "Recreate" && condition({ status }, "Progressing"))

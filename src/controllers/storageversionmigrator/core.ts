@@ -29,11 +29,11 @@ export function withCondition(
   failure = "",
 ): StorageVersionMigration {
   const lastTransitionTime = timestamp(now);
-  const why = gates.has("MigrationConditionMessages") ? explanations : {};
+  const cause = gates.has("MigrationConditionMessages") ? explanations : {};
   const before = (migration.status?.conditions ?? []).filter((c) => c.type !== type);
   const conditions = [
-    ...before.map((c) => (c.type === "Running" ? { ...c, status: "False", lastTransitionTime, ...why.Ended } : c)),
-    { type, status: "True", lastTransitionTime, reason: reasons[type], message: failure, ...why[type] },
+    ...before.map((c) => (c.type === "Running" ? { ...c, status: "False", lastTransitionTime, ...cause.Ended } : c)),
+    { type, status: "True", lastTransitionTime, reason: reasons[type], message: failure, ...cause[type] },
   ];
   return { ...migration, status: { ...migration.status, conditions } } as StorageVersionMigration;
 }

@@ -5,7 +5,7 @@ import { type Eviction, nextEviction, processPodOnNode } from "./core.ts";
 const now = Date.UTC(2026, 0, 1);
 
 describe("a NoExecute taint", () => {
-  const taint = (key: string, more: Partial<coreV1.Taint> = {}): coreV1.Taint => ({ key, effect: "NoExecute", ...more });
+  const taint = (key: string, overrides: Partial<coreV1.Taint> = {}): coreV1.Taint => ({ key, effect: "NoExecute", ...overrides });
   const pod = (uid: string, ...tolerations: coreV1.Toleration[]): coreV1.Pod => ({
     metadata: { uid },
     spec: { containers: [], tolerations },
@@ -45,8 +45,8 @@ describe("a NoExecute taint", () => {
 describe("syncing a pod", () => {
   const taint = { key: "a", effect: "NoExecute" as const };
   const node: coreV1.Node = { metadata: { name: "n" }, spec: { taints: [taint] } };
-  const pod = (more: Partial<coreV1.Pod["metadata"]> = {}, seconds = 300): coreV1.Pod => ({
-    metadata: { name: "p", namespace: "ns", uid: "u", ...more },
+  const pod = (overrides: Partial<coreV1.Pod["metadata"]> = {}, seconds = 300): coreV1.Pod => ({
+    metadata: { name: "p", namespace: "ns", uid: "u", ...overrides },
     spec: { containers: [], nodeName: "n", tolerations: [{ key: "a", operator: "Exists", tolerationSeconds: seconds }] },
   });
   const due = (at: number): Eviction => ({ uid: "u", at });
@@ -67,9 +67,9 @@ describe("syncing a pod", () => {
     ],
     ["is on an unknown node", due(9), pod(), undefined, { due: undefined, writes: [] }],
     ["has time left", undefined, pod(), node, { due: due(301_000), writes: [], requeueAfter: 300_000 }],
-    ["keeps the time that it had", due(5000), pod(), node, { due: due(5000), writes: [], requeueAfter: 4000 }],
+    ["keeps its earlier deadline", due(5000), pod(), node, { due: due(5000), writes: [], requeueAfter: 4000 }],
     [
-      "may stay after all",
+      "no longer needs eviction",
       due(5000),
       pod(),
       { ...node, spec: {} },
@@ -83,7 +83,7 @@ describe("syncing a pod", () => {
       { writes: [{ op: "event" }, { op: "patch" }, { op: "delete" }] },
     ],
     [
-      "has had its time",
+      "has reached its deadline",
       due(1000),
       pod(),
       node,

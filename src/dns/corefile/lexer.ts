@@ -26,20 +26,20 @@ export function tokenize(text: string, env: Readonly<Record<string, string | und
     } else if (/\s/.test(c)) i++;
     else if (c === "#") while (i < text.length && text[i] !== "\n") i++;
     else if (c === '"') {
-      const began = line;
+      const startLine = line;
       let word = "";
       for (i++; text[i] !== '"'; i++) {
-        if (i >= text.length) throw new ConfigError(began, "unterminated quoted string", file);
+        if (i >= text.length) throw new ConfigError(startLine, "unterminated quoted string", file);
         if (text[i] === "\\" && text[i + 1] === '"') i++;
         if (text[i] === "\n") line++;
         word += text[i];
       }
       i++;
-      add(word, began);
+      add(word, startLine);
     } else {
-      const began = i;
+      const startLine = i;
       while (i < text.length && !/\s/.test(text[i]!)) i++;
-      add(text.slice(began, i), line);
+      add(text.slice(startLine, i), line);
     }
   }
   return found;

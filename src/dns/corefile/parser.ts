@@ -89,14 +89,14 @@ class Parser {
 
   #restOfLine(): Token[] {
     const { line, file } = this.#tokens[this.#at]!;
-    const began = this.#at;
+    const start = this.#at;
     while (this.#tokens[this.#at]?.line === line && this.#tokens[this.#at]?.file === file) {
       // "}" may end a block on the line of its last directive.
-      if (this.#at > began && this.#tokens[this.#at]!.text === "}") break;
+      if (this.#at > start && this.#tokens[this.#at]!.text === "}") break;
       this.#at++;
       if (this.#tokens[this.#at - 1]!.text === "{") break;
     }
-    return this.#tokens.slice(began, this.#at);
+    return this.#tokens.slice(start, this.#at);
   }
 
   #imported(at: Token, args: readonly string[]): Directive[] {

@@ -4,8 +4,8 @@ import { type Address, bytesOf, parseNetwork } from "../../api/rules/ip.ts";
 import { ConfigError } from "../model/config.ts";
 import type { Directive } from "./parser.ts";
 
-export const directiveError = ({ line, file, name }: Directive, what: string): ConfigError =>
-  new ConfigError(line, `${name}: ${what}`, file);
+export const directiveError = ({ line, file, name }: Directive, message: string): ConfigError =>
+  new ConfigError(line, `${name}: ${message}`, file);
 
 /** A CIDR's reverse zone. Undefined if its prefix does not end on a label boundary. */
 function reverseZone(text: string): string | undefined {

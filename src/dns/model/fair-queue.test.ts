@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { FairQueue, FairScheduler, TURN } from "./fair-queue.ts";
+import { BATCH_SIZE, FairQueue, FairScheduler } from "./fair-queue.ts";
 
 test("a source that fills the queue loses its own items, and others do not wait behind it", () => {
   const queue = new FairQueue<string>(4);
@@ -18,9 +18,9 @@ test("the queue stays bounded when every item has another source", () => {
 test("a burst is handled over several turns of the event loop", async () => {
   const handled: string[] = [];
   const scheduler = new FairScheduler<string>((item) => handled.push(item));
-  for (let i = 0; i < 10 * TURN; i++) scheduler.submit("flood", "flood");
+  for (let i = 0; i < 10 * BATCH_SIZE; i++) scheduler.submit("flood", "flood");
   scheduler.submit("other", "other");
-  expect(handled).toHaveLength(TURN);
-  while (handled.length <= 10 * TURN) await turn();
-  expect(handled.indexOf("other")).toBe(TURN + 1);
+  expect(handled).toHaveLength(BATCH_SIZE);
+  while (handled.length <= 10 * BATCH_SIZE) await turn();
+  expect(handled.indexOf("other")).toBe(BATCH_SIZE + 1);
 });

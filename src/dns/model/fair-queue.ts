@@ -1,7 +1,7 @@
 // Queries that wait for the main thread, which the API server and the kubelet share.
 
 /** Queries handled in one turn of the event loop. */
-export const TURN = 64;
+export const BATCH_SIZE = 64;
 const CAPACITY = 4096;
 
 /** A bounded queue that serves its sources in rotation. When it is full, the source with the most items loses one. */
@@ -36,16 +36,16 @@ export class FairQueue<T> {
   }
 
   take(count: number): T[] {
-    const taken: T[] = [];
+    const batch: T[] = [];
     // The iteration also reaches the entries that it moves to the end.
     for (const [source, items] of this.#queues) {
-      if (taken.length === count) break;
-      taken.push(items.shift()!);
+      if (batch.length === count) break;
+      batch.push(items.shift()!);
       this.#queues.delete(source);
       if (items.length > 0) this.#queues.set(source, items);
     }
-    this.#size -= taken.length;
-    return taken;
+    this.#size -= batch.length;
+    return batch;
   }
 }
 
@@ -61,14 +61,14 @@ export class FairScheduler<T> {
 
   /** @returns the item that was dropped, if too many were waiting */
   submit(source: string, item: T): T | undefined {
-    if (this.#handled >= TURN) return this.#waiting.push(source, item);
+    if (this.#handled >= BATCH_SIZE) return this.#waiting.push(source, item);
     if (this.#handled++ === 0) setImmediate(() => this.#nextTurn());
     this.#handle(item);
     return undefined;
   }
 
   #nextTurn(): void {
-    const items = this.#waiting.take(TURN);
+    const items = this.#waiting.take(BATCH_SIZE);
     this.#handled = items.length;
     if (items.length > 0) setImmediate(() => this.#nextTurn());
     for (const item of items) this.#handle(item);

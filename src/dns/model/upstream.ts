@@ -33,7 +33,7 @@ export function upstreamName({ host, port, tls }: UpstreamAddress): string {
  */
 export function parseUpstream(text: string): UpstreamAddress {
   const [, scheme = "dns", rest = ""] = /^(?:([a-z0-9]+):\/\/)?(.*)$/.exec(text) ?? [];
-  const fail = (why: string) => new RangeError(`${JSON.stringify(text)} ${why}`);
+  const fail = (reason: string) => new RangeError(`${JSON.stringify(text)} ${reason}`);
   if (scheme !== "dns" && scheme !== "tls") throw fail(`uses ${scheme}://, but only dns:// and tls:// are supported`);
   // A percent sign may also introduce the zone of a link-local address, so require a dotted name.
   const [, plainRest = rest, name] = scheme === "tls" ? (/^(.*?)%([^%:\]]*[a-z][^%:\]]*\.[^%:\]]+)$/i.exec(rest) ?? []) : [];

@@ -6,7 +6,7 @@ import { connectUdp } from "../../platform/sockets.ts";
 import { until } from "../../testing/until.ts";
 import type { Answer } from "../model/answer.ts";
 import { newCounts, takeCounts } from "../model/counts.ts";
-import { TURN } from "../model/fair-queue.ts";
+import { BATCH_SIZE } from "../model/fair-queue.ts";
 import { MainThreadUdp, type UdpOptions, type UdpServer } from "./main-thread.ts";
 import { UdpThread } from "./thread.ts";
 
@@ -95,7 +95,7 @@ for (const [name, open] of Object.entries(servers))
       for (let i = 0; i < FLOOD; i++) flooder!.send(`..name ${i}......`, udp.port, "127.0.0.1");
       other!.send("..another name", udp.port, "127.0.0.1");
       await until("all to be handled", () => queries.length === FLOOD + 1 && inTurn === 0);
-      expect(Math.max(...perTurn)).toBeLessThanOrEqual(2 * TURN);
+      expect(Math.max(...perTurn)).toBeLessThanOrEqual(2 * BATCH_SIZE);
       expect(queries).toContain("127.0.0.2");
     } finally {
       for (const socket of [flooder, other]) socket!.close();

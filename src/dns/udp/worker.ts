@@ -4,7 +4,7 @@
 import { readSync } from "node:fs";
 import { DatagramBatch, Poll } from "../../platform/linux/datagram-batch.ts";
 import { countAnswer } from "../model/counts.ts";
-import { FairQueue, TURN } from "../model/fair-queue.ts";
+import { BATCH_SIZE, FairQueue } from "../model/fair-queue.ts";
 
 export interface WorkerTask {
   /** The socket, and an eventfd that wakes the worker. The main thread closes both. */
@@ -88,7 +88,7 @@ class UdpWorker {
       }
       if (!this.#isMainReady || this.#misses.size === 0) continue;
       this.#isMainReady = false;
-      postMessage(this.#misses.take(TURN));
+      postMessage(this.#misses.take(BATCH_SIZE));
     }
   }
 

@@ -53,7 +53,7 @@ test("field names are case-insensitive, the last duplicate wins, and null means 
   });
 });
 
-test("without a backend it is udp, as upstream has it", () => {
+test("the default backend is udp, as upstream", () => {
   const config = parseNetworkConfig('{"Network": "10.3.0.0/16"}', "etcd");
   expect(config).toMatchObject({ enableIPv4: true, enableIPv6: false, enableNFTables: false, backend: { type: "udp", port: 8285 } });
   expect(parseNetworkConfig('{"Network": "10.3.0.0/16", "Backend": {"Type": "host-gw"}}', "etcd").backend).toEqual({ type: "host-gw" });

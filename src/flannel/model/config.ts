@@ -138,7 +138,7 @@ class Fields {
 
 interface FamilyRules {
   family: Family;
-  /** What the names of its fields begin with. */
+  /** The prefix of its field names. */
   prefix: "" | "IPv6";
   /** The default SubnetLen, if the network holds at least four such subnets. */
   defaultLen: number;

@@ -1,7 +1,7 @@
 // Flannel's main interfaces: a SubnetManager tracks the leases, and a Backend forwards packets.
 import type { Network } from "../../api/rules/ip.ts";
 
-/** What `/coreos.com/network/config` or net-conf.json says, after it was checked and defaults are filled in. */
+/** The validated and defaulted contents of `/coreos.com/network/config` or net-conf.json. */
 export interface NetworkConfig {
   enableIPv4: boolean;
   enableIPv6: boolean;

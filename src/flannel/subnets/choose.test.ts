@@ -46,7 +46,7 @@ test("the newer of two overlapping leases is deleted", () => {
   );
 });
 
-test("without a lease a host asks for what it had before, if that is free and still fits", () => {
+test("a host without a lease requests its previous subnet, if that is free and still fits", () => {
   const previous = (subnet: string) => ({ ipv4: parseNetwork(subnet) });
   const table = [held("10.5.2.0/24", "192.0.2.2")];
   expect(shown(chooseSubnet(config, table, "192.0.2.1", previous("10.5.4.0/24"), first))).toBe("new 10.5.4.0/24");

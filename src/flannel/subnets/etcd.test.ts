@@ -8,7 +8,7 @@ import { setLogWriter } from "../../platform/log.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import type { Lease } from "../model/types.ts";
 import { EtcdSubnetManager, type EtcdSubnetManagerOptions, renewIn } from "./etcd.ts";
-import { host, leaseOfHost, never, PREFIX, put, remove, subnets } from "./testing.ts";
+import { host, leaseOfHost, neverAborted, PREFIX, put, remove, subnets } from "./testing.ts";
 
 const HOUR = 3_600_000;
 const CONFIG = '{"Network": "10.5.0.0/16", "Backend": {"Type": "host-gw"}}';
@@ -57,7 +57,7 @@ interface Running {
 
 async function run(n: number, options: Partial<EtcdSubnetManagerOptions> = {}): Promise<Running> {
   const manager = new EtcdSubnetManager({ store, clock, random: () => 0, ...options });
-  const own = await manager.acquireLease(await manager.networkConfig(never), host(n), never);
+  const own = await manager.acquireLease(await manager.networkConfig(neverAborted), host(n), neverAborted);
   const stopping = new AbortController();
   stop.push(stopping);
   const updates: string[][] = [];
@@ -89,10 +89,10 @@ test("a lease lasts while its host runs, and expires a day after its last renewa
   const [a, b] = [await run(1), await run(2)];
   expect(a.own.expires).toBe(clock.now() + 24 * HOUR);
   const renewals: number[] = [];
-  const began = clock.now();
+  const startedAt = clock.now();
   const renew = store.leaseKeepAlive.bind(store);
   store.leaseKeepAlive = (id) => {
-    renewals.push((clock.now() - began) / HOUR);
+    renewals.push((clock.now() - startedAt) / HOUR);
     return renew(id);
   };
   await advance(22.5 * HOUR);
@@ -122,7 +122,7 @@ test("a lease is renewed soon after the machine has slept", async () => {
   a.stop();
 });
 
-test("a lease that is shorter than the margin is renewed at its half", () => {
+test("a lease that is shorter than the margin is renewed halfway through", () => {
   expect([renewIn(86_400, 3600), renewIn(86_400, 1439 * 60), renewIn(60, 3600)]).toEqual([82_800, 60, 30]);
 });
 
@@ -150,7 +150,7 @@ test("a host keeps its subnet when it switches from an unsupported backend", asy
 test("a host keeps its subnet when its address changes", async () => {
   const a = await run(1, { random: () => 0.5 });
   a.stop();
-  const own = await a.manager.acquireLease(await a.manager.networkConfig(never), host(7), never);
+  const own = await a.manager.acquireLease(await a.manager.networkConfig(neverAborted), host(7), neverAborted);
   expect(formatNetwork(own.ipv4!)).toBe(a.subnet);
   expect(Object.values(await subnets(store))).toEqual([leaseOfHost(7)]);
 });
@@ -195,7 +195,7 @@ test("a host that loses its subnet reports the new owner", async () => {
   const b = await run(3);
   const other = { ...host(3), backendType: "vxlan", backendData: { VNI: 1, VtepMAC: "02:00:00:00:00:01" } } as const;
   const second = new EtcdSubnetManager({ store, clock });
-  await second.acquireLease(await second.networkConfig(never), other, never);
+  await second.acquireLease(await second.networkConfig(neverAborted), other, neverAborted);
   expect(await b.ended).toStartWith("LeaseLostError: another flannel with public IP 192.0.0.3 has taken over the lease of 10.5.2.0/24");
 
   const c = await run(4);
@@ -286,7 +286,7 @@ test("an invalid lease is skipped, and logged once", async () => {
 test("a missing configuration is waited for with a message, and an invalid one is rejected", async () => {
   await remove(store, `${PREFIX}/config`);
   const manager = new EtcdSubnetManager({ store, clock });
-  const config = manager.networkConfig(never);
+  const config = manager.networkConfig(neverAborted);
   await settle();
   expect(manager.notReady()).toBe(
     "flannel config not found in etcd store. Did you create your config using etcdv3 API? " +
@@ -298,13 +298,15 @@ test("a missing configuration is waited for with a message, and an invalid one i
   expect(manager.notReady()).toBeUndefined();
 
   await put(store, `${PREFIX}/config`, '\uFEFF{"Network": "10.5.0.0/16"}');
-  await expect(manager.networkConfig(never)).rejects.toThrow("/coreos.com/network/config: line 1: JSON does not allow a byte order mark");
+  await expect(manager.networkConfig(neverAborted)).rejects.toThrow(
+    "/coreos.com/network/config: line 1: JSON does not allow a byte order mark",
+  );
   await put(
     store,
     `${PREFIX}/config`,
     '{"EnableIPv4": false, "EnableIPv6": true, "IPv6Network": "fd00::/48", "Backend": {"Type": "vxlan"}}',
   );
-  await expect(manager.networkConfig(never)).rejects.toThrow("leases in etcd are keyed by IPv4 subnet");
+  await expect(manager.networkConfig(neverAborted)).rejects.toThrow("leases in etcd are keyed by IPv4 subnet");
 });
 
 test("aborting the signal ends any wait", async () => {
@@ -319,10 +321,10 @@ test("aborting the signal ends any wait", async () => {
 
 test("a host without an IPv4 address or a free subnet gets an error", async () => {
   const manager = new EtcdSubnetManager({ store, clock });
-  const config = await manager.networkConfig(never);
-  await expect(manager.acquireLease(config, { backendType: "host-gw" }, never)).rejects.toThrow(
+  const config = await manager.networkConfig(neverAborted);
+  await expect(manager.acquireLease(config, { backendType: "host-gw" }, neverAborted)).rejects.toThrow(
     "leases in etcd identify hosts by IPv4 address",
   );
   await put(store, `${PREFIX}/subnets/10.5.0.0-16`, leaseOfHost(9));
-  await expect(manager.acquireLease(config, host(1), never)).rejects.toThrow("out of subnets");
+  await expect(manager.acquireLease(config, host(1), neverAborted)).rejects.toThrow("out of subnets");
 });

@@ -12,7 +12,7 @@ import { until } from "../../testing/until.ts";
 import type { LeaseAttributes } from "../model/types.ts";
 import { NodeSubnetManager } from "./kube.ts";
 import { findNodeName } from "./node-name.ts";
-import { never } from "./testing.ts";
+import { neverAborted } from "./testing.ts";
 
 const netConf = { text: '{"Network": "10.244.0.0/16", "Backend": {"Type": "vxlan"}}' };
 const P = "flannel.alpha.coreos.com/";
@@ -64,7 +64,7 @@ class BreakableConnection {
 /** Runs the subnet manager for a node, and records each update and its final result. */
 async function run(transport: ApiTransport, name: string, n: number) {
   const manager = new NodeSubnetManager({ transport, nodeName: name, netConf });
-  const own = await manager.acquireLease(await manager.networkConfig(), vxlan(n), never);
+  const own = await manager.acquireLease(await manager.networkConfig(), vxlan(n), neverAborted);
   const stopping = new AbortController();
   const updates: string[][] = [];
   const ended = manager
@@ -111,7 +111,7 @@ test("nodes learn of each other as they come, change and go", async () => {
 test("an unregistered node, or one without a podCIDR, is waited for with a message", async () => {
   const api = new MemoryApi();
   const manager = new NodeSubnetManager({ transport: api, nodeName: "late", netConf });
-  const acquired = manager.acquireLease(await manager.networkConfig(), vxlan(1), never);
+  const acquired = manager.acquireLease(await manager.networkConfig(), vxlan(1), neverAborted);
   await until("the words", () => manager.notReady() !== undefined);
   expect(manager.notReady()).toBe('node "late" not found: wait for its kubelet to register it, or correct NODE_NAME');
   await createNode(api, "late");
@@ -249,6 +249,6 @@ test("the RBAC permissions of upstream's manifest are sufficient", async () => {
   expect(node.status?.conditions).toMatchObject([
     { type: "NetworkUnavailable", status: "False", reason: "FlannelIsUp", message: "Flannel is running on this node" },
   ]);
-  expect(await a.manager.storedAttributes(never)).toEqual({ backendData: { VNI: 1, VtepMAC: "02:00:00:00:00:01" } });
+  expect(await a.manager.storedAttributes(neverAborted)).toEqual({ backendData: { VNI: 1, VtepMAC: "02:00:00:00:00:01" } });
   for (const stop of stops.splice(0)) await stop();
 });

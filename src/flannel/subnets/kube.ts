@@ -98,7 +98,7 @@ export class NodeSubnetManager implements SubnetManager {
     const { transport, nodeName } = this.#options;
     /** What the node lacks, as far as it is known. */
     let missing: string | undefined;
-    const lacks = (what: string) => {
+    const reportMissing = (what: string) => {
       missing = what;
       this.#retrier.waitingFor = what;
     };
@@ -114,15 +114,15 @@ export class NodeSubnetManager implements SubnetManager {
     const check = (node: coreV1.Node) => {
       try {
         const subnets = ownSubnets(node, config);
-        if (typeof subnets === "string") lacks(subnets);
+        if (typeof subnets === "string") reportMissing(subnets);
         else found.resolve({ node, subnets });
       } catch (error) {
         found.reject(error);
       }
     };
-    const gone = () => lacks(this.#unregistered());
-    informer.on({ add: check, update: (_, node) => check(node), delete: gone });
-    void informer.synced.then(() => informer.lister.size === 0 && gone());
+    const reportUnregistered = () => reportMissing(this.#unregistered());
+    informer.on({ add: check, update: (_, node) => check(node), delete: reportUnregistered });
+    void informer.synced.then(() => informer.lister.size === 0 && reportUnregistered());
     signal.throwIfAborted();
     signal.addEventListener("abort", abort, { once: true });
     informer.start();

@@ -7,10 +7,10 @@ import { MemoryStore } from "../../store/memory.ts";
 import { Random } from "../../store/raft/sim/random.ts";
 import type { Lease } from "../model/types.ts";
 import { EtcdSubnetManager } from "./etcd.ts";
-import { host, never, PREFIX, put, subnets, unreliable } from "./testing.ts";
+import { host, neverAborted, PREFIX, put, subnets, unreliable } from "./testing.ts";
 
 const networks = {
-  "a network with room": { config: '{"Network": "10.5.0.0/16", "Backend": {"Type": "host-gw"}}', hosts: 24 },
+  "a network with spare subnets": { config: '{"Network": "10.5.0.0/16", "Backend": {"Type": "host-gw"}}', hosts: 24 },
   "a network with as many subnets as hosts": {
     config: '{"Network": "10.5.0.0/20", "SubnetMin": "10.5.1.0", "SubnetMax": "10.5.12.0", "Backend": {"Type": "host-gw"}}',
     hosts: 12,
@@ -47,7 +47,7 @@ async function acquireAll(seed: number, config: string, hosts: number): Promise<
   let waiting = hosts;
   const acquisitions = Array.from({ length: hosts }, async (_, n) => {
     const manager = new EtcdSubnetManager({ store: unreliable(store, random.next), clock, random: random.next });
-    const lease = await manager.acquireLease(await manager.networkConfig(never), host(n), never);
+    const lease = await manager.acquireLease(await manager.networkConfig(neverAborted), host(n), neverAborted);
     waiting--;
     return lease;
   });

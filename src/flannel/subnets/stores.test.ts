@@ -16,7 +16,7 @@ import { lacks } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { EtcdSubnetManager } from "./etcd.ts";
 import { openStore } from "./store.ts";
-import { host, leaseOfHost, never, PREFIX, put, remove, subnets } from "./testing.ts";
+import { host, leaseOfHost, neverAborted, PREFIX, put, remove, subnets } from "./testing.ts";
 
 const CONFIG = '{"Network": "10.5.0.0/16", "Backend": {"Type": "host-gw"}}';
 
@@ -80,7 +80,7 @@ const stores: Record<string, () => Promise<Served>> = {
 /** Watches the leases as a host, and records the latest update. */
 async function follow(store: StoreClient, n: number) {
   const manager = new EtcdSubnetManager({ store, random: () => 0 });
-  const own = await manager.acquireLease(await manager.networkConfig(never), host(n), never);
+  const own = await manager.acquireLease(await manager.networkConfig(neverAborted), host(n), neverAborted);
   const seen = { peers: undefined as string[] | undefined, subnet: formatNetwork(own.ipv4!) };
   const stopping = new AbortController();
   const ended = manager.watchLeases(
@@ -126,7 +126,7 @@ for (const [name, start] of Object.entries(stores)) {
   );
 
   test.skipIf(skip)(
-    `on ${name} a table whose changes were compacted is read whole again`,
+    `on ${name} leases are relisted after a compaction`,
     async () => {
       const { client: store } = await start();
       await put(store, `${PREFIX}/config`, CONFIG);
@@ -207,7 +207,7 @@ test.skipIf(lacks("etcd"))(
 
     const guess = openStore({ ...flags, username: "root", password: "guess" });
     open.push(() => guess.close());
-    await expect(new EtcdSubnetManager({ store: guess }).networkConfig(never)).rejects.toThrow("authentication failed");
+    await expect(new EtcdSubnetManager({ store: guess }).networkConfig(neverAborted)).rejects.toThrow("authentication failed");
   },
   30_000,
 );

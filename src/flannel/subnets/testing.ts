@@ -1,9 +1,9 @@
-// What tests of leases share: hosts, and a store that is reached over a bad network.
+// Test helpers for leases: hosts, and a store behind an unreliable network.
 import type { RangeOptions, StoreClient } from "../../client/etcd.ts";
 import { StoreError } from "../../client/etcd.ts";
 import type { LeaseAttributes } from "../model/types.ts";
 
-export const never = new AbortController().signal;
+export const neverAborted = new AbortController().signal;
 
 export const bytes = (text: string) => new TextEncoder().encode(text);
 
@@ -24,7 +24,7 @@ export async function subnets(store: StoreClient, prefix = PREFIX): Promise<Reco
 /** The n-th host, as its backend host-gw describes it. */
 export const host = (n: number): LeaseAttributes => ({ backendType: "host-gw", publicIP: `192.0.${n >> 8}.${n & 255}` });
 
-/** What hosts of host-gw write. */
+/** The lease attributes of a host-gw host. */
 export const leaseOfHost = (n: number) => `{"PublicIP":"${host(n).publicIP}","PublicIPv6":null,"BackendType":"host-gw"}`;
 
 /** Wraps a store so that calls are reordered, and some requests or responses are lost. */

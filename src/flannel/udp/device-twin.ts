@@ -37,10 +37,10 @@ export function deviceTwin({ v, u8, u32, has, pointTo, setLong, isV6, words, che
   function buildWriteIovecs(area: number): number {
     let iovec = area + L.WRITE_IOVECS;
     for (const [i, { iovecs }] of writes.entries()) {
-      const own = area + L.WRITES + i * L.WRITE_BYTES;
-      const all = has(L.OFFLOAD_HEADER) ? [[own + VIRTIO, L.HEADER_BYTES] as const, ...iovecs] : iovecs;
-      v.setUint32(own, iovec, true);
-      v.setUint32(own + 4, all.length, true);
+      const record = area + L.WRITES + i * L.WRITE_BYTES;
+      const all = has(L.OFFLOAD_HEADER) ? [[record + VIRTIO, L.HEADER_BYTES] as const, ...iovecs] : iovecs;
+      v.setUint32(record, iovec, true);
+      v.setUint32(record + 4, all.length, true);
       for (const [at, length] of all) {
         pointTo(iovec, at);
         setLong(iovec + 8, length);

@@ -19,7 +19,7 @@ export function maySendIcmp(packet: Uint8Array): boolean {
   }
   const [source, destination] = [packet[12]!, packet[16]!];
   const type = packet[(packet[0]! & 15) * 4] ?? 3;
-  const later = (packet[6]! & 0x1f) !== 0 || packet[7] !== 0;
+  const isLaterFragment = (packet[6]! & 0x1f) !== 0 || packet[7] !== 0;
   const error = packet[9] === 1 && type !== 0 && type !== 8 && type < 13;
-  return source !== 0 && source !== 127 && source < 224 && destination < 224 && !later && !error;
+  return source !== 0 && source !== 127 && source < 224 && destination < 224 && !isLaterFragment && !error;
 }

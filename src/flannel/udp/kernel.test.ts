@@ -14,7 +14,7 @@ import { readPacket, received, sentBy, writtenBy } from "./testing/packets.ts";
 const EVERYTHING = L.OFFLOAD_HEADER | L.OFFLOAD_SEGMENT | L.OFFLOAD_DATAGRAMS;
 const runs = { numRuns: rounds(300) };
 
-/** A memory of host 1, where hosts 2 and 3 have subnets too. */
+/** Creates the memory of host 1, with routes to hosts 2 and 3. */
 async function hostMemory(): Promise<OverlayMemory> {
   const memory = new OverlayMemory();
   memory.mtu = 1472;
@@ -34,7 +34,7 @@ async function hostMemory(): Promise<OverlayMemory> {
 const [ours, theirs] = [await hostMemory(), await hostMemory()];
 const reference = twin(theirs.memory);
 
-/** The counters that moved. */
+/** Returns the nonzero counters. */
 const counted = (memory: OverlayMemory) =>
   ([0, 1] as const).map((direction) => Array.from({ length: 16 }, (_, i) => memory.count(direction, i)));
 

@@ -1,4 +1,4 @@
-// What the workers count, in Prometheus' format.
+// The workers' counters as Prometheus metrics.
 import * as L from "../../../wasm/overlay/layout.ts";
 import { MetricSet } from "../../platform/metrics.ts";
 

@@ -1,4 +1,4 @@
-// What the twin of the overlay's kernel reads and writes in the memory.
+// Packet access for the TypeScript reference implementation of the WebAssembly overlay.
 import * as L from "../../../wasm/overlay/layout.ts";
 
 export const TCP = 6;

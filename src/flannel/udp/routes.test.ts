@@ -8,7 +8,7 @@ import { OverlayMemory } from "./memory.ts";
 
 const HOPS = 300;
 
-/** Networks near each other, so that many lie in others. */
+/** Generates similar networks, so that many are nested. */
 const networksOf = (family: Family): fc.Arbitrary<Network[]> => {
   const width = widthOf(family);
   const value = fc.oneof(fc.bigInt(0n, 1023n), fc.bigInt(0n, 2n ** BigInt(width) - 1n), fc.constantFrom(2n ** BigInt(width) - 1n));
@@ -20,7 +20,7 @@ const networksOf = (family: Family): fc.Arbitrary<Network[]> => {
 };
 
 for (const family of ["IPv4", "IPv6"] as const)
-  test(`the longest prefix of ${family} that an address is in decides where it goes`, async () => {
+  test(`${family} lookups use the longest matching prefix`, async () => {
     const memory = new OverlayMemory();
     const lookups = [loadKernel(memory.memory), twin(memory.memory)].map(
       (k) => (table: number, address: bigint) =>
@@ -38,9 +38,9 @@ for (const family of ["IPv4", "IPv6"] as const)
         });
         for (const value of [0n, ...others, ...edges]) {
           if (value < 0n || value >= 2n ** BigInt(widthOf(family))) continue;
-          const around = routes.filter(({ network }) => contains(network, { family, value }));
-          const longest = Math.max(...around.map((r) => r.network.prefix));
-          const wanted = around.findLast((r) => r.network.prefix === longest)?.hop ?? -1;
+          const containing = routes.filter(({ network }) => contains(network, { family, value }));
+          const longest = Math.max(...containing.map((r) => r.network.prefix));
+          const wanted = containing.findLast((r) => r.network.prefix === longest)?.hop ?? -1;
           expect([value, ...lookups.map((lookup) => lookup(table, value))]).toEqual([value, wanted, wanted]);
         }
       }),

@@ -65,8 +65,8 @@ describe.skipIf(lacks(...hosts))("udp", () => {
     const [host] = hosts as [TestHost];
     const faults: Record<string, string> = {
       "the route": "ip route delete 10.244.0.0/16 dev flannel0",
-      "a route that leads elsewhere": "ip route replace 10.244.0.0/16 via 10.9.0.254; ip -6 route replace fd44::/16 via fd09::fe",
-      "a route of a backend before": "ip route add 10.244.2.0/24 via 10.9.0.254 protocol 107",
+      "a route with the wrong next hop": "ip route replace 10.244.0.0/16 via 10.9.0.254; ip -6 route replace fd44::/16 via fd09::fe",
+      "a route of an earlier backend": "ip route add 10.244.2.0/24 via 10.9.0.254 protocol 107",
       "the addresses": "ip address flush dev flannel0 scope global",
       "the device, which is down": "ip link set flannel0 down",
       "its size": "ip link set flannel0 mtu 1200",

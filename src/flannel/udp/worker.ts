@@ -56,8 +56,8 @@ function forward({ memory, tun, socket, wake }: WorkerTask): void {
 
   const write = (area: number, count: number) => {
     for (let i = 0; i < count; i++) {
-      const own = (area + L.WRITES + i * L.WRITE_BYTES) / 4;
-      if (writev(tun, address(words[own]!), words[own + 1]!) < 0) kernel.drop(area, L.WRITE_FAILED, 1);
+      const record = (area + L.WRITES + i * L.WRITE_BYTES) / 4;
+      if (writev(tun, address(words[record]!), words[record + 1]!) < 0) kernel.drop(area, L.WRITE_FAILED, 1);
     }
   };
 

@@ -36,11 +36,11 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
     const [host] = hosts as [TestHost];
     const faults: Record<string, [...string[]]> = {
       "a route": ["ip route delete 10.244.2.0/24"],
-      "a route that leads elsewhere": ["ip route replace 10.244.2.0/24 via 10.9.0.254", "ip -6 route replace fd44:2::/64 via fd09::fe"],
+      "a route with the wrong next hop": ["ip route replace 10.244.2.0/24 via 10.9.0.254", "ip -6 route replace fd44:2::/64 via fd09::fe"],
       "a route to nowhere": ["ip route replace unreachable 10.244.2.0/24", "ip -6 route replace unreachable fd44:2::/64"],
       neighbours: ["ip neighbour flush dev flannel.1 nud permanent"],
       "a neighbor with the wrong MAC address": ["ip neighbour replace 10.244.2.0 lladdr 02:00:00:00:00:01 dev flannel.1 nud permanent"],
-      "where frames go": [
+      "an FDB entry": [
         `bridge fdb delete ${(leases[1]!.attributes.backendData as { VtepMAC: string }).VtepMAC} dev flannel.1 dst 10.9.0.2`,
       ],
       "the device's address": ["ip address flush dev flannel.1 scope global"],

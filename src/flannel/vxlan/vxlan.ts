@@ -130,7 +130,7 @@ export class Vxlan implements Backend {
           peers.flat().map((p) => p.host),
         )
       : new Map<string, string>();
-    const wanted = this.#familyDevices.map((entry, i) => this.#desiredEntries(entry, peers[i]!, direct, errors));
+    const desired = this.#familyDevices.map((entry, i) => this.#desiredEntries(entry, peers[i]!, direct, errors));
     const names = this.#familyDevices.map((s) => s.device.name);
     const [routes, ...neighbors] = await ip.list("ip", ["route show table all", ...names.map((name) => `neighbour show dev ${name}`)]);
     const forwarding = await ip.list<ListedForwarding>(
@@ -140,12 +140,12 @@ export class Vxlan implements Backend {
     const scope = { protocol: PROTOCOL, networks: this.#familyDevices.map((s) => s.range.network), devices: names };
     // Add routes last, or the kernel would send ARP requests for the gateway that nothing answers.
     const steps = [
-      ["bridge", wanted.flatMap(({ vteps }, i) => forwardingChanges(names[i]!, vteps, forwarding[i]!.rows))],
-      ["ip", wanted.flatMap(({ vteps }, i) => neighborChanges(names[i]!, vteps, neighbors[i]!.rows as ListedNeighbor[]))],
+      ["bridge", desired.flatMap(({ vteps }, i) => forwardingChanges(names[i]!, vteps, forwarding[i]!.rows))],
+      ["ip", desired.flatMap(({ vteps }, i) => neighborChanges(names[i]!, vteps, neighbors[i]!.rows as ListedNeighbor[]))],
       [
         "ip",
         routeChanges(
-          wanted.flatMap((w) => w.routes),
+          desired.flatMap((w) => w.routes),
           routes!.rows as ListedRoute[],
           scope,
         ),

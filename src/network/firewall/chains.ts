@@ -114,16 +114,16 @@ export interface Change {
 export function changeOf(chain: FirewallChain, peers: readonly string[]): Change | undefined {
   const stop = chain.rules.findIndex((r) => r.stops && r.ours === undefined);
   if (stop < 0 && !chain.drops) return undefined;
-  const wanted = matches(peers, chain);
+  const desired = matches(peers, chain);
   const early = chain.rules.slice(0, stop < 0 ? undefined : stop).map((r) => r.ours);
-  if (wanted.every((m) => early.includes(textOf(m)))) return undefined;
+  if (desired.every((m) => early.includes(textOf(m)))) return undefined;
   const before = chain.rules[stop];
-  return { remove: chain.rules.filter((r) => r.ours !== undefined), add: wanted, ...(before ? { before } : {}) };
+  return { remove: chain.rules.filter((r) => r.ours !== undefined), add: desired, ...(before ? { before } : {}) };
 }
 
 /** As `changeOf`, and removes our rules for other peers. */
 export function exactChangeOf(chain: FirewallChain, peers: readonly string[]): Change | undefined {
-  const wanted = new Set(matches(peers, chain).map(textOf));
-  const remove = chain.rules.filter(({ ours }) => ours !== undefined && !wanted.has(ours));
+  const desired = new Set(matches(peers, chain).map(textOf));
+  const remove = chain.rules.filter(({ ours }) => ours !== undefined && !desired.has(ours));
   return changeOf(chain, peers) ?? (remove.length > 0 ? { remove, add: [] } : undefined);
 }

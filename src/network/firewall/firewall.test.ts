@@ -6,7 +6,7 @@ import { chainsOf, commandsOf, firewallTables, hidesAddressTypes, type Listing, 
 const TAG = "kubun-proxy-0badcafe";
 const links = ["kb-0badcafe"];
 
-/** What is done to each chain that `iptables -S` prints: "CHAIN in LINK at N". */
+/** Returns the planned insertion for each chain of `iptables -S` output: "CHAIN in LINK at N". */
 const changes = (printed: string) =>
   parseChains(printed, TAG).flatMap((c) =>
     callsOf(c.name, changeOf(c, links) ?? { remove: [], add: [] }, TAG).map((call) => call.slice(0, 4).join(" ")),

@@ -6,18 +6,18 @@ test("the firewall is synced again if it changed, if the last sync failed, or if
   const clock = new SimulatedClock();
   let generation: number | undefined = 7;
   let syncs = 0;
-  let refusal: string | undefined;
+  let failure: string | undefined;
   const open = async () => {
     syncs++;
-    if (refusal) throw new Error(refusal);
+    if (failure) throw new Error(failure);
     return [];
   };
-  const keeper = new FirewallReconciler("kubun-proxy-0badcafe", ["kb-0badcafe"], {
+  const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", ["kb-0badcafe"], {
     clock,
     firewall: { generation: () => generation, open },
   });
   /** Counts the syncs in half a minute. */
-  const later = async () => {
+  const advanceClock = async () => {
     const before = syncs;
     for (let i = 0; i < 3; i++) {
       clock.advance(10_000);
@@ -25,34 +25,34 @@ test("the firewall is synced again if it changed, if the last sync failed, or if
     }
     return syncs - before;
   };
-  await keeper.start();
+  await reconciler.start();
   expect(syncs).toBe(1);
-  expect(await later()).toBe(0);
+  expect(await advanceClock()).toBe(0);
   generation = 8;
-  expect(await later()).toBe(1);
-  refusal = "busy";
+  expect(await advanceClock()).toBe(1);
+  failure = "busy";
   generation = 9;
-  expect(await later()).toBe(3);
-  expect(keeper.notReady()).toBe("busy");
-  refusal = undefined;
-  expect(await later()).toBe(1);
-  expect(keeper.notReady()).toBeUndefined();
+  expect(await advanceClock()).toBe(3);
+  expect(reconciler.notReady()).toBe("busy");
+  failure = undefined;
+  expect(await advanceClock()).toBe(1);
+  expect(reconciler.notReady()).toBeUndefined();
   generation = undefined;
-  expect(await later()).toBe(3);
-  await keeper.stop();
+  expect(await advanceClock()).toBe(3);
+  await reconciler.stop();
 });
 
 test("the machine's network is repaired even if the firewall is unchanged", async () => {
   const clock = new SimulatedClock();
   let repairs = 0;
   const repair = () => [`${++repairs}`];
-  const keeper = new FirewallReconciler("kubun-proxy-0badcafe", ["kb-0badcafe"], {
+  const reconciler = new FirewallReconciler("kubun-proxy-0badcafe", ["kb-0badcafe"], {
     repair,
     clock,
     firewall: { generation: () => 7, open: async () => [] },
   });
-  await keeper.start();
+  await reconciler.start();
   clock.advance(10_000);
   expect(repairs).toBe(1);
-  await keeper.stop();
+  await reconciler.stop();
 });

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { forwardingChanges, neighborChanges, type Vtep } from "./neighbors.ts";
 
 const [a, b, c] = ["02:00:00:00:00:0a", "02:00:00:00:00:0b", "02:00:00:00:00:0c"];
-const wanted: Vtep[] = [
+const desired: Vtep[] = [
   { gateway: "10.244.1.0", mac: a, host: "192.0.2.1" },
   { gateway: "10.244.2.0", mac: b, host: "192.0.2.2" },
 ];
@@ -15,11 +15,11 @@ test("only neighbours that are missing, wrong or left over change", () => {
     permanent("10.244.3.0", c),
     { dst: "10.244.9.9", state: ["FAILED"] },
   ];
-  expect(neighborChanges("flannel.1", wanted, found)).toEqual([
+  expect(neighborChanges("flannel.1", desired, found)).toEqual([
     `neighbour replace 10.244.2.0 lladdr ${b} dev flannel.1 nud permanent`,
     "neighbour delete 10.244.3.0 dev flannel.1",
   ]);
-  expect(neighborChanges("flannel.1", wanted, [permanent("10.244.1.0", a), permanent("10.244.2.0", b)])).toEqual([]);
+  expect(neighborChanges("flannel.1", desired, [permanent("10.244.1.0", a), permanent("10.244.2.0", b)])).toEqual([]);
 });
 
 test("each MAC address has exactly one FDB entry", () => {
@@ -33,7 +33,7 @@ test("each MAC address has exactly one FDB entry", () => {
     { mac: c, dst: "192.0.2.4", state: "" },
     { mac: "33:33:00:00:00:01", state: "permanent" },
   ];
-  expect(forwardingChanges("flannel.1", wanted, found)).toEqual([
+  expect(forwardingChanges("flannel.1", desired, found)).toEqual([
     `fdb delete ${a} dev flannel.1 dst 192.0.2.66 self`,
     `fdb delete ${b} dev flannel.1 dst 192.0.2.9 self`,
     `fdb delete ${c} dev flannel.1 dst 192.0.2.3 self`,

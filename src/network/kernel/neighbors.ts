@@ -24,10 +24,10 @@ export interface ListedForwarding {
 }
 
 /** The `ip` commands for the neighbor table. Dynamic entries are left to expire. */
-export function neighborChanges(device: string, wanted: readonly Vtep[], found: readonly ListedNeighbor[]): string[] {
+export function neighborChanges(device: string, desired: readonly Vtep[], found: readonly ListedNeighbor[]): string[] {
   const has = new Map(found.filter((n) => n.state.includes("PERMANENT")).map((n) => [n.dst, n.lladdr]));
   const changes: string[] = [];
-  for (const { gateway, mac } of wanted) {
+  for (const { gateway, mac } of desired) {
     if (has.get(gateway) !== mac) changes.push(`neighbour replace ${gateway} lladdr ${mac} dev ${device} nud permanent`);
     has.delete(gateway);
   }
@@ -36,8 +36,8 @@ export function neighborChanges(device: string, wanted: readonly Vtep[], found: 
 }
 
 /** The commands of `bridge` for the forwarding database. */
-export function forwardingChanges(device: string, wanted: readonly Vtep[], found: readonly ListedForwarding[]): string[] {
-  const hosts = new Map(wanted.map((v) => [v.mac, v.host]));
+export function forwardingChanges(device: string, desired: readonly Vtep[], found: readonly ListedForwarding[]): string[] {
+  const hosts = new Map(desired.map((v) => [v.mac, v.host]));
   const right = new Set<string>();
   const changes: string[] = [];
   for (const { mac, dst, state } of found) {

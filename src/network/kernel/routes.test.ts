@@ -7,44 +7,44 @@ const over = (subnet: string, via: string): Route => ({ subnet: parseNetwork(sub
 const direct = (subnet: string, via: string): Route => ({ subnet: parseNetwork(subnet), via, dev: "eth0", onlink: false });
 
 /** As `ip -json -details route show table all` has it. */
-const listed = (dst: string, gateway?: string, more: Partial<ListedRoute> = {}): ListedRoute => ({
+const listed = (dst: string, gateway?: string, overrides: Partial<ListedRoute> = {}): ListedRoute => ({
   ...{ type: "unicast", dst, dev: "flannel.1", table: "main", protocol: "107", flags: gateway === undefined ? [] : ["onlink"] },
   ...(gateway === undefined ? {} : { gateway }),
   ...(dst.includes(":") ? { metric: 1024, pref: "medium" } : {}),
-  ...more,
+  ...overrides,
 });
 const onLink = { dev: "eth0", flags: [] };
 
 describe("routes to other hosts' subnets", () => {
-  test("that are right are left alone, whoever made them on flannel's own device", () => {
-    const wanted = [over("10.244.2.0/24", "10.244.2.0"), over("fd44:2::/64", "fd44:2::"), direct("10.244.3.0/24", "10.9.0.3")];
+  test("that are correct on flannel's device are kept, regardless of their protocol", () => {
+    const desired = [over("10.244.2.0/24", "10.244.2.0"), over("fd44:2::/64", "fd44:2::"), direct("10.244.3.0/24", "10.9.0.3")];
     const found = [
       listed("10.244.2.0/24", "10.244.2.0", { protocol: "boot" }),
       listed("fd44:2::/64", "fd44:2::"),
       listed("10.244.3.0/24", "10.9.0.3", onLink),
     ];
-    expect(routeChanges(wanted, found, scope)).toEqual([]);
+    expect(routeChanges(desired, found, scope)).toEqual([]);
   });
 
   test("are marked as flannel's on a shared device, by an atomic replace", () => {
     const foreign = { ...onLink, protocol: "boot" };
-    const wanted = [direct("10.244.3.0/24", "10.9.0.3"), direct("fd44:3::/64", "fd09::3")];
+    const desired = [direct("10.244.3.0/24", "10.9.0.3"), direct("fd44:3::/64", "fd09::3")];
     const found = [listed("10.244.3.0/24", "10.9.0.3", foreign), listed("fd44:3::/64", "fd09::3", foreign)];
-    expect(routeChanges(wanted, found, scope)).toEqual([
+    expect(routeChanges(desired, found, scope)).toEqual([
       "route replace 10.244.3.0/24 via 10.9.0.3 dev eth0 protocol 107",
       "route replace fd44:3::/64 via fd09::3 dev eth0 protocol 107",
     ]);
   });
 
   test("replace a route with another next hop, which IPv6 would otherwise keep", () => {
-    const wanted = [over("10.244.2.0/24", "10.244.2.0"), over("fd44:2::/64", "fd44:2::")];
+    const desired = [over("10.244.2.0/24", "10.244.2.0"), over("fd44:2::/64", "fd44:2::")];
     const found = [
       listed("10.244.2.0/24", "10.9.0.9", onLink),
       listed("fd44:2::/64", undefined, { type: "unreachable", dev: "lo", protocol: "static" }),
       // A route with another metric was added on purpose.
       listed("fd44:2::/64", "fd09::9", { ...onLink, metric: 5, protocol: "static" }),
     ];
-    expect(routeChanges(wanted, found, scope)).toEqual([
+    expect(routeChanges(desired, found, scope)).toEqual([
       "route replace 10.244.2.0/24 via 10.244.2.0 dev flannel.1 onlink protocol 107",
       "route delete unreachable fd44:2::/64 dev lo metric 1024",
       "route replace fd44:2::/64 via fd44:2:: dev flannel.1 onlink protocol 107",

@@ -49,9 +49,9 @@ export interface RouteScope {
   devices: readonly string[];
 }
 
-/** Returns the `ip` commands that turn `found` into `wanted`. */
+/** Returns the `ip` commands that turn `found` into `desired`. */
 export function routeChanges(
-  wanted: readonly Route[],
+  desired: readonly Route[],
   found: readonly ListedRoute[],
   { networks, devices, protocol }: RouteScope,
 ): string[] {
@@ -64,7 +64,7 @@ export function routeChanges(
     bySubnet.set(key, [...(bySubnet.get(key) ?? []), { subnet, listed }]);
   }
   const changes: string[] = [];
-  for (const { subnet, via, dev, onlink } of wanted) {
+  for (const { subnet, via, dev, onlink } of desired) {
     const key = formatNetwork(subnet);
     const same = (bySubnet.get(key) ?? []).filter(({ listed }) => (listed.metric ?? 0) === defaultMetric(subnet));
     bySubnet.delete(key);

@@ -15,7 +15,7 @@ export interface Device {
   local: string;
 }
 
-/** What matters here of a row of `ip -json -details address show dev DEVICE`. */
+/** The relevant fields of `ip -json -details address show dev DEVICE`. */
 export interface ListedDevice extends ListedAddresses {
   flags: string[];
   mtu: number;
@@ -28,16 +28,16 @@ export interface ListedDevice extends ListedAddresses {
 }
 
 /** Describes a difference that requires recreating the device, or returns undefined. */
-function incompatible(wanted: Device, { linkinfo }: ListedDevice): string | undefined {
+function incompatible(desired: Device, { linkinfo }: ListedDevice): string | undefined {
   const { info_kind: kind, info_data: has = {} } = linkinfo ?? {};
   if (kind !== "vxlan") return `type: vxlan vs ${kind ?? "none"}`;
   const pairs = {
-    vni: [wanted.vni, has.id],
-    port: [wanted.port, has.port],
-    gbp: [wanted.gbp, has.gbp ?? false],
-    learning: [wanted.learning, has.learning ?? false],
-    "external interface": [wanted.link, has.link],
-    "external IP": [wanted.local, has.local ?? has.local6],
+    vni: [desired.vni, has.id],
+    port: [desired.port, has.port],
+    gbp: [desired.gbp, has.gbp ?? false],
+    learning: [desired.learning, has.learning ?? false],
+    "external interface": [desired.link, has.link],
+    "external IP": [desired.local, has.local ?? has.local6],
   };
   const [name, values] = Object.entries(pairs).find(([, [a, b]]) => a !== b) ?? [];
   return values && `${name}: ${values.join(" vs ")}`;
@@ -56,15 +56,15 @@ export interface DeviceChanges {
  * @param subnet the host's own, whose first address the device gets
  * @param found undefined where there is no device of the name
  */
-export function deviceChanges(wanted: Device, subnet: Network, found: ListedDevice | undefined): DeviceChanges {
-  const replaced = found && incompatible(wanted, found);
+export function deviceChanges(desired: Device, subnet: Network, found: ListedDevice | undefined): DeviceChanges {
+  const replaced = found && incompatible(desired, found);
   const kept = replaced === undefined ? found : undefined;
   const commands: string[] = [];
-  if (replaced !== undefined) commands.push(`link delete ${wanted.name}`);
-  if (!kept) commands.push(addCommand(wanted));
-  if (kept && kept.address !== wanted.mac) commands.push(`link set ${wanted.name} address ${wanted.mac}`);
-  if (kept && kept.mtu !== wanted.mtu) commands.push(`link set ${wanted.name} mtu ${wanted.mtu}`);
-  commands.push(...addressChanges(wanted.name, subnet, kept));
-  if (!kept?.flags.includes("UP")) commands.push(`link set ${wanted.name} up`);
+  if (replaced !== undefined) commands.push(`link delete ${desired.name}`);
+  if (!kept) commands.push(addCommand(desired));
+  if (kept && kept.address !== desired.mac) commands.push(`link set ${desired.name} address ${desired.mac}`);
+  if (kept && kept.mtu !== desired.mtu) commands.push(`link set ${desired.name} mtu ${desired.mtu}`);
+  commands.push(...addressChanges(desired.name, subnet, kept));
+  if (!kept?.flags.includes("UP")) commands.push(`link set ${desired.name} up`);
   return { commands, ...(replaced === undefined ? {} : { replaced }) };
 }

@@ -42,23 +42,23 @@ export class WireGuardDevice {
   }
 
   /** Creates or updates the device without ending its sessions. Returns what it changed. */
-  async sync(wanted: WantedDevice): Promise<string[]> {
+  async sync(desired: WantedDevice): Promise<string[]> {
     const { name } = this;
     const [listed] = await this.#ip.list<ListedDevice>("ip", [`address show dev ${name}`]);
     const [found] = listed!.rows;
     const kept = found?.linkinfo?.info_kind === "wireguard" ? found : undefined;
-    const created = kept ? [] : [...(found ? [`link delete ${name}`] : []), `link add ${name} mtu ${wanted.mtu} type wireguard`];
+    const created = kept ? [] : [...(found ? [`link delete ${name}`] : []), `link add ${name} mtu ${desired.mtu} type wireguard`];
     const failed = created.length > 0 ? (await this.#ip.apply("ip", created)).at(-1)!.failed : undefined;
     if (failed !== undefined) throw new Error(`failed to create the WireGuard device ${name} (${failed}): try 'modprobe wireguard'`);
-    const configured = this.#configure(wanted);
+    const configured = this.#configure(desired);
     const commands = [
-      ...(kept && kept.mtu !== wanted.mtu ? [`link set ${name} mtu ${wanted.mtu}`] : []),
-      ...wanted.subnets.flatMap((subnet) => addressChanges(name, subnet, kept)),
+      ...(kept && kept.mtu !== desired.mtu ? [`link set ${name} mtu ${desired.mtu}`] : []),
+      ...desired.subnets.flatMap((subnet) => addressChanges(name, subnet, kept)),
       ...(kept?.flags.includes("UP") ? [] : [`link set ${name} up`]),
     ];
     if (commands.length > 0)
       await this.#ip.must("ip", commands).catch((cause: Error) => {
-        throw new Error(`failed to start the WireGuard device ${name} on UDP port ${wanted.port}: ${cause.message}`, { cause });
+        throw new Error(`failed to start the WireGuard device ${name} on UDP port ${desired.port}: ${cause.message}`, { cause });
       });
     return [...created, ...configured, ...commands];
   }

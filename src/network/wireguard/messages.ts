@@ -139,26 +139,26 @@ const sameEndpoint = (a: Endpoint | undefined, b: Endpoint | undefined): boolean
  */
 export function configChanges(
   name: string,
-  wanted: WireGuardConfig,
+  desired: WireGuardConfig,
   found: DeviceState,
   previous: readonly WireGuardPeer[],
   now: number,
 ): Change[] {
   const changes: Change[] = [];
-  if (found.publicKey !== publicKeyOf(wanted.privateKey) || (wanted.port !== 0 && found.port !== wanted.port)) {
+  if (found.publicKey !== publicKeyOf(desired.privateKey) || (desired.port !== 0 && found.port !== desired.port)) {
     const body = message(
       Command.set,
       name,
-      attribute(Device.privateKey, keyBytes(wanted.privateKey)),
-      attribute(Device.port, u16(wanted.port)),
+      attribute(Device.privateKey, keyBytes(desired.privateKey)),
+      attribute(Device.port, u16(desired.port)),
     );
-    changes.push({ what: `set the key and UDP port ${wanted.port} of ${name}`, body });
+    changes.push({ what: `set the key and UDP port ${desired.port} of ${name}`, body });
   }
-  const keys = new Set(wanted.peers.map(({ publicKey }) => publicKey));
+  const keys = new Set(desired.peers.map(({ publicKey }) => publicKey));
   for (const key of found.peers.keys())
     if (!keys.has(key)) changes.push({ what: `remove peer ${key} from ${name}`, body: peerMessage(name, key, PeerFlag.remove) });
   const published = new Map(previous.map(({ publicKey, endpoint }) => [publicKey, endpoint]));
-  for (const { publicKey, presharedKey, endpoint, keepalive, allowedIPs } of wanted.peers) {
+  for (const { publicKey, presharedKey, endpoint, keepalive, allowedIPs } of desired.peers) {
     const has = found.peers.get(publicKey);
     const hasMoved = !sameEndpoint(published.get(publicKey) ?? endpoint, endpoint);
     const isLive = has !== undefined && now - has.lastHandshake < SESSION_LIFETIME;

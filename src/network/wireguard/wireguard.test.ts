@@ -33,9 +33,9 @@ const peer: WireGuardPeer = {
   allowedIPs: ["10.5.1.0/24", "fd00:5::/64"],
 };
 
-function changes(wanted: WireGuardPeer[], found: WireGuardPeer[], { age = 10, previous = wanted } = {}) {
+function changes(desired: WireGuardPeer[], found: WireGuardPeer[], { age = 10, previous = desired } = {}) {
   const peers = new Map(found.map((p) => [p.publicKey, { ...p, lastHandshake: 1000 - age }]));
-  return configChanges("wg0", { privateKey, port: 51820, peers: wanted }, { publicKey, port: 51820, peers }, previous, 1000);
+  return configChanges("wg0", { privateKey, port: 51820, peers: desired }, { publicKey, port: 51820, peers }, previous, 1000);
 }
 
 test("peers are added and removed, and one that is right is left alone", () => {

@@ -12,7 +12,7 @@ import { Selectors } from "./selectors.ts";
 
 const DRIVER = "gpu.example.com";
 const testNode = { metadata: { name: "n", labels: { zone: "a" } } } as unknown as core.Node;
-const everything = { partitionable: true, taints: true, shared: true };
+const allFeatures = { partitionable: true, taints: true, shared: true };
 
 interface Cluster {
   slices: dra.ResourceSlice[];
@@ -23,7 +23,7 @@ interface Cluster {
   node?: core.Node;
 }
 
-const contextFor = ({ slices, taken = [], classes = { any: {} }, features = everything }: Cluster): AllocatorContext => ({
+const contextFor = ({ slices, taken = [], classes = { any: {} }, features = allFeatures }: Cluster): AllocatorContext => ({
   features,
   pools: new Pools(slices, features),
   selectors: new Selectors(features.shared),
@@ -43,15 +43,15 @@ function run(cluster: Cluster, ...devices: dra.DeviceClaim[]): dra.AllocationRes
 const names = (results: dra.AllocationResult[] | undefined) =>
   results?.map((r) => r.devices!.results!.map((d) => `${d.request}: ${d.device}`));
 
-const slice = (devices: dra.Device[], more: Partial<dra.ResourceSliceSpec> = {}, name = "s"): dra.ResourceSlice => ({
+const slice = (devices: dra.Device[], overrides: Partial<dra.ResourceSliceSpec> = {}, name = "s"): dra.ResourceSlice => ({
   metadata: { name },
-  spec: { driver: DRIVER, nodeName: "n", pool: { name: "p", generation: 1, resourceSliceCount: 1 }, devices, ...more },
+  spec: { driver: DRIVER, nodeName: "n", pool: { name: "p", generation: 1, resourceSliceCount: 1 }, devices, ...overrides },
 });
 const exactly = (name: string, overrides: Partial<dra.ExactDeviceRequest> = {}): dra.DeviceRequest => ({
   name,
   exactly: { deviceClassName: "any", allocationMode: "ExactCount", count: 1, ...overrides },
 });
-const wants = (expression: string) => ({ selectors: [{ cel: { expression } }] });
+const selecting = (expression: string) => ({ selectors: [{ cel: { expression } }] });
 
 test("finds an allocation whenever one exists", () => {
   const device = fc.record({ model: fc.constantFrom("a", "b"), numa: fc.nat(2), taken: fc.boolean() });
@@ -63,7 +63,7 @@ test("finds an allocation whenever one exists", () => {
       const taken = devices.flatMap((d, i) => (d.taken ? [`d${i}`] : []));
       const specs = claims.map(({ requests, together, apart }) => ({
         requests: requests.map((r, i) =>
-          exactly(`r${i}`, { count: r.count, ...(r.model ? wants(`device.attributes['${DRIVER}'].model == '${r.model}'`) : {}) }),
+          exactly(`r${i}`, { count: r.count, ...(r.model ? selecting(`device.attributes['${DRIVER}'].model == '${r.model}'`) : {}) }),
         ),
         constraints: [
           ...(together ? [{ matchAttribute: `${DRIVER}/numa` }] : []),
@@ -91,8 +91,8 @@ test("finds an allocation whenever one exists", () => {
       };
       const found = run({ slices: [slice(all)], taken }, ...specs);
       expect(found !== undefined).toBe(possible([]));
-      const given = found?.flatMap((r) => r.devices!.results!.map((d) => d.device)) ?? [];
-      expect(new Set([...given, ...taken]).size).toBe(given.length + taken.length);
+      const allocated = found?.flatMap((r) => r.devices!.results!.map((d) => d.device)) ?? [];
+      expect(new Set([...allocated, ...taken]).size).toBe(allocated.length + taken.length);
     }),
     { numRuns: 150, seed },
   );
@@ -101,7 +101,7 @@ test("finds an allocation whenever one exists", () => {
 const four = [1, 2, 3, 4].map((gi): dra.Device => ({ name: `d${gi}`, capacity: { memory: { value: `${gi}Gi` } } }));
 
 test("chooses the first subrequest that can be satisfied", () => {
-  const atLeast = (size: string) => wants(`device.capacity['${DRIVER}'].memory.compareTo(quantity('${size}')) >= 0`);
+  const atLeast = (size: string) => selecting(`device.capacity['${DRIVER}'].memory.compareTo(quantity('${size}')) >= 0`);
   const claim: dra.DeviceClaim = {
     requests: [
       {
@@ -185,10 +185,10 @@ test("claims share a device until its capacity is used up", () => {
 
 test("a selector that fails is blamed on its claim or class", () => {
   const broken = `device.attributes['${DRIVER}'].nope`;
-  expect(() => run({ slices: [slice(four)] }, { requests: [exactly("r", wants(broken))] })).toThrow(
+  expect(() => run({ slices: [slice(four)] }, { requests: [exactly("r", selecting(broken))] })).toThrow(
     "claim ns/c0: selector #0: CEL runtime error: no such key: nope",
   );
-  expect(() => run({ slices: [slice(four)], classes: { any: wants(broken) } }, { requests: [exactly("r")] })).toThrow(
+  expect(() => run({ slices: [slice(four)], classes: { any: selecting(broken) } }, { requests: [exactly("r")] })).toThrow(
     "class any: selector #0: CEL runtime error: no such key: nope",
   );
 });
@@ -214,7 +214,7 @@ test("an attribute without a domain is one of the driver's", () => {
 test("a device that skips node operations needs the gate and a node that declares it, and its result lists them", () => {
   const slices = [slice([{ name: "d" }], { skipNodeOperations: ["*"] })];
   const node = { ...testNode, status: { declaredFeatures: ["DRAOptionalNodeOperations"] } };
-  const features = { ...everything, optionalNodeOperations: true };
+  const features = { ...allFeatures, optionalNodeOperations: true };
   const claim = { requests: [exactly("r")] };
   expect([run({ slices, node }, claim), run({ slices, features }, claim)]).toEqual([undefined, undefined]);
   expect(run({ slices, node, features }, claim)).toMatchObject([{ devices: { results: [{ device: "d", skipNodeOperations: ["*"] }] } }]);

@@ -229,9 +229,9 @@ class Allocator {
       !(isShared && (this.#allocatingCapacity.has(candidate.id) || this.#context.inUse.shared(candidate.id)));
     if (features.taints && untoleratedTaints(wanted.request.tolerations, device.taints).length > 0) return undefined;
     if (counts && !(features.partitionable && this.#counters.take(candidate))) return undefined;
-    const refusing = current.constraints.findIndex((c) => !c.add(wanted.name, candidate));
-    if (refusing >= 0) {
-      for (const c of current.constraints.slice(0, refusing)) c.remove(wanted.name);
+    const violated = current.constraints.findIndex((c) => !c.add(wanted.name, candidate));
+    if (violated >= 0) {
+      for (const c of current.constraints.slice(0, violated)) c.remove(wanted.name);
       if (counts) this.#counters.release(candidate);
       return "refused";
     }

@@ -20,8 +20,8 @@ export function explainAllocationFailure(node: core.Node, claims: readonly resou
       const choices = exactly ? [exactly] : firstAvailable;
       const reasons = choices.map((c) => explainRequest(c, all, `${claim.metadata.name}`, context));
       if (reasons.includes(undefined)) continue;
-      const why = [...new Set(reasons)].join("; or ");
-      return `request ${name} of claim ${claim.metadata.name} ${why} (${[available, ...unusable].join(", ")})`;
+      const reason = [...new Set(reasons)].join("; or ");
+      return `request ${name} of claim ${claim.metadata.name} ${reason} (${[available, ...unusable].join(", ")})`;
     }
   const together = claims.some((c) => c.spec.devices?.constraints?.length) ? ", or not with what their constraints want" : "";
   return `each request could be fulfilled, but not all of them at once${together} (${available})`;

@@ -188,8 +188,8 @@ export class DynamicResources implements SchedulerPlugin {
     const toAllocate = state.toAllocateOn(node);
     const cached = toAllocate.cache.get(node);
     if (cached?.version === version) return void state.nodeAllocations.set(name, { toAllocate, allocation: cached.allocation });
-    const began = performance.now();
-    let since = began;
+    const startedAt = performance.now();
+    let since = startedAt;
     const { filterTimeout, gates } = this.#options;
     const allocation = (a: NodeAllocation) => {
       state.nodeAllocations.set(name, { toAllocate, allocation: a });
@@ -205,7 +205,7 @@ export class DynamicResources implements SchedulerPlugin {
             value ?? (this.#options.explains ? explainAllocationFailure(node, toAllocate.claims, context) : "cannot allocate all claims"),
           );
         const now = performance.now();
-        if (filterTimeout > 0 && now - began > filterTimeout) {
+        if (filterTimeout > 0 && now - startedAt > filterTimeout) {
           // An error makes the queue retry the pod without waiting for a cluster event.
           if (gates.has("DeviceTimeoutRetried")) throw new AllocationError(`node ${name}: ${TIMED_OUT}`);
           return allocation(TIMED_OUT);

@@ -35,8 +35,8 @@ class Parser {
     this.#next();
   }
 
-  #fail(why: string): never {
-    throw new Error(`${JSON.stringify(this.#source)}: ${why}`);
+  #fail(reason: string): never {
+    throw new Error(`${JSON.stringify(this.#source)}: ${reason}`);
   }
 
   #next(): string {

@@ -9,8 +9,8 @@ type Dict = Record<string, unknown>;
 const isTrue = (value: unknown) => value !== null && value !== undefined && value !== false;
 const isDict = (value: unknown): value is Dict => typeof value === "object" && value !== null && !Array.isArray(value);
 const typeOf = (value: unknown) => (value === null || value === undefined ? "null" : Array.isArray(value) ? "array" : typeof value);
-const fail = (why: string): never => {
-  throw new Error(why);
+const fail = (reason: string): never => {
+  throw new Error(reason);
 };
 const text = (value: unknown) => (typeof value === "string" ? value : JSON.stringify(value ?? null));
 const list = (value: unknown): unknown[] => (Array.isArray(value) ? value : fail(`${typeOf(value)} is not an array`));

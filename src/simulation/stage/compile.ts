@@ -85,9 +85,9 @@ function milliseconds(
 }
 
 function finalizers({ add = [], remove = [], empty }: StageFinalizers): (present: readonly string[]) => string[] {
-  const gone = new Set(remove.map((f) => f.value));
+  const removed = new Set(remove.map((f) => f.value));
   return (present) => {
-    const left = empty ? [] : present.filter((f) => !gone.has(f));
+    const left = empty ? [] : present.filter((f) => !removed.has(f));
     return [...left, ...add.map((f) => f.value).filter((f) => !left.includes(f))];
   };
 }
@@ -105,8 +105,8 @@ function compileTemplate(
   let object!: KubeObject;
   // The parser needs the functions' names now, but they are bound to an object only when the template runs.
   const names = Object.keys(functions({ now: "", nodeIp: () => undefined, podIp: () => undefined }, { metadata: {} }));
-  const late = Object.fromEntries(names.map((name) => [name, (...args: never[]) => functions(context, object)[name]!(...args)]));
-  const render = template(text.trim(), late);
+  const lateBound = Object.fromEntries(names.map((name) => [name, (...args: never[]) => functions(context, object)[name]!(...args)]));
+  const render = template(text.trim(), lateBound);
   return (o, a) => {
     [object, context] = [o, a];
     return yaml().decodeYaml(render(o)).value;

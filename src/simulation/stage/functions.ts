@@ -1,4 +1,4 @@
-// What KWOK adds to the functions of templates.
+// KWOK's additional template functions.
 import type { KubeObject } from "../../api/object.ts";
 import type { Functions } from "../template/functions.ts";
 import { conditionsOfNode } from "./conditions.ts";
@@ -16,7 +16,7 @@ export const quoted = (value: unknown): string => {
 const started = new Date().toISOString();
 
 export function templateFunctions(context: StageContext, { metadata }: KubeObject): Functions {
-  const some = (address: string | undefined) => (address ? [address] : []);
+  const toList = (address: string | undefined) => (address ? [address] : []);
   const podIp = (node: string, hostNetwork: boolean, uid: string) => context.podIp({ node, hostNetwork: !!hostNetwork, uid });
   const ownNode = () => context.nodeIp(metadata.name ?? "") ?? "";
   return {
@@ -30,13 +30,13 @@ export function templateFunctions(context: StageContext, { metadata }: KubeObjec
     Version: () => VERSION,
     NodeConditions: () => conditionsOfNode,
     NodeIP: ownNode,
-    NodeIPs: () => some(ownNode()),
+    NodeIPs: () => toList(ownNode()),
     NodeName: () => metadata.name ?? "",
     NodePort: () => 0,
     NodeIPWith: (node: string) => context.nodeIp(node) ?? "",
-    NodeIPsWith: (node: string) => some(context.nodeIp(node)),
+    NodeIPsWith: (node: string) => toList(context.nodeIp(node)),
     PodIP: () => context.podIp({ node: "", hostNetwork: false, uid: metadata.uid ?? "" }) ?? "",
     PodIPWith: (node: string, hostNetwork: boolean, uid: string) => podIp(node, hostNetwork, uid) ?? "",
-    PodIPsWith: (node: string, hostNetwork: boolean, uid: string) => some(podIp(node, hostNetwork, uid)),
+    PodIPsWith: (node: string, hostNetwork: boolean, uid: string) => toList(podIp(node, hostNetwork, uid)),
   };
 }

@@ -56,8 +56,8 @@ class Action {
     this.#known = known;
   }
 
-  fail(why: string): never {
-    throw new Error(`${why} in {{${this.#text}}}`);
+  fail(reason: string): never {
+    throw new Error(`${reason} in {{${this.#text}}}`);
   }
   get first(): string | undefined {
     return this.#words[0];

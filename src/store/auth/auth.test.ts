@@ -52,11 +52,11 @@ class Bench {
   }
 }
 
-const put = (key: string, more: { lease?: bigint; prevKv?: boolean } = {}) => ({
+const put = (key: string, overrides: { lease?: bigint; prevKv?: boolean } = {}) => ({
   type: "put" as const,
   key: bytes(key),
   value: bytes("x"),
-  ...more,
+  ...overrides,
 });
 const range = (key: string, end?: string) => ({ type: "range" as const, key: bytes(key), end: end === undefined ? undefined : bytes(end) });
 const remove = (key: string, end?: string, prevKv = false) => ({
@@ -193,17 +193,17 @@ test("tokens are invalidated by expiry, a password change, user deletion and dis
   const b = withUsers();
   const { tokens } = b.state.auth;
   tokens.ttl = 1000;
-  const give = (user = "alice") => b.change({ do: "authenticate", user, token: "t" }, anonymous).token!;
-  const token = give();
+  const issueToken = (user = "alice") => b.change({ do: "authenticate", user, token: "t" }, anonymous).token!;
+  const token = issueToken();
   expect(token).toMatch(/^t\.\d+$/);
   expect(tokens.use(token, 900)).toBe("alice");
   expect(tokens.use(token, 1800)).toBe("alice");
   expect(tokens.use(token, 2800)).toBeUndefined();
   expect(tokens.size).toBe(0);
-  const [first, others] = [give(), give("root")];
+  const [first, others] = [issueToken(), issueToken("root")];
   b.change({ do: "userPassword", user: "alice", password: "h2" }, b.as("root"));
   expect([tokens.use(first, 0), tokens.use(others, 0)]).toEqual([undefined, "root"]);
-  const second = give();
+  const second = issueToken();
   b.change({ do: "userDelete", user: "alice" }, b.as("root"));
   expect(tokens.use(second, 0)).toBeUndefined();
   b.change({ do: "disable" }, b.as("root"));
@@ -211,9 +211,9 @@ test("tokens are invalidated by expiry, a password change, user deletion and dis
   // Expired tokens are removed when the next one is assigned.
   b.change({ do: "enable" });
   b.now = 0;
-  give("root");
+  issueToken("root");
   b.now = 5000;
-  give("root");
+  issueToken("root");
   expect(tokens.size).toBe(1);
 });
 

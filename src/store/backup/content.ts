@@ -39,7 +39,7 @@ export interface Content {
 const alarms: Record<AlarmKind, AlarmType> = { nospace: AlarmType.NOSPACE, corrupt: AlarmType.CORRUPT };
 
 const bytes = (text: string) => new TextEncoder().encode(text);
-const nothing = new Uint8Array(0);
+const empty = new Uint8Array(0);
 
 function u64(n: bigint | number): Uint8Array {
   const out = new Uint8Array(8);
@@ -81,7 +81,7 @@ export function bucketsOf(content: Content): BucketSource[] {
       "alarm",
       content.alarms.map((a) => [
         toBinary(AlarmMemberSchema, create(AlarmMemberSchema, { memberID: a.memberId, alarm: alarms[a.kind] })),
-        nothing,
+        empty,
       ]),
     ),
     bucket("auth", [

@@ -66,8 +66,8 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a snapshot of ours in Debian's etcd",
       const [fromOurs, fromTheirs] = [new Collector(), new Collector()];
       client.watch(all.key, { end: all.end, startRevision: 151 }, fromOurs);
       theirs.watch(all.key, { end: all.end, startRevision: 151 }, fromTheirs);
-      const whole = (c: Collector) => c.seen.some((e) => text(e.kv.key) === "empty");
-      for (const collector of [fromOurs, fromTheirs]) await collector.until(whole, 20_000);
+      const sawLastEvent = (c: Collector) => c.seen.some((e) => text(e.kv.key) === "empty");
+      for (const collector of [fromOurs, fromTheirs]) await collector.until(sawLastEvent, 20_000);
       const eventLines = (c: Collector) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
       expect(eventLines(fromTheirs)).toEqual(eventLines(fromOurs));
       await expect(theirs.range(bytes("k1"), { revision: 140 })).rejects.toThrow("required revision has been compacted");
@@ -82,7 +82,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a snapshot of ours in Debian's etcd",
     }
   }, 60_000);
 
-  test("is streamed in little memory, while writes go on", async () => {
+  test("is streamed in little memory, while writes continue", async () => {
     const child = Bun.spawn([executable, "store", "--data-dir", join(dir, "large"), "--listen-client-urls", "http://127.0.0.1:0"], {
       stdout: "ignore",
       stderr: "pipe",

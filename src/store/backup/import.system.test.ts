@@ -53,8 +53,8 @@ async function fill(client: StoreClient): Promise<bigint> {
 const sameHistory = async (a: StoreClient, b: StoreClient, from: number, last: string) => {
   const collectors = [new Collector(), new Collector()] as const;
   for (const [i, client] of [a, b].entries()) client.watch(all.key, { end: all.end, startRevision: from }, collectors[i]!);
-  const whole = (c: Collector) => c.seen.some((e) => e.type === "delete" && text(e.kv.key) === last);
-  for (const c of collectors) await c.until(whole, 20_000);
+  const sawLastEvent = (c: Collector) => c.seen.some((e) => e.type === "delete" && text(e.kv.key) === last);
+  for (const c of collectors) await c.until(sawLastEvent, 20_000);
   const summary = (c: Collector) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
   expect(summary(collectors[1])).toEqual(summary(collectors[0]));
 };
@@ -82,7 +82,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
     const { version, totalKey, ...summary } = JSON.parse(status.out);
     expect(version).toBe("");
     expect(totalKey).toBe(range.count);
-    // Debian's counts the pairs of all buckets, as etcd did before 3.6.
+    // Debian's etcd counts the pairs of all buckets, like every release before 3.6.
     const { totalKey: pairs, ...theirSummary } = JSON.parse(await etcdctl("snapshot", "status", file, "-w", "json"));
     expect(summary).toEqual(theirSummary);
     expect(pairs).toBeGreaterThan(totalKey);

@@ -117,9 +117,9 @@ test("keys, revisions, history and leases survive any history", () => {
     fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
       const state = new StateMachine();
       run(state, commands);
-      const back = new StateMachine();
-      loadBackend(reader(contentOf(state)), back, 0);
-      expect(visibleState(back)).toEqual(visibleState(state));
+      const restored = new StateMachine();
+      loadBackend(reader(contentOf(state)), restored, 0);
+      expect(visibleState(restored)).toEqual(visibleState(state));
     }),
     { numRuns: 150 },
   );
@@ -142,11 +142,11 @@ test("a backup is consistent despite concurrent writes and compactions", () => {
     if (n === 12_300) state.mvcc.compact(10_000);
   });
   expect(n).toBeGreaterThan(12_300);
-  const back = new StateMachine();
-  loadBackend(reader(content), back, 0);
-  expect([back.mvcc.revision, back.mvcc.compactRevision]).toEqual([revision, 9000]);
+  const restored = new StateMachine();
+  loadBackend(reader(content), restored, 0);
+  expect([restored.mvcc.revision, restored.mvcc.compactRevision]).toEqual([revision, 9000]);
   const at = (s: StateMachine) => s.mvcc.range({ key: Uint8Array.of(0), end: Uint8Array.of(0), revision }).kvs.map((kv) => ({ ...kv }));
-  expect(at(back)).toEqual(at(state));
+  expect(at(restored)).toEqual(at(state));
 }, 30_000);
 
 test("revisions that a restore had bumped leave a gap, which is taken as compacted", () => {
@@ -162,9 +162,9 @@ test("revisions that a restore had bumped leave a gap, which is taken as compact
   const last = content.versions.at(-1)!;
   const later = new Version(bytes("k9"), last.bytes, 1_000_006, 1_000_006, last.version, last.lease, last.sub);
   const bumped = { ...content, versions: [...content.versions, later] };
-  const back = new StateMachine();
-  loadBackend(reader(bumped), back, 0);
-  expect([back.mvcc.revision, back.mvcc.compactRevision, back.mvcc.keys.live]).toEqual([1_000_006, 1_000_005, 6]);
+  const restored = new StateMachine();
+  loadBackend(reader(bumped), restored, 0);
+  expect([restored.mvcc.revision, restored.mvcc.compactRevision, restored.mvcc.keys.live]).toEqual([1_000_006, 1_000_005, 6]);
 }, 30_000);
 
 test("a pair is encoded as in etcd", () => {

@@ -24,9 +24,9 @@ function buildFile(buckets: readonly BucketSource[]): BoltFile {
   }
 }
 
-const whole = (file: BoltFile): Uint8Array => Buffer.concat(Array.from(file.chunks(), (chunk) => chunk.slice()));
+const contentsOf = (file: BoltFile): Uint8Array => Buffer.concat(Array.from(file.chunks(), (chunk) => chunk.slice()));
 const write = (buckets: Record<string, Pair[]>): Uint8Array =>
-  whole(buildFile(Object.entries(buckets).map(([name, pairs]) => ({ name, pairs: new ArrayPairs(pairs) }))));
+  contentsOf(buildFile(Object.entries(buckets).map(([name, pairs]) => ({ name, pairs: new ArrayPairs(pairs) }))));
 
 const open = (file: Uint8Array) =>
   new BoltReader({ name: "file", size: file.length, read: (at, length) => file.subarray(at, at + length) });
@@ -67,7 +67,7 @@ test("any pairs round-trip", () => {
 test("trees of several levels have the precomputed size", () => {
   const many = Array.from({ length: 40_000 }, (_, i): Pair => [bytes(`key${String(i).padStart(8, "0")}`), bytes(`value ${i}`)]);
   const file = buildFile([{ name: "key", pairs: new ArrayPairs(many) }]);
-  const written = whole(file);
+  const written = contentsOf(file);
   expect(written.length).toBe(file.size);
   const found = [...open(written).pairs("key")];
   expect(found.length).toBe(many.length);

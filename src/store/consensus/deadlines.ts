@@ -124,10 +124,10 @@ export class Deadlines {
   }
 
   expire(now: number): void {
-    const live = <W extends Waiter>(waiting: W[], timeout: number, why: (w: W) => Refused): W[] =>
+    const live = <W extends Waiter>(waiting: W[], timeout: number, reason: (w: W) => Refused): W[] =>
       waiting.filter((w) => {
         if (w.since > now - timeout) return true;
-        w.reject(why(w));
+        w.reject(reason(w));
         return false;
       });
     this.#positions = live(this.#positions, this.requestTimeout, (w) => this.timeoutError(w.since));

@@ -97,15 +97,15 @@ export class Proposals {
   }
 
   /** Rejects what was proposed before a time, oldest first. */
-  expire(before: number, why: (p: Proposal) => Refused): void {
+  expire(before: number, reason: (p: Proposal) => Refused): void {
     for (const p of this.#inflight.values()) {
       if (p.since > before) break;
       this.#inflight.delete(p.number);
-      this.fail(p, why(p));
+      this.fail(p, reason(p));
     }
     let n = 0;
     while (n < this.#waiting.length && this.#waiting[n]!.since <= before) n++;
-    for (const p of this.#waiting.splice(0, n)) this.fail(p, why(p));
+    for (const p of this.#waiting.splice(0, n)) this.fail(p, reason(p));
   }
 
   fail(proposal: Proposal, error: Refused): void {

@@ -78,12 +78,12 @@ export class Reads {
   }
 
   /** Rejects the reads that started before this time. */
-  expire(before: number, why: () => Error): void {
+  expire(before: number, reason: () => Error): void {
     const live = (reads: ReadBatch[]) =>
       reads.filter((read) => {
         if (read.since > before) return true;
         this.failures += read.count;
-        read.reject(why());
+        read.reject(reason());
         return false;
       });
     this.#waiting = live(this.#waiting);

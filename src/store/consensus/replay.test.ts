@@ -8,9 +8,9 @@ import { StateMachine } from "../state/machine.ts";
 import { Replay } from "./replay.ts";
 
 test.each([
-  [2n, "of the only member", 6],
-  [1n, "of a member that was removed, and left only one", 5],
-])("what the log of %d holds behind a snapshot is committed if it is that %s", (memberId, _, applied) => {
+  [2n, "committed if it is the only member", 6],
+  [1n, "not committed if it was removed", 5],
+])("member %d's entries after a snapshot are %s", (memberId, _, applied) => {
   const state = new StateMachine();
   state.membership.restore({ ...noMembers, removed: [1n], configuration: { ...emptyConfiguration, voters: [2n] } });
   state.advance(5, 2);

@@ -62,7 +62,7 @@ export class MembershipChanger {
         followers: consensus.followers,
         committed: consensus.committedIndex,
         connected: transport.connected,
-        // Ids of new members are made from it.
+        // Used to derive the IDs of new members.
         token: initialClusterToken,
         maxLearners,
         strict: strictReconfigCheck,

@@ -56,9 +56,9 @@ export class IdleGc {
     if (busy) return this.wake();
     if (used - this.#usedAtCollection < this.#thresholdBytes * this.#factor) return;
     this.#usedAtCollection = used;
-    const began = this.#now();
+    const startedAt = this.#now();
     this.#collect();
     // A slow collection may be due to a busy machine, so fast ones lower the threshold again.
-    this.#factor = this.#now() - began > this.#maxPause ? Math.min(16, this.#factor * 2) : Math.max(1, this.#factor / 2);
+    this.#factor = this.#now() - startedAt > this.#maxPause ? Math.min(16, this.#factor * 2) : Math.max(1, this.#factor / 2);
   }
 }

@@ -9,7 +9,7 @@ import { LeaseKeeper } from "./lease-keeper.ts";
 const TTL = 10;
 
 /** Creates a paused leader on which lease 7 has expired and lease 8 has not. Its first read barrier reveals whether it still leads. */
-function paused(leads: boolean) {
+function paused(isLeader: boolean) {
   const state = new StateMachine();
   const now = performance.now();
   state.lessor.grant(7n, TTL, now - 2000 * TTL);
@@ -19,7 +19,7 @@ function paused(leads: boolean) {
     leader: 1n,
     leaderKnown: async () => {},
     readBarrier: async () => {
-      Object.assign(consensus, leads ? {} : { isLeader: false, leader: 2n });
+      Object.assign(consensus, isLeader ? {} : { isLeader: false, leader: 2n });
     },
   };
   const requested: bigint[] = [];

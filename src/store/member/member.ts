@@ -339,21 +339,21 @@ export class Member implements Host {
 
   status({ role, term, leader }: Status): void {
     this.#log.info("Raft state changed", { role, term, leader: leader.toString(16) }, 2);
-    const leads = role === "leader";
+    const isLeader = role === "leader";
     if (leader !== 0n && leader !== this.#leader) {
       this.#leader = leader;
       this.metrics.leaderChanges++;
     }
-    if (leads && !this.#leading) {
+    if (isLeader && !this.#leading) {
       // A new leader does not know how much of each TTL has passed.
       this.state.lessor.renewAll(performance.now());
       this.leases.start();
       this.#version.start();
-    } else if (!leads) {
+    } else if (!isLeader) {
       this.leases.stop();
       this.#version.stop();
     }
-    this.#leading = leads;
+    this.#leading = isLeader;
     this.#fault.report();
     for (const listener of this.leaderChanged) listener();
   }

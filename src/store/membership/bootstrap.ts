@@ -84,7 +84,7 @@ export function newCluster(name: string, cluster: InitialCluster, token: string)
  */
 export function matchMembers(name: string, cluster: InitialCluster, members: readonly ClusterMember[]): bigint {
   const key = (urls: readonly string[]) => urls.map(normalizeUrl).sort().join();
-  const fail = (why: string) => new BootstrapError(`error validating peerURLs ${describe(cluster)}: ${why}`);
+  const fail = (reason: string) => new BootstrapError(`error validating peerURLs ${describe(cluster)}: ${reason}`);
   if (members.length !== cluster.size) throw fail("member count is unequal");
   for (const [, urls] of cluster) {
     if (!members.some((m) => key(m.peerUrls) === key(urls))) {

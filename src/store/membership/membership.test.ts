@@ -81,11 +81,11 @@ test("members are added as learners, promoted, renamed and removed, and restored
   expect(membership.setPeerUrls(6n, [])).toBe(false);
   membership.setVersion("3.6.0");
   membership.apply({ changes: [{ type: "remove", id: own! }], transition: "auto", context: new Uint8Array(0) });
-  const again = new Membership();
-  again.restore(decodeBase(encodeBase(membership.state())));
-  expect(again.state()).toEqual(membership.state());
-  expect(again.wasRemoved(own!)).toBe(true);
-  expect(again.members).toEqual([{ id: 5n, name: "b", peerUrls: ["http://h2:9"], clientUrls: ["http://h2:2"] }]);
+  const restored = new Membership();
+  restored.restore(decodeBase(encodeBase(membership.state())));
+  expect(restored.state()).toEqual(membership.state());
+  expect(restored.wasRemoved(own!)).toBe(true);
+  expect(restored.members).toEqual([{ id: 5n, name: "b", peerUrls: ["http://h2:9"], clientUrls: ["http://h2:2"] }]);
 });
 
 describe("a change that could cost the majority is refused", () => {
@@ -118,7 +118,7 @@ describe("a change that could cost the majority is refused", () => {
   }
   const running = { started: true, up: true };
   const down = { started: true, up: false };
-  const never = { started: false, up: false };
+  const neverStarted = { started: false, up: false };
   const attempt = (v: LeaderView, kind: MemberChange["kind"], id = 0n, urls = ["http://new:1"]) => {
     try {
       return confChangeOf({ kind, id, peerUrls: urls }, v).change.changes[0]!.type;
@@ -127,24 +127,32 @@ describe("a change that could cost the majority is refused", () => {
     }
   };
   const cases: [what: string, found: () => string, expected: string][] = [
-    ["a second to one", () => attempt(view([running]), "add"), "addVoter"],
-    ["a third while the second never came", () => attempt(view([running, never]), "add"), "not-enough-started"],
-    ["a fourth while one is away", () => attempt(view([running, running, down]), "add"), "unhealthy"],
-    ["a learner while one is away", () => attempt(view([running, running, down]), "addLearner"), "addLearner"],
-    ["a second learner", () => attempt(view([running], { match: 1 }), "addLearner"), "too-many-learners"],
-    ["the same URL", () => attempt(view([running]), "addLearner", 0n, ["http://h0:1"]), "peer-url-exists"],
+    ["adding a second member", () => attempt(view([running]), "add"), "addVoter"],
+    ["adding a third while the second never started", () => attempt(view([running, neverStarted]), "add"), "not-enough-started"],
+    ["adding a fourth while one is down", () => attempt(view([running, running, down]), "add"), "unhealthy"],
+    ["adding a learner while one is down", () => attempt(view([running, running, down]), "addLearner"), "addLearner"],
+    ["adding a second learner", () => attempt(view([running], { match: 1 }), "addLearner"), "too-many-learners"],
+    ["adding a duplicate URL", () => attempt(view([running]), "addLearner", 0n, ["http://h0:1"]), "peer-url-exists"],
     ["no URL", () => attempt(view([running]), "add", 0n, ["h:1"]), "bad-member-urls"],
-    ["a learner that is behind", () => attempt(view([running], { match: 89 }), "promote", 9n), "learner-not-ready"],
-    ["a learner that has enough", () => attempt(view([running], { match: 90 }), "promote", 9n), "addVoter"],
-    ["a voter promoted", () => attempt(view([running, running]), "promote", 2n), "member-not-learner"],
+    ["promoting a learner that is behind", () => attempt(view([running], { match: 89 }), "promote", 9n), "learner-not-ready"],
+    ["promoting a learner that has caught up", () => attempt(view([running], { match: 90 }), "promote", 9n), "addVoter"],
+    ["promoting a voter", () => attempt(view([running, running]), "promote", 2n), "member-not-learner"],
     ["nobody", () => attempt(view([running]), "remove", 7n), "member-not-found"],
     ["the last", () => attempt(view([running]), "remove", 1n), "not-enough-started"],
-    ["one that is away", () => attempt(view([running, running, down]), "remove", 3n), "remove"],
-    ["one that is needed", () => attempt(view([running, running, down]), "remove", 2n), "unhealthy"],
-    ["one that never came", () => attempt(view([running, never]), "remove", 2n), "remove"],
-    ["a fourth without the check", () => attempt({ ...view([running, running, down]), strict: false }, "add"), "addVoter"],
-    ["one that is needed, without the check", () => attempt({ ...view([running, running, down]), strict: false }, "remove", 2n), "remove"],
-    ["the last, without the check", () => attempt({ ...view([running]), strict: false }, "remove", 1n), "not-enough-started"],
+    ["removing a member that is down", () => attempt(view([running, running, down]), "remove", 3n), "remove"],
+    ["removing a member needed for quorum", () => attempt(view([running, running, down]), "remove", 2n), "unhealthy"],
+    ["removing a member that never started", () => attempt(view([running, neverStarted]), "remove", 2n), "remove"],
+    ["adding a fourth without the strict check", () => attempt({ ...view([running, running, down]), strict: false }, "add"), "addVoter"],
+    [
+      "removing a needed member without the strict check",
+      () => attempt({ ...view([running, running, down]), strict: false }, "remove", 2n),
+      "remove",
+    ],
+    [
+      "removing the last member without the strict check",
+      () => attempt({ ...view([running]), strict: false }, "remove", 1n),
+      "not-enough-started",
+    ],
   ];
   for (const [what, found, expected] of cases) test(`${what}: ${expected}`, () => expect(found()).toBe(expected));
 });

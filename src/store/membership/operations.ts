@@ -27,7 +27,7 @@ export interface LeaderView {
   readonly seconds: number;
 }
 
-const nothing = new Uint8Array(0);
+const empty = new Uint8Array(0);
 /** The share of the leader's log that a learner needs for promotion. */
 const READY_FRACTION = 0.9;
 
@@ -82,11 +82,11 @@ export function confChangeOf(change: MemberChange, view: LeaderView): { id: bigi
     const learner = view.followers.find((f) => f.id === id);
     if (!learner?.active || learner.match < view.committed * READY_FRACTION) throw new Refused("learner-not-ready");
     checkCanAdd(view, 1);
-    return { id, change: { changes: [{ type: "addVoter", id }], transition: "auto", context: nothing } };
+    return { id, change: { changes: [{ type: "addVoter", id }], transition: "auto", context: empty } };
   }
   if (kind === "remove") {
     if (!membership.isLearner(id)) checkCanRemove(view, id);
-    return { id, change: { changes: [{ type: "remove", id }], transition: "auto", context: nothing } };
+    return { id, change: { changes: [{ type: "remove", id }], transition: "auto", context: empty } };
   }
   throw new RangeError(`${kind} is not a conf change`);
 }

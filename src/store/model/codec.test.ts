@@ -29,14 +29,14 @@ test("a damaged command is quickly rejected or decoded as another", () => {
   let refused = 0;
   for (let round = rounds(3000); round > 0; round--) {
     const corrupted = damaged(encodeCommand(commands[round % commands.length]!), random);
-    const began = performance.now();
+    const startedAt = performance.now();
     try {
       decodeCommand(corrupted);
     } catch (error) {
       refused++;
       if (error instanceof TypeError) throw new Error(`KUBUN_SEED=${seed}: ${Buffer.from(corrupted).toString("hex")}`, { cause: error });
     }
-    expect(performance.now() - began).toBeLessThan(1000);
+    expect(performance.now() - startedAt).toBeLessThan(1000);
   }
   expect(refused).toBeGreaterThan(rounds(3000) / 10);
 });

@@ -10,7 +10,7 @@ import { readPutRequest, readTxnRequest } from "../wire/requests.ts";
 import type { Command, SentRequest } from "./command.ts";
 
 const VERSION = 1;
-const nothing: readonly never[] = [];
+const empty: readonly never[] = [];
 const TXN_REQUEST = 2;
 const PUT_REQUEST = 0x0a;
 const kinds = [
@@ -276,7 +276,7 @@ function readRequest(bytes: Uint8Array, at: number, keep: boolean): Command | un
     return txn && { type: "txn", by: anonymous, ...txn };
   }
   const put = readPutRequest(own, from);
-  return put && { type: "txn", by: anonymous, compare: nothing, success: [put], failure: nothing };
+  return put && { type: "txn", by: anonymous, compare: empty, success: [put], failure: empty };
 }
 
 function named<const T extends readonly string[]>(names: T, index: number): T[number] {

@@ -96,10 +96,10 @@ export class MemberMetrics {
   /** The batch is applied. */
   applied(now: number): void {
     if (this.#applyingSince === 0) return;
-    const took = now - this.#applyingSince;
+    const duration = now - this.#applyingSince;
     this.#applyingSince = 0;
-    this.backendCommit.observe(took / 1000);
-    if (took > this.#slowApply) this.slowApplies++;
+    this.backendCommit.observe(duration / 1000);
+    if (duration > this.#slowApply) this.slowApplies++;
   }
 
   /** Runs something and observes how long it took, whether it failed or not. */

@@ -41,11 +41,11 @@ async function attemptConnection(port: number, tls: object | false): Promise<voi
 
 const cases: Record<string, [shows: () => Promise<object | false>, told: string]> = {
   "no certificate": [async () => ({}), "tls: client didn't provide a certificate"],
-  "one of another authority": [
+  "a certificate from another CA": [
     async () => testPki().issue("stranger"),
     "tls: failed to verify client certificate: x509: certificate signed by unknown authority",
   ],
-  "one that made itself": [
+  "a self-signed certificate": [
     async () => issueCert({ notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 60_000) }),
     "tls: failed to verify client certificate: x509: certificate signed by unknown authority",
   ],

@@ -117,8 +117,8 @@ function runOp(mvcc: Mvcc, op: Exclude<Op, { type: "txn" }>): MvccOpResult {
         : { type: "put", revision: mvcc.pendingRevision };
     }
     case "delete": {
-      const gone = mvcc.delete(op.key, op.end);
-      return { type: "delete", revision: mvcc.pendingRevision, deleted: gone.length, prevKvs: op.prevKv ? gone : [] };
+      const deleted = mvcc.delete(op.key, op.end);
+      return { type: "delete", revision: mvcc.pendingRevision, deleted: deleted.length, prevKvs: op.prevKv ? deleted : [] };
     }
   }
 }

@@ -6,7 +6,7 @@ import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { ipOf } from "../../rpc/model/peer.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 
-/** One of each has to fit, where there are any. */
+/** Each list that is not empty must have a match. */
 export interface AllowedCertificates {
   readonly commonNames: readonly string[];
   readonly hosts: readonly string[];

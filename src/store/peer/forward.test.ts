@@ -14,10 +14,10 @@ function successor() {
   return { consensus, transport: { peer: () => undefined } };
 }
 
-const nobody = () => Promise.reject(new Error("nobody is to be asked"));
+const unexpectedCall = () => Promise.reject(new Error("nobody is to be asked"));
 
 test("a member that becomes the leader while it waits for one handles the request itself", async () => {
-  expect(await runOnLeader(successor(), () => "done", nobody)).toBe("done");
+  expect(await runOnLeader(successor(), () => "done", unexpectedCall)).toBe("done");
 });
 
 test.each([
@@ -29,6 +29,6 @@ test.each([
     tries++;
     throw new Refused(refusal);
   };
-  await expect(runOnLeader(successor(), lead, nobody)).rejects.toThrow(new Refused(refusal).message);
+  await expect(runOnLeader(successor(), lead, unexpectedCall)).rejects.toThrow(new Refused(refusal).message);
   expect(tries).toBe(times);
 });

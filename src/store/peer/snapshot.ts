@@ -16,7 +16,7 @@ import type { Identity } from "../wal/format.ts";
 const CHUNK = 256 * 1024;
 
 export interface SnapshotSource {
-  /** The newest snapshot's file, made if it is too old. */
+  /** Returns the newest snapshot's file, taking a new snapshot if it is too old. */
   snapshot(): Promise<{ path: string; meta: SnapshotMeta }>;
   snapshotFailed(to: bigint, error: unknown): void;
 }
@@ -64,7 +64,7 @@ export async function receiveSnapshot(
   let message: InstallSnapshot | undefined;
   let bytes = 0;
   let crc: number | undefined;
-  let whole = false;
+  let isComplete = false;
   try {
     for await (const { part } of chunks) {
       if (part.case === "head") {
@@ -78,10 +78,10 @@ export async function receiveSnapshot(
         crc = crc32c(part.value, 0, undefined, crc);
       } else if (part.case === "end") {
         if (Number(part.value.bytes) !== bytes || part.value.crc32c !== (crc ?? 0)) throw bad("it is corrupt");
-        whole = true;
+        isComplete = true;
       }
     }
-    if (!whole || !message) throw bad("it is truncated");
+    if (!isComplete || !message) throw bad("it is truncated");
     const start = performance.now();
     // Megabytes may have to reach the disk; the event loop does not wait for them.
     await fdatasync(fd);
@@ -96,4 +96,4 @@ export async function receiveSnapshot(
   return message;
 }
 
-const bad = (why: string) => new RpcError(Code.DataLoss, `snapshot rejected: ${why}`);
+const bad = (reason: string) => new RpcError(Code.DataLoss, `snapshot rejected: ${reason}`);

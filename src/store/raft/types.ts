@@ -51,7 +51,7 @@
 import type { Configuration, Entry, Position, ReadMode, Refusal, SnapshotMeta } from "./entry.ts";
 import type { Message } from "./messages.ts";
 
-/** What a member must remember besides the log (figure 2 of the Raft paper). */
+/** The persistent state besides the log (figure 2 of the Raft paper). */
 export interface HardState {
   readonly term: number;
   /** Member voted for in this term; 0n is none. */
@@ -143,20 +143,20 @@ export interface RaftConfig {
   readonly catchUpBytes?: number;
 }
 
-/** What a member starts with. */
+/** A member's initial state. */
 export interface StoredState {
   readonly hardState: HardState;
   /** The position before `entries`, which is that of the newest snapshot or of an entry replayed since. */
   readonly base: SnapshotMeta;
   readonly entries: readonly Entry[];
-  /** What the state machine has applied; at least `base.index`, which is the default. */
+  /** The applied index. It is at least `base.index`, the default. */
   readonly applied?: number;
 }
 
 /** A forwarded proposal has no known position. If the leader drops it, `ready().refused` has its `context`. */
 export type Proposed = { readonly at: Position } | { readonly forwarded: bigint; readonly context: number } | { readonly refused: Refusal };
 
-/** What is known of a member, on the leader. */
+/** The leader's view of a member. */
 export interface FollowerStatus {
   readonly id: bigint;
   readonly learner: boolean;
@@ -187,9 +187,9 @@ export interface RaftCore {
   propose(datas: readonly Uint8Array[]): Proposed;
   proposeConfChange(change: ConfChange): Proposed;
   /**
-   * Asks for an index from which on the state includes every write acknowledged before the call.
+   * Requests a read index: state at that index includes every write acknowledged before the call.
    *
-   * @param context a safe integer that this member never used before, also not before a restart: start at a random one
+   * @param context a safe integer that this member has never used, even before a restart, so start at a random one
    * @returns false if no leader is known
    */
   readIndex(context: number, mode: ReadMode): boolean;

@@ -22,7 +22,7 @@ export interface Damage {
   file: string;
   offset: number;
   bytes: number;
-  /** Keys of Kubernetes objects that can be made out in it, without any guarantee. */
+  /** Keys of Kubernetes objects found in it, best effort. */
   keys: string[];
 }
 

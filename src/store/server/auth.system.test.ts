@@ -13,13 +13,13 @@ import { bytes, DENIED, EMPTY, failure, TestServer } from "../testing/served.ts"
 const dir = mkdtempSync(join(tmpdir(), "kubun-auth-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-interface Ran {
+interface CommandResult {
   out: string;
   error: string;
   code: number;
 }
 
-async function etcdctl(endpoint: string, args: readonly string[], input = ""): Promise<Ran> {
+async function etcdctl(endpoint: string, args: readonly string[], input = ""): Promise<CommandResult> {
   const child = Bun.spawn(["etcdctl", "--endpoints", endpoint, ...args], {
     env: { ...process.env, ETCDCTL_API: "3" },
     stdin: new TextEncoder().encode(input),

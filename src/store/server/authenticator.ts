@@ -97,7 +97,7 @@ export class Authenticator {
     }
     const author = this.#ofSimple(token);
     if (author) return author;
-    // It may have been given by another member, in an entry that this one has not applied yet.
+    // Another member may have issued the token, in an entry that this one has not applied yet.
     const index = Number(/^[^.]+\.(\d+)$/.exec(token)?.[1] ?? 0);
     if (index <= this.#member.state.index) throw new Refused("invalid-auth-token");
     return Promise.resolve(this.#member.consensus.readBarrier()).then(() => requireValid(this.#ofSimple(token)));

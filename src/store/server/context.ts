@@ -1,4 +1,4 @@
-// What every service of the server needs.
+// The context shared by the server's services.
 import type { Member } from "../member/member.ts";
 import { ResponseHeader } from "../wire/responses.ts";
 import type { Authenticator } from "./authenticator.ts";

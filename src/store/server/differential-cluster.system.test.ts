@@ -8,7 +8,7 @@ import { outcome, StorePair } from "../testing/store-pair.ts";
 
 const flags = ["--election-timeout", "2000"];
 
-describe.skipIf(lacks("etcd"))("ours answers as Debian's etcd does", () => {
+describe.skipIf(lacks("etcd"))("the store responds like Debian's etcd", () => {
   let sides: StorePair;
   beforeAll(async () => {
     sides = await StorePair.start(flags, { electionTimeout: 2000 });
@@ -25,18 +25,18 @@ describe.skipIf(lacks("etcd"))("ours answers as Debian's etcd does", () => {
   };
 
   const URLS: Record<string, string[]> = {
-    "in no order": ["http://z:2", "http://z:1", "https://b:3"],
+    "that are unsorted": ["http://z:2", "http://z:1", "https://b:3"],
     twice: ["http://z:1", "http://z:1"],
-    "with blanks around": [" http://a:1 "],
+    "with surrounding whitespace": [" http://a:1 "],
     "with a slash": ["http://a:1/"],
     "with a path": ["http://a:1/x"],
     "without a port": ["http://a"],
     "without slashes": ["http:a:1"],
     "without a host": ["http://"],
-    "of no scheme": ["a:1"],
-    "of another scheme": ["ftp://a:1"],
+    "without a scheme": ["a:1"],
+    "with another scheme": ["ftp://a:1"],
     "of IPv6": ["http://[::1]:1"],
-    "of IPv6 without brackets": ["http://::1:1"],
+    "with IPv6 addresses without brackets": ["http://::1:1"],
     "with capitals": ["HTTP://A.b:1"],
     "some of which are bad": ["http://a:1", "x"],
     none: [],
@@ -65,7 +65,7 @@ describe.skipIf(lacks("etcd"))("ours answers as Debian's etcd does", () => {
     }
   });
 
-  test("to requests about as large as they may be", async () => {
+  test("to requests near the size limit", async () => {
     const limit = 1.5 * 1024 * 1024;
     const key = bytes("k");
     // Within 34 bytes of the limit, etcd's result depends on the length of an internal ID.

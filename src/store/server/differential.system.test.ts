@@ -143,7 +143,7 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
   beforeAll(async () => {
     [etcd, served] = await Promise.all([startEtcd(), TestServer.start()]);
     theirs = connect({ host: "127.0.0.1", port: Number(etcd.endpoint.split(":")[1]) });
-    // Before anything is compacted, an etcd takes a compaction at 0, once.
+    // etcd accepts one compaction at revision 0, if nothing was compacted before.
     for (const channel of [theirs, served.channel]) {
       const kv = createClient(KV, channel);
       await kv.put({ key: someKeys[0] });

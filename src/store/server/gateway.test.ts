@@ -23,10 +23,10 @@ const step = (path: string, body: unknown = {}, more: Partial<Step> = {}): Step 
 const text = (path: string, body: string): Step => ({ path, text: body });
 
 /** Fields that are specific to a cluster, or newer than etcd 3.4. */
-const own = ["cluster_id", "member_id", "raft_term"];
+const instanceFields = ["cluster_id", "member_id", "raft_term"];
 const ofStatus = ["version", "dbSize", "dbSizeInUse", "leader", "raftIndex", "raftTerm", "raftAppliedIndex"];
 const header = ["header"];
-const later = ["storageVersion", "dbSizeQuota", "downgradeInfo"];
+const newerFields = ["storageVersion", "dbSizeQuota", "downgradeInfo"];
 
 const ranges: readonly string[] = [
   "",
@@ -142,7 +142,7 @@ const beforeAuth: readonly Step[] = [
   step("/v3/cluster/member/remove", { ID: "1" }),
   step("/v3/cluster/member/update", { ID: 1, peerURLs: ["http://127.0.0.1:1"] }),
   step("/v3/cluster/member/add", { peerURLs: ["no url"] }),
-  step("/v3/maintenance/status", {}, { ignore: [...ofStatus, ...later] }),
+  step("/v3/maintenance/status", {}, { ignore: [...ofStatus, ...newerFields] }),
   step("/v3/maintenance/alarm", { action: "GET" }, { ignore: header }),
   step("/v3/maintenance/alarm", { action: 1, alarm: "NOSPACE", memberID: "18446744073709551615" }, { ignore: header }),
   step("/v3/maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE", memberID: "18446744073709551615" }, { ignore: header }),
@@ -223,7 +223,7 @@ async function send(endpoint: string, { path, body, text, method = "POST", heade
     throw new Error(`${method} ${endpoint}${path} ${sent?.slice(0, 100)}: ${error}`);
   };
   const response = await fetch(endpoint + path, { method, headers, body: sent, signal }).catch(failed);
-  const names = new Set([...own, ...ignore]);
+  const names = new Set([...instanceFields, ...ignore]);
   const lines = (await response.text()).split("\n").map((line) => without(parsed(line), names));
   return { step: `${method} ${path} ${sent?.slice(0, 100)}`, status: response.status, type: response.headers.get("content-type"), lines };
 }
@@ -267,7 +267,7 @@ async function streamRequest(
   await until(before + 1);
   more.promise.catch(() => {});
   socket.end();
-  return lines().map((line) => without(JSON.parse(line), new Set(own)));
+  return lines().map((line) => without(JSON.parse(line), new Set(instanceFields)));
 }
 
 const tokenOf = async (endpoint: string) => {
@@ -289,7 +289,7 @@ async function firstLines(endpoint: string, path: string, body: string, count: n
   }
   stop.abort();
   const lines = seen.trimEnd().split("\n");
-  return { status: response.status, lines: lines.map((line) => without(JSON.parse(line), new Set(own))) };
+  return { status: response.status, lines: lines.map((line) => without(JSON.parse(line), new Set(instanceFields))) };
 }
 
 const create = `{"create_request":{"key":"${foo}","start_revision":2,"prev_kv":true}}`;
@@ -390,14 +390,14 @@ test("a watch handles streamed requests, and continues after they end", async ()
 
 test("--cors allows cross-origin requests to the gateway", async () => {
   await using served = await TestServer.start({ connections: { cors: ["https://a.example"] } });
-  const ask = async (origin: string, init: RequestInit) => {
+  const request = async (origin: string, init: RequestInit) => {
     const headers = { origin, "access-control-request-method": "POST", "access-control-request-headers": "authorization" };
     const response = await fetch(`${served.store.address}/v3/kv/range`, { headers, ...init });
     return [response.status, response.headers.get("access-control-allow-origin"), response.headers.get("access-control-allow-headers")];
   };
-  expect(await ask("https://a.example", { method: "OPTIONS" })).toEqual([204, "https://a.example", "authorization"]);
-  expect(await ask("https://a.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([200, "https://a.example", null]);
-  expect(await ask("https://b.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([200, null, null]);
+  expect(await request("https://a.example", { method: "OPTIONS" })).toEqual([204, "https://a.example", "authorization"]);
+  expect(await request("https://a.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([200, "https://a.example", null]);
+  expect(await request("https://b.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([200, null, null]);
 }, 30_000);
 
 test("a disabled gateway serves none of its paths", async () => {

@@ -18,7 +18,7 @@ test("each method requires the same as in etcd: nothing, a user, a permission, o
   const [alice, root] = [await s.token("alice", "apw"), await s.token("root", "pw")];
   const [kv, auth, cluster, maintenance] = [s.kv, s.auth, createClient(Cluster, channel), createClient(Maintenance, channel)];
   const [lock, election] = [createClient(Lock, channel), createClient(Election, channel)];
-  const put = (key: string, more = {}) => ({ case: "requestPut" as const, value: { key: bytes(key), ...more } });
+  const put = (key: string, overrides = {}) => ({ case: "requestPut" as const, value: { key: bytes(key), ...overrides } });
   const nested = (request: object) => ({ case: "requestTxn" as const, value: { failure: [{ request }] } });
   const all = Uint8Array.of(0);
   const keepAlive = async (o: CallOptions) => {
@@ -42,20 +42,20 @@ test("each method requires the same as in etcd: nothing, a user, a permission, o
     ["range stream", "permission", (o) => drain(kv.rangeStream({ key: bytes("x") }, o))],
     ["own range stream", "user", (o) => drain(kv.rangeStream({ key: bytes("a") }, o))],
     ["put", "permission", (o) => kv.put({ key: bytes("x") }, o)],
-    ["put of a write-only key with the pair before", "permission", (o) => kv.put({ key: bytes("w"), prevKv: true }, o)],
-    ["put on a lease of another's keys", "permission", (o) => kv.put({ key: bytes("a"), lease: denied }, o)],
+    ["put of a write-only key with prevKv", "permission", (o) => kv.put({ key: bytes("w"), prevKv: true }, o)],
+    ["put on a lease with forbidden keys", "permission", (o) => kv.put({ key: bytes("a"), lease: denied }, o)],
     ["own put", "user", (o) => kv.put({ key: bytes("a") }, o)],
     ["delete", "permission", (o) => kv.deleteRange({ key: bytes("a"), rangeEnd: all }, o)],
     ["txn that reads", "permission", (o) => kv.txn({ failure: [{ request: { case: "requestRange", value: { key: bytes("x") } } }] }, o)],
     ["txn that compares", "permission", (o) => kv.txn({ compare: [{ key: bytes("x") }] }, o)],
     ["txn that puts", "permission", (o) => kv.txn({ success: [{ request: put("x") }] }, o)],
-    ["txn with the pair before", "permission", (o) => kv.txn({ success: [{ request: put("w", { prevKv: true }) }] }, o)],
+    ["txn with prevKv", "permission", (o) => kv.txn({ success: [{ request: put("w", { prevKv: true }) }] }, o)],
     ["txn on a lease", "permission", (o) => kv.txn({ success: [{ request: put("a", { lease: denied }) }] }, o)],
     ["nested txn", "permission", (o) => kv.txn({ success: [{ request: nested(put("x")) as never }] }, o)],
     ["own txn", "user", (o) => kv.txn({ success: [{ request: nested(put("w")) as never }] }, o)],
     ["compact", "root", (o) => kv.compact({ revision: 1n }, o)],
     ["lease grant", "user", (o) => leaseClient.leaseGrant({ TTL: 60n }, o)],
-    ["lease revoke of none", "user", (o) => leaseClient.leaseRevoke({ ID: 1n }, o)],
+    ["revoke of an unknown lease", "user", (o) => leaseClient.leaseRevoke({ ID: 1n }, o)],
     ["lease keep-alive", "permission", keepAlive],
     ["lease time to live", "user", (o) => leaseClient.leaseTimeToLive({ ID: denied }, o)],
     ["lease time to live with keys", "permission", (o) => leaseClient.leaseTimeToLive({ ID: denied, keys: true }, o)],

@@ -27,7 +27,7 @@ async function serve(options: Partial<StoreOptions> = {}) {
 const bytes = (s: string) => new TextEncoder().encode(s);
 const TEXT = "text/plain; charset=utf-8";
 
-/** Names that Debian's etcd has and ours knowingly does not, with why. */
+/** Metrics of Debian's etcd that we omit on purpose, with the reasons. */
 const absentMetrics: readonly [name: RegExp, why: string][] = [
   [/^(go_|etcd_server_go_version$|promhttp_)/, "of the Go runtime and its HTTP handler"],
   [/^etcd_grpc_proxy_/, "of the gRPC proxy, a program of its own"],
@@ -38,7 +38,7 @@ const absentMetrics: readonly [name: RegExp, why: string][] = [
   [/^etcd_server_client_requests_total$/, "clients are not told apart by their release"],
 ];
 
-/** Names that came after 3.4. */
+/** Metrics added after etcd 3.4. */
 const laterMetrics = ["etcd_network_known_peers", "etcd_mvcc_total_put_size_in_bytes"];
 
 const sameMetrics = [

@@ -19,7 +19,7 @@ import { decoded, deleteOf, putOf, rangeOf, txnOf } from "./messages.ts";
 import { rangeStream } from "./range-stream.ts";
 
 type Txn = Extract<Command, { type: "txn" }>;
-const nothing: readonly never[] = [];
+const empty: readonly never[] = [];
 
 type Encoder = (applied: MvccTxnResult) => Uint8Array;
 
@@ -83,9 +83,9 @@ export function kvService(context: ServerContext) {
   const singleOpTxn = (op: Op, sent?: SentRequest): Txn => ({
     type: "txn",
     by: anonymous,
-    compare: nothing,
+    compare: empty,
     success: [op],
-    failure: nothing,
+    failure: empty,
     sent,
   });
 

@@ -139,9 +139,9 @@ function cancelOnLeaderLoss(call: RawCall, listener: Listener, leader: LeaderWat
       unsubscribe();
       return listener.requestsEnd?.();
     },
-    canceled(why) {
+    canceled(reason) {
       unsubscribe();
-      listener.canceled?.(why);
+      listener.canceled?.(reason);
     },
   };
 }

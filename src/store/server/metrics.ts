@@ -189,7 +189,7 @@ const storeRows: readonly Row[] = [
     (s) => counts(s).putBytes,
   ],
   ["etcd_mvcc_total_put_size_in_bytes", "gauge", "The total size of put kv pairs seen by this member.", (s) => counts(s).putBytes],
-  // Names of 3.4, which dashboards of its time ask for.
+  // etcd 3.4's names, which older dashboards use.
   ["etcd_debugging_mvcc_put_total", "counter", "Total number of puts seen by this member.", (s) => counts(s).puts],
   ["etcd_debugging_mvcc_delete_total", "counter", "Total number of deletes seen by this member.", (s) => counts(s).deletes],
   ["etcd_debugging_mvcc_range_total", "counter", "Total number of ranges seen by this member.", (s) => counts(s).ranges],

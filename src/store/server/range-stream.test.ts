@@ -38,10 +38,10 @@ test("a RangeStream is not changed by writes and compactions while it is read", 
 
 test("RangeStream refuses what etcd refuses", async () => {
   await using s = await TestServer.start();
-  const refusal = (more: object) => failure(partsOf(s.kv.rangeStream({ ...all, ...more })));
-  expect(await refusal({ sortOrder: RangeRequest_SortOrder.DESCEND })).toContain("RangeStream does not support custom sort orders");
-  expect(await refusal({ minModRevision: 2n })).toContain("RangeStream does not support revision filters");
-  expect(await refusal({ revision: 99n })).toContain("required revision is a future revision");
-  expect(await refusal({ key: bytes("") })).toContain("key is not provided");
-  expect(await refusal({ sortOrder: RangeRequest_SortOrder.ASCEND })).toBeUndefined();
+  const errorOf = (more: object) => failure(partsOf(s.kv.rangeStream({ ...all, ...more })));
+  expect(await errorOf({ sortOrder: RangeRequest_SortOrder.DESCEND })).toContain("RangeStream does not support custom sort orders");
+  expect(await errorOf({ minModRevision: 2n })).toContain("RangeStream does not support revision filters");
+  expect(await errorOf({ revision: 99n })).toContain("required revision is a future revision");
+  expect(await errorOf({ key: bytes("") })).toContain("key is not provided");
+  expect(await errorOf({ sortOrder: RangeRequest_SortOrder.ASCEND })).toBeUndefined();
 });

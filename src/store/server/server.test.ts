@@ -146,13 +146,13 @@ describe("the gRPC codes of errors", () => {
       "etcdserver: mvcc: required revision is a future revision",
     ],
     [
-      "a lease that is not there",
+      "an unknown lease",
       () => createClient(KV, channel).put({ key: bytes("a"), lease: 5n }),
       Code.NotFound,
       "etcdserver: requested lease not found",
     ],
     [
-      "a lease twice",
+      "a duplicate lease",
       () =>
         createClient(Lease, channel)
           .leaseGrant({ TTL: 5n, ID: 77n })
@@ -351,7 +351,7 @@ test.skipIf(lacks("etcd"))("the same history has the same hash as in upstream et
   }
 });
 
-test("a client goes on watching when the server comes back, and turns to another endpoint meanwhile", async () => {
+test("a client's watch survives a server restart, and fails over to another endpoint", async () => {
   const options = { dataDir: join(dir, "again"), listen: [{ unix: join(dir, "again.sock") }] };
   let server = new Store(options);
   await server.start();

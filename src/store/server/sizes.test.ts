@@ -27,7 +27,7 @@ async function until(what: string, channel: Channel, holds: (s: Sizes) => boolea
   }
 }
 
-async function life(channel: Channel, metricsUrl: string) {
+async function runLifecycle(channel: Channel, metricsUrl: string) {
   const kv = createClient(KV, channel);
   const maintenance = createClient(Maintenance, channel);
   const history = ROUNDS * value.length;
@@ -55,14 +55,14 @@ async function life(channel: Channel, metricsUrl: string) {
   expect(gauge("etcd_mvcc_db_total_size_in_use_in_bytes")).toBe(compacted.inUse);
   expect(gauge("etcd_server_quota_backend_bytes")).toBe(QUOTA);
 
-  // What was freed is used again.
+  // Freed space is reused.
   const again = await fill();
   const reused = await until("used again", channel, (s) => s.inUse >= history);
   expect(reused.dbSize).toBeLessThan(compacted.dbSize * 1.2);
   await kv.compact({ revision: again, physical: true });
   await maintenance.defragment({});
-  const given = await until("given back", channel, (s) => s.dbSize < history / 2);
-  expect(given.dbSize).toBeGreaterThan(empty.dbSize);
+  const reclaimed = await until("given back", channel, (s) => s.dbSize < history / 2);
+  expect(reclaimed.dbSize).toBeGreaterThan(empty.dbSize);
 
   // The quota applies to the allocated size, not the size in use.
   let refused: string | undefined;
@@ -89,10 +89,10 @@ async function life(channel: Channel, metricsUrl: string) {
   return status;
 }
 
-describe("a store's size grows with history, stays over a compaction, and falls with a defragmentation:", () => {
+describe("a store's size grows with history, is unchanged by compaction, and shrinks with defragmentation:", () => {
   test("ours", async () => {
     await using served = await TestServer.start({ quotaBackendBytes: QUOTA });
-    const status = await life(served.channel, `${served.store.address}/metrics`);
+    const status = await runLifecycle(served.channel, `${served.store.address}/metrics`);
     expect(status).toMatchObject({
       dbSizeQuota: BigInt(QUOTA),
       storageVersion: "3.6.0",
@@ -106,7 +106,7 @@ describe("a store's size grows with history, stays over a compaction, and falls 
       await using etcd = await startEtcd(["--quota-backend-bytes", String(QUOTA)]);
       const [host, port] = etcd.endpoint.split(":") as [string, string];
       using channel = connect({ host, port: Number(port) });
-      await life(channel, `http://${etcd.endpoint}/metrics`);
+      await runLifecycle(channel, `http://${etcd.endpoint}/metrics`);
     },
     60_000,
   );

@@ -32,9 +32,9 @@ test("versions round-trip, regardless of the previous chunk", () => {
     fc.property(fc.array(version, { maxLength: 40 }), fc.integer({ min: 1, max: 60 }), (versions, times) => {
       const all = Array.from({ length: times }, () => versions).flat();
       for (const v of all) packer.add(v);
-      const back: Version[] = [];
-      unpack(packer.take(), (v) => back.push(v));
-      expect(back.map(fields)).toEqual(all.map(fields));
+      const unpacked: Version[] = [];
+      unpack(packer.take(), (v) => unpacked.push(v));
+      expect(unpacked.map(fields)).toEqual(all.map(fields));
       expect(packer.empty).toBe(true);
     }),
     { numRuns: rounds(60) },
@@ -56,11 +56,11 @@ test("a chunk whose rows and bytes do not fit together is refused", () => {
 });
 
 test("chunks of older formats are read", () => {
-  const back: Version[] = [];
+  const unpacked: Version[] = [];
   visitFlat([keyBytes("a"), Buffer.from("one"), 2, 3, 2, 0, 0, keyBytes("b"), Buffer.from("two"), 4, 4, 1, 2n ** 40n, 1], (v) =>
-    back.push(v),
+    unpacked.push(v),
   );
-  expect(back.map(fields)).toEqual([
+  expect(unpacked.map(fields)).toEqual([
     ["a", [...Buffer.from("one")], 2, 3, 2, 0n, 0],
     ["b", [...Buffer.from("two")], 4, 4, 1, 2n ** 40n, 1],
   ]);

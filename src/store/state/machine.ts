@@ -154,8 +154,8 @@ export class StateMachine {
 
   #setAlarm(raise: boolean, alarm: Alarm): boolean {
     const others = this.#alarms.filter((a) => a.memberId !== alarm.memberId || a.kind !== alarm.kind);
-    const was = others.length !== this.#alarms.length;
-    if (raise === was) return false;
+    const wasRaised = others.length !== this.#alarms.length;
+    if (raise === wasRaised) return false;
     this.#alarms = raise ? [...others, alarm] : others;
     return true;
   }

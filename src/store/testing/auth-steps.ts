@@ -20,13 +20,13 @@ export interface AuthStep {
 const bytes = (s: string) => Uint8Array.from(s, (c) => c.charCodeAt(0));
 const users = ["root", "u1", "u2", "u3", "ü"];
 const roles = ["root", "r1", "r2", "r3"];
-const odd = ["", "none", "rot", "root\0"];
+const unusualNames = ["", "none", "rot", "root\0"];
 const someKeys = ["a", "aa", "ab", "b", "c", "d"];
 const someEnds = ["", "", "", "b", "c", "aa", "\0", "a\0"];
 /** Each key has one range, because etcd 3.4 can duplicate ranges with the same start. */
 const granted: Record<string, string> = { a: "b", aa: "", ab: "", b: "d", c: "\0", d: "e" };
 const leases = [5n, 6n, 7n];
-const nothing = new Uint8Array(0);
+const empty = new Uint8Array(0);
 
 const weights = {
   ...{ enable: 4, disable: 0.3, authenticate: 12, userAdd: 8, userDelete: 2, userPassword: 3, userGrant: 8, userRevoke: 3 },
@@ -144,7 +144,7 @@ export class AuthSteps {
   }
 
   #odd(of: readonly string[]): string {
-    return this.#random.pick(this.#random.chance(0.04) ? odd : of);
+    return this.#random.pick(this.#random.chance(0.04) ? unusualNames : of);
   }
 
   #password(user: string): string {
@@ -185,7 +185,7 @@ export class AuthSteps {
     const random = this.#random;
     const many = <T>(limit: number, make: () => T) => Array.from({ length: random.below(limit) }, make);
     const compare = many(2, () => {
-      const range = random.chance(0.3) ? this.#range() : { key: this.#key(), rangeEnd: nothing };
+      const range = random.chance(0.3) ? this.#range() : { key: this.#key(), rangeEnd: empty };
       return { ...range, target: 0, result: 2, targetUnion: { case: "version" as const, value: 0n } };
     });
     return { compare, success: many(3, () => this.#op()), failure: many(2, () => this.#op()) };

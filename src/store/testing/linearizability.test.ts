@@ -6,53 +6,57 @@ const NEVER = Number.POSITIVE_INFINITY;
 let clients = 0;
 const at = (call: number, end: number, key = "k") => ({ client: clients++, key, call, return: end });
 const accepts = (...operations: Operation[]) => expect(checkLinearizable(operations)).toEqual({ linearizable: true });
-const refuses = (...operations: Operation[]) => expect(checkLinearizable(operations).linearizable).toBe(false);
+const expectViolation = (...operations: Operation[]) => expect(checkLinearizable(operations).linearizable).toBe(false);
 
 describe("a history is refused in which", () => {
   test("a get finds what nobody wrote", () => {
-    refuses({ ...at(1, 2), type: "put", value: "a" }, { ...at(3, 4), type: "get", value: "b" });
+    expectViolation({ ...at(1, 2), type: "put", value: "a" }, { ...at(3, 4), type: "get", value: "b" });
   });
 
   test("an acknowledged put is lost", () => {
-    refuses({ ...at(1, 2), type: "put", value: "a" }, { ...at(3, 4), type: "get", value: null });
+    expectViolation({ ...at(1, 2), type: "put", value: "a" }, { ...at(3, 4), type: "get", value: null });
   });
 
   test("a get finds what was overwritten before it began", () => {
-    refuses({ ...at(1, 2), type: "put", value: "a" }, { ...at(3, 4), type: "put", value: "b" }, { ...at(5, 6), type: "get", value: "a" });
+    expectViolation(
+      { ...at(1, 2), type: "put", value: "a" },
+      { ...at(3, 4), type: "put", value: "b" },
+      { ...at(5, 6), type: "get", value: "a" },
+    );
   });
 
   test("a second get finds an older value than the first", () => {
     const put: Operation = { ...at(1, 9), type: "put", value: "a" };
     accepts(put, { ...at(2, 3), type: "get", value: null }, { ...at(4, 5), type: "get", value: "a" });
-    refuses(put, { ...at(2, 3), type: "get", value: "a" }, { ...at(4, 5), type: "get", value: null });
+    expectViolation(put, { ...at(2, 3), type: "get", value: "a" }, { ...at(4, 5), type: "get", value: null });
   });
 
   test("a put that had no answer is seen, and then is not", () => {
     const put: Operation = { ...at(1, NEVER), type: "put", value: "a" };
     accepts(put, { ...at(2, 3), type: "get", value: null }, { ...at(4, 5), type: "get", value: "a" });
     accepts(put, { ...at(2, 3), type: "get", value: null }, { ...at(4, 5), type: "get", value: null });
-    refuses(put, { ...at(2, 3), type: "get", value: "a" }, { ...at(4, 5), type: "get", value: null });
+    expectViolation(put, { ...at(2, 3), type: "get", value: "a" }, { ...at(4, 5), type: "get", value: null });
   });
 
   test("an operation is seen before it was called", () => {
-    refuses({ ...at(1, 2), type: "get", value: "a" }, { ...at(3, NEVER), type: "put", value: "a" });
+    expectViolation({ ...at(1, 2), type: "get", value: "a" }, { ...at(3, NEVER), type: "put", value: "a" });
   });
 
   test("two compare-and-swaps win from one value", () => {
     const first: Operation = { ...at(1, 5), type: "cas", expect: null, value: "a", succeeded: true };
     accepts(first, { ...at(1, 5), type: "cas", expect: null, value: "b", succeeded: false });
-    refuses(first, { ...at(1, 5), type: "cas", expect: null, value: "b", succeeded: true });
-    refuses(first, { ...at(1, 5), type: "cas", expect: null, value: "b", succeeded: false, found: "c" });
+    expectViolation(first, { ...at(1, 5), type: "cas", expect: null, value: "b", succeeded: true });
+    expectViolation(first, { ...at(1, 5), type: "cas", expect: null, value: "b", succeeded: false, found: "c" });
   });
 
   test("two deletes find the same put", () => {
     const put: Operation = { ...at(1, 2), type: "put", value: "a" };
     accepts(put, { ...at(3, 6), type: "delete", deleted: true }, { ...at(4, 7), type: "delete", deleted: false });
-    refuses(put, { ...at(3, 6), type: "delete", deleted: true }, { ...at(4, 7), type: "delete", deleted: true });
+    expectViolation(put, { ...at(3, 6), type: "delete", deleted: true }, { ...at(4, 7), type: "delete", deleted: true });
   });
 
   test("two gets see two puts in different orders", () => {
-    refuses(
+    expectViolation(
       { ...at(1, 9), type: "put", value: "a" },
       { ...at(1, 9), type: "put", value: "b" },
       { ...at(2, 3), type: "get", value: "a" },
@@ -62,7 +66,7 @@ describe("a history is refused in which", () => {
   });
 
   test("a put reports a wrong previous value", () => {
-    refuses({ ...at(1, 2), type: "put", value: "a", previous: null }, { ...at(3, 4), type: "put", value: "b", previous: null });
+    expectViolation({ ...at(1, 2), type: "put", value: "a", previous: null }, { ...at(3, 4), type: "put", value: "b", previous: null });
   });
 });
 
@@ -221,5 +225,5 @@ test("a long history with thousands of unanswered deletes is decided, and each o
   const found = puts.map((o, i): Operation => ({ ...at(o.call + 0.5, o.return + 0.5), type: "get", value: `v${i}` }));
   accepts(...outage, ...puts, ...found);
   accepts(...outage.slice(0, 40), ...created.slice(0, 41));
-  refuses(...outage.slice(0, 40), ...created.slice(0, 42));
+  expectViolation(...outage.slice(0, 40), ...created.slice(0, 42));
 });

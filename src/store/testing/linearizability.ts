@@ -89,9 +89,9 @@ interface Node {
   value: Value;
   /** Answered operations before this one have all taken effect. */
   prefix: number;
-  /** Answered operations after it that have too, ascending. */
+  /** Later answered operations that have taken effect, ascending. */
   beyond: readonly number[];
-  /** Unanswered ones that have, ascending. */
+  /** Unanswered operations that have taken effect, ascending. */
   unanswered: readonly number[];
   /** The last was an unanswered one, so the next must show that it happened. */
   unseen: boolean;
@@ -104,7 +104,7 @@ const MAX_CONFIGURATIONS = 4_000_000;
 
 class Search {
   readonly #key: string;
-  /** By their calls. */
+  /** Sorted by call time. */
   readonly #answered: Operation[];
   readonly #unanswered: Operation[];
   /** For each value with a single writer, the completed operations that read it. */

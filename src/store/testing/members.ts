@@ -1,4 +1,4 @@
-// Members of one cluster in this process, with sockets of their own between them.
+// An in-process cluster whose members communicate over real sockets.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -69,7 +69,7 @@ export class Members implements AsyncDisposable {
     return this.get(name).member.identity.memberId;
   }
 
-  /** Resolves with the leader that all of those that run agree on. */
+  /** Waits until all running members agree on a leader. */
   leader(): Promise<Store> {
     return until("one leader for all", () => {
       const stores = [...this.stores.values()];

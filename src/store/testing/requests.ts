@@ -155,7 +155,7 @@ export class Requests {
     return {
       key: this.#key(),
       value: random.pick(someValues),
-      // Which of a missing key and a missing lease an etcd names first depends on whether the put is in a transaction.
+      // Whether etcd reports a missing key or a missing lease first depends on whether the put is in a transaction.
       lease: ignoreValue || random.chance(0.7) ? 0n : this.#lease(),
       prevKv: random.chance(0.4),
       ignoreValue,

@@ -56,7 +56,7 @@ describe("revisions", () => {
   });
 
   const wrong: [what: string, finding: RegExp, history: Change[], writes: Write[], reads: Read[]][] = [
-    ["told to two writes", /both told revision 3/, someHistory, someWrites.with(0, { ...someWrites[0]!, revision: 3 }), someReads],
+    ["reported for two writes", /both told revision 3/, someHistory, someWrites.with(0, { ...someWrites[0]!, revision: 3 }), someReads],
     [
       "of a lost write",
       /revision 5 for a=9, which has a=4/,
@@ -65,7 +65,7 @@ describe("revisions", () => {
       someReads,
     ],
     [
-      "that nobody asked for",
+      "without a matching write",
       /nobody asked for revision 6: c=x/,
       [...someHistory, { key: "c", value: "x", revision: 6 }],
       someWrites,
@@ -79,7 +79,7 @@ describe("revisions", () => {
       someReads,
     ],
     [
-      "against real time",
+      "that contradict real-time order",
       /client 1 \[8, 9\] has revision 3, but began after client 2 \[4, 7\] was told 4/,
       someHistory,
       someWrites.with(1, { ...someWrites[1]!, call: 8, return: 9 }),
@@ -131,8 +131,8 @@ describe("a watch", () => {
     { revision: 3, changes: [] },
     { revision: 5, changes: someHistory.slice(2) },
   ];
-  const check = (deliveries: Delivery[], more = {}) =>
-    checkWatch(someHistory, { start: 2, includes: () => true, deliveries, through: 5, ...more }).join("\n");
+  const check = (deliveries: Delivery[], overrides = {}) =>
+    checkWatch(someHistory, { start: 2, includes: () => true, deliveries, through: 5, ...overrides }).join("\n");
 
   test("that shows the history in order is right, of all keys or of some, from any revision", () => {
     expect(check(batches)).toBe("");

@@ -13,7 +13,7 @@ import { Store, type StoreOptions } from "../mod.ts";
 
 export const bytes = (s: string) => new TextEncoder().encode(s);
 
-/** "Code: message" of what a call fails with; undefined if it doesn't. */
+/** Returns a call's error as "Code: message", or undefined on success. */
 export async function failure(promise: Promise<unknown>): Promise<string | undefined> {
   const e = (await promise.then(
     () => undefined,

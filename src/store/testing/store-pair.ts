@@ -7,7 +7,7 @@ import type { StoreOptions } from "../mod.ts";
 import { TestServer } from "./served.ts";
 
 /** The seeds of a run; KUBUN_STORE_SEEDS=7,8,9 takes others. */
-export const seedsOf = (...usual: number[]): number[] => process.env.KUBUN_STORE_SEEDS?.split(",").map(Number) ?? usual;
+export const seedsOf = (...defaults: number[]): number[] => process.env.KUBUN_STORE_SEEDS?.split(",").map(Number) ?? defaults;
 
 /** These fields differ between clusters. */
 const ignoredFields = new Set(["$typeName", "$unknown", "clusterId", "memberId", "raftTerm"]);

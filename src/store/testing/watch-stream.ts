@@ -41,7 +41,7 @@ export class WatchStream implements Disposable {
 
   /** Reads until a response matches. */
   async until(what: string, matches: (r: WatchResponse) => boolean): Promise<void> {
-    const late = setTimeout(() => this.#stop.abort(new Error(`not told within ${TIMEOUT} ms: ${what}`)), TIMEOUT);
+    const timer = setTimeout(() => this.#stop.abort(new Error(`not told within ${TIMEOUT} ms: ${what}`)), TIMEOUT);
     try {
       for (;;) {
         const { value, done } = await this.#responses.next();
@@ -50,7 +50,7 @@ export class WatchStream implements Disposable {
         if (matches(value)) return;
       }
     } finally {
-      clearTimeout(late);
+      clearTimeout(timer);
     }
   }
 

@@ -33,8 +33,8 @@ export class SpareSegment {
     const path = join(this.#dir, `${crypto.randomUUID()}.spare.tmp`);
     this.#path = path;
     this.#fill(path).then(
-      (whole) => {
-        if (whole) this.#ready = true;
+      (isComplete) => {
+        if (isComplete) this.#ready = true;
         else this.#remove(path);
       },
       (error) => {

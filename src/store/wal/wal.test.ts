@@ -100,9 +100,9 @@ test("a segment cut off anywhere loses no more than the batches that the cut is 
   const batches = [1, 3, 1, 2, 1];
   const dir = await written(batches);
   const path = join(dir, files(dir)[0]!);
-  const whole = readFileSync(path);
-  for (let size = SEGMENT_HEADER; size <= whole.length; size += 97) {
-    writeFileSync(path, whole);
+  const contents = readFileSync(path);
+  for (let size = SEGMENT_HEADER; size <= contents.length; size += 97) {
+    writeFileSync(path, contents);
     truncateSync(path, size);
     const { wal, entries } = open(dir);
     const survived = entries.length;
@@ -111,9 +111,9 @@ test("a segment cut off anywhere loses no more than the batches that the cut is 
     expect(entries.map((e) => e.index)).toEqual(Array.from({ length: survived }, (_, i) => i + 1));
     await wal.append([entry(survived + 1, filled(100))]);
     wal.close();
-    const again = open(dir);
-    expect(again.entries).toHaveLength(survived + 1);
-    again.wal.close();
+    const reopened = open(dir);
+    expect(reopened.entries).toHaveLength(survived + 1);
+    reopened.wal.close();
   }
 });
 
@@ -133,10 +133,10 @@ test("a write of which some sectors never reached the disk is cut off", async ()
 test("a flipped bit anywhere in what was acknowledged is refused, naming file and offset", async () => {
   const dir = await written([1, 2, 1]);
   const path = join(dir, files(dir)[0]!);
-  const whole = readFileSync(path);
+  const contents = readFileSync(path);
   fc.assert(
-    fc.property(fc.integer({ min: 0, max: whole.length - 1 }), fc.integer({ min: 0, max: 7 }), (at, bit) => {
-      const damaged = Buffer.from(whole);
+    fc.property(fc.integer({ min: 0, max: contents.length - 1 }), fc.integer({ min: 0, max: 7 }), (at, bit) => {
+      const damaged = Buffer.from(contents);
       damaged[at]! ^= 1 << bit;
       writeFileSync(path, damaged);
       let error: unknown;
@@ -188,13 +188,13 @@ test("segments are released once a snapshot covers them, and not before", async 
   wal.release(6);
   expect(files(dir).length).toBeLessThan(before);
   wal.close();
-  const { wal: again, entries } = open(dir, { after: 6 });
+  const { wal: reopened, entries } = open(dir, { after: 6 });
   expect(entries.map((e) => e.index)).toEqual([7, 8, 9, 10, 11, 12]);
-  again.close();
+  reopened.close();
   expect(() => open(dir, { after: 0 })).toThrow(/entries 1 to \d+ are missing/);
 });
 
-test("a new leader's entries take the place of those from their index on, in whatever segment, and after a snapshot too", async () => {
+test("a new leader's entries overwrite the log from their index on, across segments and snapshots", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.record({ back: fc.nat(6), n: fc.integer({ min: 1, max: 5 }), size: fc.nat(1500), restart: fc.boolean() }), {
@@ -225,10 +225,10 @@ test("a new leader's entries take the place of those from their index on, in wha
         }
         wal.close();
         const after = Math.max(base, Math.min(snapshot, log.at(-1)?.index ?? base));
-        const again = open(dir, { after });
-        expect(again.entries).toEqual(log.filter((e) => e.index > after));
-        expect(again.wal.lastIndex).toBe(log.at(-1)?.index ?? base);
-        again.wal.close();
+        const reopened = open(dir, { after });
+        expect(reopened.entries).toEqual(log.filter((e) => e.index > after));
+        expect(reopened.wal.lastIndex).toBe(log.at(-1)?.index ?? base);
+        reopened.wal.close();
         rmSync(dir, { recursive: true });
       },
     ),
@@ -242,10 +242,10 @@ test("the log continues from a snapshot that was installed just before a crash",
   expect([entries, wal.lastIndex]).toEqual([[], 50]);
   await wal.append([entry(51, filled(10), 7)], { term: 7, vote: 1n, commit: 50 });
   wal.close();
-  const again = open(dir, { after: 50 });
-  expect(again.entries.map((e) => [e.index, e.term])).toEqual([[51, 7]]);
-  expect(again.wal.hardState).toEqual({ term: 7, vote: 1n, commit: 50 });
-  again.wal.close();
+  const reopened = open(dir, { after: 50 });
+  expect(reopened.entries.map((e) => [e.index, e.term])).toEqual([[51, 7]]);
+  expect(reopened.wal.hardState).toEqual({ term: 7, vote: 1n, commit: 50 });
+  reopened.wal.close();
 });
 
 test("the format before this one is still read", async () => {
@@ -257,7 +257,7 @@ test("the format before this one is still read", async () => {
   writeFileSync(path, bytes);
   const { wal, entries } = open(dir);
   expect(entries).toHaveLength(3);
-  // What this version writes goes into a segment of its own version.
+  // New writes go into a new segment with the current format.
   expect(files(dir)).toHaveLength(2);
   wal.close();
   open(dir).wal.close();
@@ -282,9 +282,9 @@ test("all writes fail after a failed fdatasync", async () => {
   expect(await wal.append([entry(2, filled(10))]).catch((e: unknown) => e)).toBe(failure);
   expect(wal.lastIndex).toBe(1);
   wal.close();
-  const again = open(dir);
-  expect(again.entries[0]).toMatchObject({ index: 1 });
-  again.wal.close();
+  const reopened = open(dir);
+  expect(reopened.entries[0]).toMatchObject({ index: 1 });
+  reopened.wal.close();
 });
 
 test("without fsync no write waits for the disk, and all of them are read back", async () => {
@@ -296,8 +296,8 @@ test("without fsync no write waits for the disk, and all of them are read back",
   wal.close();
   expect(syncs).toBe(0);
   expect(files(dir).length).toBeGreaterThan(1);
-  const { wal: again, entries } = open(dir, { unsafeNoFsync: true });
-  again.close();
+  const { wal: reopened, entries } = open(dir, { unsafeNoFsync: true });
+  reopened.close();
   expect(entries.map((e) => [e.index, e.data[0]])).toEqual([1, 2, 3, 4, 5].map((i) => [i, i]));
 });
 
@@ -364,11 +364,11 @@ test("preallocated segments are read back after a clean close and after a crash"
   expect(spares(dir)).toEqual([]);
   expect(statSync(join(dir, newest)).size).toBeLessThan(MIB);
   wals.push(open(dir, { segmentBytes: MIB }));
-  for (const again of wals) {
-    expect(again.entries.map((e) => e.index)).toEqual(Array.from({ length: last }, (_, i) => i + 1));
-    expect(again.wal.truncated).toBeUndefined();
-    await again.wal.append([entry(last + 1, filled(10))]);
-    again.wal.close();
+  for (const reopened of wals) {
+    expect(reopened.entries.map((e) => e.index)).toEqual(Array.from({ length: last }, (_, i) => i + 1));
+    expect(reopened.wal.truncated).toBeUndefined();
+    await reopened.wal.append([entry(last + 1, filled(10))]);
+    reopened.wal.close();
   }
 });
 

@@ -8,7 +8,7 @@ import { type Compare, type Op, PutInPlace, type RangeRequest, type TxnRequest }
 type RangeOp = { type: "range" } & RangeRequest;
 type DeleteOp = Extract<Op, { type: "delete" }>;
 
-const nothing: readonly never[] = [];
+const empty: readonly never[] = [];
 const noKey: Uint8Array = new Uint8Array(0);
 
 /** Decodes a put that starts with its key. The result retains the request's bytes. */
@@ -22,7 +22,7 @@ export const readDeleteRequest = (bytes: Uint8Array): DeleteOp | undefined => re
 /** A transaction that starts at `at`. The request's bytes may be kept. */
 export const readTxnRequest = (bytes: Uint8Array, at = 0): TxnRequest | undefined => readCommon(bytes, at, readTxn);
 
-/** What is read here goes into the log as it is, so it must stay within what earlier releases read there. */
+/** These bytes go into the log unchanged, so accept only what earlier releases can read. */
 function readNumber(r: Reader, limit = 2 ** 49): number {
   const value = r.uint();
   return value < limit ? value : leaveFastPath();
@@ -108,7 +108,7 @@ function readTxn(r: Reader): TxnRequest {
       failure.push(readOp(r.nested()));
     } else leaveFastPath();
   }
-  return { compare: compare ?? nothing, success: success ?? nothing, failure: failure ?? nothing };
+  return { compare: compare ?? empty, success: success ?? empty, failure: failure ?? empty };
 }
 
 function readOp(r: Reader): Op {

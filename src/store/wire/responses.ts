@@ -155,15 +155,15 @@ export function* rangeStreamResponses(header: ResponseHeader, answer: MvccRangeR
   let from = 0;
   let size = 0;
   for (const [i, v] of kvs.entries()) {
-    const own = lengthSize(keyValueSize(v));
-    if (i > from && size + own > maxBytes) {
+    const entrySize = lengthSize(keyValueSize(v));
+    if (i > from && size + entrySize > maxBytes) {
       begin(lengthSize(size));
       message(0x0a, size);
       for (; from < i; from++) keyValue(0x12, kvs[from]!);
       yield out;
       size = 0;
     }
-    size += own;
+    size += entrySize;
   }
   const last = { ...answer, kvs: kvs.slice(from) };
   size = header.size(revision) + rangeSize(last);

@@ -95,13 +95,13 @@ function corrupted(
   message: Uint8Array,
   { how, at, byte }: { how: "not" | "cut" | "change" | "insert" | "unknown"; at: number; byte: number },
 ) {
-  const where = message.length === 0 ? 0 : at % message.length;
+  const offset = message.length === 0 ? 0 : at % message.length;
   const b = Buffer.from(message);
-  if (how === "cut") return new Uint8Array(b.subarray(0, where));
-  if (how === "insert") return new Uint8Array(Buffer.concat([b.subarray(0, where), Uint8Array.of(byte), b.subarray(where)]));
+  if (how === "cut") return new Uint8Array(b.subarray(0, offset));
+  if (how === "insert") return new Uint8Array(Buffer.concat([b.subarray(0, offset), Uint8Array.of(byte), b.subarray(offset)]));
   // Field 1000, a varint.
   if (how === "unknown") return new Uint8Array(Buffer.concat([b, Uint8Array.of(0xc0, 0x3e, byte & 0x7f)]));
-  if (how === "change" && b.length > 0) b[where] = byte;
+  if (how === "change" && b.length > 0) b[offset] = byte;
   return new Uint8Array(b);
 }
 
@@ -207,26 +207,26 @@ test("a log entry that is the request itself reads back as what was proposed", (
     fc.property(txn, put, fc.constantFrom(0, 8), (t, p, headroom) => {
       const request = toBinary(TxnRequestSchema, create(TxnRequestSchema, t));
       const read = readTxnRequest(request);
-      const back = (entry: Uint8Array) => decodeCommand(entry) as never as TxnRequest;
+      const decode = (entry: Uint8Array) => decodeCommand(entry) as never as TxnRequest;
       if (read) {
         const sent = sentRequest("TxnRequest", request, 8);
         const entry = encodeCommand({ type: "txn", by: anonymous, ...read, sent }, headroom);
         expect(entry.length).toBe(headroom + 1 + request.length);
-        expect(plainTxn(back(entry.subarray(headroom)))).toEqual(plainTxn(read));
+        expect(plainTxn(decode(entry.subarray(headroom)))).toEqual(plainTxn(read));
         expect(plainTxn(decodeCommand(entry, headroom, true) as never)).toEqual(plainTxn(read));
         expect(plainTxn(readTxnRequest(sent.entry, sent.at)!)).toEqual(plainTxn(read));
         // A command with a user is re-encoded.
         const by = { user: "alice", revision: 3 };
         const named = encodeCommand({ type: "txn", by, ...read, sent });
         expect(decodeCommand(named).by).toEqual(by);
-        expect(logged(back(named))).toBe(logged(read));
+        expect(logged(decode(named))).toBe(logged(read));
       }
       const putRequest = toBinary(PutRequestSchema, create(PutRequestSchema, p));
       const op = readPutRequest(putRequest);
       if (op) {
         const sent = sentRequest("PutRequest", putRequest, 8);
         const entry = encodeCommand({ type: "txn", by: anonymous, compare: [], success: [op], failure: [], sent }, headroom);
-        expect(back(entry.subarray(headroom)).success.map(plain)).toEqual([plain(op)]);
+        expect(decode(entry.subarray(headroom)).success.map(plain)).toEqual([plain(op)]);
         expect((decodeCommand(entry, headroom, true) as never as TxnRequest).success.map(plain)).toEqual([plain(op)]);
         expect(plain(readPutRequest(sent.entry, sent.at)!)).toEqual(plain(op));
         expect(decodeCommand(entry.subarray(headroom)).by).toEqual(anonymous);
@@ -277,24 +277,24 @@ const identity = fc.record({
 
 test("responses are encoded as by protobuf-es", () => {
   fc.assert(
-    fc.property(identity, answer, rangeAnswer, revision, fc.option(version, { nil: undefined }), (who, t, r, rev, prevKv) => {
-      const h = new ResponseHeader(who.clusterId, who.memberId, who.raftTerm);
+    fc.property(identity, answer, rangeAnswer, revision, fc.option(version, { nil: undefined }), (identity, t, r, rev, prevKv) => {
+      const h = new ResponseHeader(identity.clusterId, identity.memberId, identity.raftTerm);
       const header = (at: number) => ({
-        clusterId: who.clusterId,
-        memberId: who.memberId,
-        raftTerm: BigInt(who.raftTerm),
+        clusterId: identity.clusterId,
+        memberId: identity.memberId,
+        raftTerm: BigInt(identity.raftTerm),
         revision: BigInt(at),
       });
-      const same = <D extends DescMessage>(desc: D, ours: Uint8Array, init: MessageInitShape<D>) =>
+      const expectSameBytes = <D extends DescMessage>(desc: D, ours: Uint8Array, init: MessageInitShape<D>) =>
         expect(Buffer.from(ours).toString("hex")).toBe(Buffer.from(toBinary(desc, create(desc, init))).toString("hex"));
-      same(PutResponseSchema, putResponse(h, rev, prevKv), { header: header(rev), prevKv: prevKv && keyValue(prevKv) });
-      same(RangeResponseSchema, rangeResponse(h, rev, r), { header: header(rev), ...rangeInit(r) });
-      same(DeleteRangeResponseSchema, deleteResponse(h, rev, r.count, r.kvs), {
+      expectSameBytes(PutResponseSchema, putResponse(h, rev, prevKv), { header: header(rev), prevKv: prevKv && keyValue(prevKv) });
+      expectSameBytes(RangeResponseSchema, rangeResponse(h, rev, r), { header: header(rev), ...rangeInit(r) });
+      expectSameBytes(DeleteRangeResponseSchema, deleteResponse(h, rev, r.count, r.kvs), {
         header: header(rev),
         deleted: BigInt(r.count),
         prevKvs: r.kvs.map(keyValue),
       });
-      same(TxnResponseSchema, txnResponse(h, t), {
+      expectSameBytes(TxnResponseSchema, txnResponse(h, t), {
         header: header(t.revision),
         succeeded: t.succeeded,
         responses: t.results.map(responseOp),
@@ -321,11 +321,16 @@ test("events are encoded as by protobuf-es, with the predicted size", () => {
       events,
       flag,
       flag,
-      (who, rev, id, all, prevKv, fragment) => {
-        const h = new ResponseHeader(who.clusterId, who.memberId, who.raftTerm);
+      (identity, rev, id, all, prevKv, fragment) => {
+        const h = new ResponseHeader(identity.clusterId, identity.memberId, identity.raftTerm);
         const part = all.slice(1);
         const ours = watchEvents(h, rev, id, all, 1, all.length, { prevKv, fragment });
-        const header = { clusterId: who.clusterId, memberId: who.memberId, raftTerm: BigInt(who.raftTerm), revision: BigInt(rev) };
+        const header = {
+          clusterId: identity.clusterId,
+          memberId: identity.memberId,
+          raftTerm: BigInt(identity.raftTerm),
+          revision: BigInt(rev),
+        };
         const init = { header, watchId: id, fragment, events: part.map((e) => event(e, prevKv)) };
         expect(Buffer.from(ours).equals(toBinary(WatchResponseSchema, create(WatchResponseSchema, init)))).toBe(true);
         const none = watchEvents(h, rev, id, all, 1, 1, { prevKv, fragment }).length;

@@ -6,10 +6,14 @@ import { parseResources } from "./file.ts";
 import { parseEndpoint } from "./peers.ts";
 
 const PREFIX = "projectcalico.org/";
-const node = (n: number, more: { labels?: object; annotations?: object; spec?: object } = {}) => ({
+const node = (n: number, overrides: { labels?: object; annotations?: object; spec?: object } = {}) => ({
   ...{ apiVersion: "v1", kind: "Node" },
-  metadata: { name: `n${n}`, labels: more.labels ?? {}, annotations: { [`${PREFIX}IPv4Address`]: `10.0.0.${n}/24`, ...more.annotations } },
-  spec: { podCIDRs: [`10.1.${n}.0/24`], ...more.spec },
+  metadata: {
+    name: `n${n}`,
+    labels: overrides.labels ?? {},
+    annotations: { [`${PREFIX}IPv4Address`]: `10.0.0.${n}/24`, ...overrides.annotations },
+  },
+  spec: { podCIDRs: [`10.1.${n}.0/24`], ...overrides.spec },
 });
 const reflector = (n: number, id = "1.0.0.1") => node(n, { labels: { rr: "" }, annotations: { [`${PREFIX}RouteReflectorClusterID`]: id } });
 const calico = (kind: string, name: string, spec: object) => ({ apiVersion: "projectcalico.org/v3", kind, metadata: { name }, spec });
@@ -28,7 +32,7 @@ describe("peers of a node", () => {
     expect(peersOf("n2", ...three)).toEqual(["Mesh_10_0_0_1 64512", "Mesh_10_0_0_3 64512 waits"]);
   });
 
-  test("are without a mesh those that BGPPeers name or select, and those that select it", () => {
+  test("without a mesh are those that BGPPeers name or select, and those that select it", () => {
     const off = calico("BGPConfiguration", "default", { nodeToNodeMeshEnabled: false, asNumber: 65_001 });
     const router = calico("BGPPeer", "router", { peerIP: "10.0.0.254:1179", asNumber: 65_000, nodeSelector: "has(edge)" });
     const chosen = calico("BGPPeer", "chosen", { node: "n1", peerSelector: "edge == 'yes'" });
@@ -167,7 +171,7 @@ test("routes into pools that Felix programs are not installed", () => {
     calico("IPPool", "plain", { cidr: "10.1.0.0/16" }),
     calico("IPPool", "vxlan", { cidr: "10.2.0.0/16", vxlanMode: "CrossSubnet" }),
   ];
-  const left = (...more: object[]) => of("n1", node(1), ...pools, ...more).speaker.others.map(formatNetwork);
+  const left = (...overrides: object[]) => of("n1", node(1), ...pools, ...overrides).speaker.others.map(formatNetwork);
   expect([left(), left(calico("BGPConfiguration", "default", { programClusterRoutes: "Disabled" }))]).toEqual([
     ["10.2.0.0/16"],
     ["10.1.0.0/16", "10.2.0.0/16"],

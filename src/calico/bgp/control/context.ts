@@ -1,4 +1,4 @@
-// What commands of the control socket have in common.
+// The context of the control socket's commands.
 import type { BfdStatus } from "../../bfd/bfd.ts";
 import type { Neighbor } from "../speaker/neighbor.ts";
 import type { Speaker } from "../speaker/speaker.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { neighbor, own, Simulation } from "../testing.ts";
+import { neighbor, ownRoute, Simulation } from "../testing.ts";
 import { nodeReport } from "./report.ts";
 
 test("a node reports the requested classes: agent, peers and routes", () => {
@@ -7,7 +7,7 @@ test("a node reports the requested classes: agent, peers and routes", () => {
   const [a] = ["10.0.0.1", "10.0.0.2"].map((ip, i, all) =>
     network.add(ip, {
       neighbors: [neighbor(all[1 - i]!, { name: `Mesh_10_0_0_${2 - i}`, remoteAs: 64_512 })],
-      routes: [own(`10.${i + 1}.0.0/26`)],
+      routes: [ownRoute(`10.${i + 1}.0.0/26`)],
     }),
   );
   network.run(5000);

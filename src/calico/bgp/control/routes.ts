@@ -150,11 +150,11 @@ class Writer {
     const gateways = (hop.gateways ?? []).map(({ gateway, name: link }) => `\tvia ${addressText(gateway)} on ${link}`);
     const lines: Line[] = [text, ...gateways].map((line) => ({ code: Code.route, text: line }));
     if (!this.#all) return lines;
-    const more = neighbor ? attributeLines(attributes) : [];
+    const details = neighbor ? attributeLines(attributes) : [];
     return [
       ...lines,
       { code: Code.type, text: `\tType: ${neighbor ? "BGP" : "static"} univ` },
-      ...more.map((line) => ({ code: Code.attributes, text: line })),
+      ...details.map((line) => ({ code: Code.attributes, text: line })),
     ];
   }
 }

@@ -12,7 +12,7 @@ const update = (attributes: string, nlri = "180a0505", withdrawn = "") => {
   return message(2, `${length(withdrawn)}${withdrawn}${length(attributes)}${attributes}${nlri}`);
 };
 const [ORIGIN, PATH, HOP, PREF] = ["40010100", "400200", "4003040a090001", "40050400000064"];
-const FINE = `${ORIGIN}${PATH}${HOP}${PREF}`;
+const VALID = `${ORIGIN}${PATH}${HOP}${PREF}`;
 const v6 = `800e1a 0002 01 10 fd09${"00".repeat(13)}01 00 20fd010000`;
 
 const openings: Readonly<Record<string, [right: string, bytes: string]>> = {
@@ -25,13 +25,13 @@ const openings: Readonly<Record<string, [right: string, bytes: string]>> = {
   "hold time of a second": ["2/6", message(1, "04 fc00 0001 0a090105 00")],
 };
 const updates: Readonly<Record<string, [right: string, bytes: string]>> = {
-  "nothing wrong": ["up", update(FINE)],
-  "prefix of 33 bits": ["3/10", update(FINE, "210a05050000")],
+  "nothing wrong": ["up", update(VALID)],
+  "prefix of 33 bits": ["3/10", update(VALID, "210a05050000")],
   "attributes past the end": ["3/1", message(2, "0000 0040 40")],
-  "unknown well-known attribute": ["3/2", update(`${FINE}40630100`)],
+  "unknown well-known attribute": ["3/2", update(`${VALID}40630100`)],
   "ORIGIN 9": ["up", update(`40010109${PATH}${HOP}${PREF}`)],
-  "MULTI_EXIT_DISC of a byte": ["up", update(`${FINE}80040100`)],
-  "COMMUNITIES of five bytes": ["up", update(`${FINE}c008050000000000`)],
+  "MULTI_EXIT_DISC of a byte": ["up", update(`${VALID}80040100`)],
+  "COMMUNITIES of five bytes": ["up", update(`${VALID}c008050000000000`)],
   "MP_REACH_NLRI twice": ["3/1", update(`${ORIGIN}${PATH}${PREF}${v6}${v6}`, "")],
   OPEN: ["5/3", message(1, "04 fc00 005a 0a090105 00")],
 };
@@ -68,7 +68,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "bgpd"))("malformed messa
     const [own, ...others] = (await Promise.all([ours, bird, frr].map(exchangeWith))) as [string[], string[], string[]];
     expect(cases.map(({ name }, i) => [name, own[i]])).toEqual(cases.map(({ name, right }) => [name, right]));
     // Neither speaker implements all of RFC 7606 and RFC 4271, so matching one is enough.
-    const alone = cases.filter((_, i) => !others.some((answers) => answers[i] === own[i]));
-    expect(alone.map(({ name }) => name)).toEqual([]);
+    const outliers = cases.filter((_, i) => !others.some((answers) => answers[i] === own[i]));
+    expect(outliers.map(({ name }) => name)).toEqual([]);
   });
 });

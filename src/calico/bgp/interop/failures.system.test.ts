@@ -6,8 +6,7 @@ import { calico, documents, type Host, Lab, node, until } from "./testing.ts";
 /** A service that two hosts offer. */
 const SERVICE = "10.99.0.1";
 
-// Three hosts, of which the first two are reflectors. The second and the third offer
-// the service, and the first asks for it.
+// Three hosts. The first two are reflectors. The last two serve the service, and the first is its client.
 describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("hosts joined by BGP and watched by BFD", () => {
   let lab: Lab;
   let client: Host;
@@ -35,10 +34,10 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("hosts joined b
   afterAll(() => lab?.[Symbol.asyncDispose]());
 
   const nextHops = () => client.run("ip", "route", "show", "10.99.0.0/24");
-  const both = (text: string) => servers.every((host) => text.includes(host.address));
+  const listsAllServers = (text: string) => servers.every((host) => text.includes(host.address));
 
   test("reach a service after a host or reflector fails, use both paths when it returns, and never loop packets", async () => {
-    await until("both ways", nextHops, both);
+    await until("both ways", nextHops, listsAllServers);
     await until(
       "BFD",
       () => client.birdc("show bfd sessions"),
@@ -51,7 +50,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("hosts joined b
       const before = await ping.replies();
       await until("answers of the other one", ping.replies, (n) => n > before);
       await lab.link(`link set h${host.n} up`);
-      await until(`a way by n${host.n}`, nextHops, both);
+      await until(`a way by n${host.n}`, nextHops, listsAllServers);
     }
     expect(await ping.looped()).toBe(false);
     const silence = await ping.longestGap();

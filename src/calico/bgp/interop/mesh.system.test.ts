@@ -54,7 +54,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
       (p) => p === "Mesh 4, Node 1, Node 2",
     );
     await until("reflectors with all routes", () => routesOf(hosts[0]!), hasAll);
-    // The mesh can go without a loss only when both of its nodes have the other's route from a reflector too.
+    // A mesh session can end without loss only once both nodes also have each other's routes from a reflector.
     for (const [host, other] of [
       [third, fourth],
       [fourth, third],
@@ -74,7 +74,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
     expect(await Promise.all(pings.map((p) => p.lost()))).toEqual([0, 0, 0]);
   }, 60_000);
 
-  test("go on when a reflector dies, and lose the routes to a node that does", async () => {
+  test("survive the loss of a reflector, and withdraw the routes of a dead node", async () => {
     const [first, , third, fourth] = hosts as [Host, Host, Host, Host];
     const ping = await third.ping(podOf(fourth));
     await first.kill("kubun");

@@ -30,8 +30,8 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
           ipv4 { import all; export where source = RTS_STATIC; extended next hop on; }; }`);
     ours.kubun(documents(JSON.stringify(node), ...peers));
     const nextHopVia = (bird: Host) => `via inet6 ${bird.addressV6} dev eth0 weight 1`;
-    const both = (text: string) => birds.every((bird) => text.replace(/\s+/g, " ").includes(nextHopVia(bird)));
-    await until("both ways", () => ours.run("ip", "route", "show", "10.2.0.0/24"), both);
+    const listsBothHops = (text: string) => birds.every((bird) => text.replace(/\s+/g, " ").includes(nextHopVia(bird)));
+    await until("both ways", () => ours.run("ip", "route", "show", "10.2.0.0/24"), listsBothHops);
     for (const bird of birds)
       await until(
         "the way back",
@@ -43,7 +43,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
     await until(
       "one way",
       () => ours.run("ip", "route", "show", "10.2.0.0/24"),
-      (t) => !both(t) && t.includes(birds[1]!.addressV6),
+      (t) => !listsBothHops(t) && t.includes(birds[1]!.addressV6),
     );
     expect(await (await ours.ping("10.2.0.1")).lost()).toBe(0);
   });

@@ -74,7 +74,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "curl"))("a peer
     await routes(1);
   }, 120_000);
 
-  test("that comes and goes with half a message each time leaves no connection behind", async () => {
+  test("that repeatedly disconnects in mid-message leaks no connections", async () => {
     const before = readdirSync(`/proc/${pid}/fd`).length;
     flood("flap");
     await isDone("flap");

@@ -8,11 +8,11 @@ import { mustRun, run } from "../../../platform/process.ts";
 import { executable } from "../../../testing/executable.ts";
 
 /** Waits for a condition; the error has what was seen last. */
-export async function until<T>(what: string, poll: () => Promise<T>, isRight: (found: T) => boolean, seconds = 50): Promise<T> {
+export async function until<T>(what: string, poll: () => Promise<T>, matches: (found: T) => boolean, seconds = 50): Promise<T> {
   const deadline = performance.now() + seconds * 1000;
   for (;;) {
     const found = await poll();
-    if (isRight(found)) return found;
+    if (matches(found)) return found;
     if (performance.now() > deadline)
       throw new Error(`not in time: ${what}; last seen: ${typeof found === "string" ? found : JSON.stringify(found)}`);
     await Bun.sleep(50);
@@ -115,7 +115,7 @@ export class Host {
     }
   }
 
-  /** Asks FRR. */
+  /** Runs a command in FRR's shell. */
   vtysh(command: string): Promise<string> {
     return run(["vtysh", "--vty_socket", this.dir, "-c", command]).then(({ stdout }) => stdout);
   }

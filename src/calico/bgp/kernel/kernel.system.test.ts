@@ -5,7 +5,7 @@ import { inNamespace } from "../../../platform/linux/netns.ts";
 import { mustRun, run } from "../../../platform/process.ts";
 import { lacks } from "../../../testing/needs.ts";
 import { Speaker } from "../speaker/speaker.ts";
-import { address, own, speakerConfig } from "../testing.ts";
+import { address, ownRoute, speakerConfig } from "../testing.ts";
 import { Kernel } from "./kernel.ts";
 
 const isRoot = process.getuid?.() === 0;
@@ -32,7 +32,7 @@ test.skipIf(lacks("root"))("routes of both families are added, changed and remov
   /** Sets a prefix's next hops, and returns the kernel's route. */
   const have = async (family: 0 | 1, prefix: string, hops: readonly string[]) => {
     const [rib, fib] = [speaker.ribs[family], speaker.fibs[family]];
-    const { network } = own(prefix);
+    const { network } = ownRoute(prefix);
     const place = { bytes: address(prefix.split("/")[0]!), at: 0, length: network.prefix };
     rib.drop(1);
     for (const [i, hop] of hops.entries()) {
@@ -69,7 +69,7 @@ test.skipIf(lacks("root"))("routes of both families are added, changed and remov
 test.skipIf(lacks("root"))("other programs' changes are reported, and the speaker's own are not", async () => {
   using kernel = inNamespace("net", `/run/netns/${space}`, () => new Kernel(108));
   using events = inNamespace("net", `/run/netns/${space}`, () => kernel.events());
-  const speaker = new Speaker(speakerConfig("10.0.0.1", { routes: [own("10.7.0.0/16", { priority: 9 })] }), {
+  const speaker = new Speaker(speakerConfig("10.0.0.1", { routes: [ownRoute("10.7.0.0/16", { priority: 9 })] }), {
     now: () => 0,
     random: Math.random,
   });

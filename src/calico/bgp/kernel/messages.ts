@@ -88,11 +88,11 @@ export function encodeRoute(
   return body;
 }
 
-/** Asks for all routes with a protocol's number. */
+/** Builds a dump request for one protocol's routes. */
 export const encodeRouteDump = (family: Family, protocol: number): Uint8Array =>
   Uint8Array.from(queryHeader(family, 0, RT_TABLE_MAIN, protocol));
 
-/** Asks for the route that packets to an address take. */
+/** Builds a route lookup for an address. */
 export const encodeRouteLookup = (address: Uint8Array): Uint8Array => {
   const family = address.length === 4 ? 0 : 1;
   return Uint8Array.from([...queryHeader(family, widths[family], 0, 0, RTM_F_FIB_MATCH), ...attribute(Rta.dst, address)]);

@@ -45,7 +45,7 @@ export class AdjOut {
   }
 
   getPaths(prefix: number): AdvertisedPaths {
-    return this.#paths.get(prefix) ?? nothing;
+    return this.#paths.get(prefix) ?? empty;
   }
 
   setPaths(prefix: number, paths: AdvertisedPaths): void {
@@ -81,10 +81,10 @@ export class AdjOut {
   clear(): void {
     for (const prefix of this.prefixes()) {
       if (this.get(prefix) !== 0) this.set(prefix, 0);
-      else this.setPaths(prefix, nothing);
+      else this.setPaths(prefix, empty);
     }
     this.#pages.length = 0;
   }
 }
 
-const nothing: AdvertisedPaths = new Map();
+const empty: AdvertisedPaths = new Map();

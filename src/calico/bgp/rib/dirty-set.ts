@@ -13,9 +13,9 @@ export class DirtySet {
   add(id: number): void {
     const word = id >>> 5;
     if (word >= this.#bits.length) {
-      const more = new Uint32Array(Math.max(word + 1, this.#bits.length * 2));
-      more.set(this.#bits);
-      this.#bits = more;
+      const grown = new Uint32Array(Math.max(word + 1, this.#bits.length * 2));
+      grown.set(this.#bits);
+      this.#bits = grown;
     }
     if (this.isEmpty) [this.#from, this.#to] = [word, word + 1];
     else if (word < this.#from) this.#from = word;

@@ -45,14 +45,14 @@ export class Paths {
 
   #grow(): void {
     this.#capacity *= 2;
-    const more = <C extends Uint8Array | Uint32Array>(column: C): C => grown(column, this.#capacity);
-    this.prefix = more(this.prefix);
-    this.next = more(this.next);
-    this.source = more(this.source);
-    this.pathId = more(this.pathId);
-    this.received = more(this.received);
-    this.accepted = more(this.accepted);
-    this.since = more(this.since);
-    this.stale = more(this.stale);
+    const resize = <C extends Uint8Array | Uint32Array>(column: C): C => grown(column, this.#capacity);
+    this.prefix = resize(this.prefix);
+    this.next = resize(this.next);
+    this.source = resize(this.source);
+    this.pathId = resize(this.pathId);
+    this.received = resize(this.received);
+    this.accepted = resize(this.accepted);
+    this.since = resize(this.since);
+    this.stale = resize(this.stale);
   }
 }

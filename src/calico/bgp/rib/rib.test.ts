@@ -51,19 +51,19 @@ test("dirty IDs are visited in order, including those added meanwhile", () => {
   expect([found, marks.isEmpty]).toEqual([[3, 64, 1, 5000], true]);
 });
 
-const source = (kind: Source["kind"], ip: string, more: Partial<Source> = {}): Source => ({
+const source = (kind: Source["kind"], ip: string, overrides: Partial<Source> = {}): Source => ({
   ...{ kind, identifier: Buffer.from(address(ip)).readUInt32BE(0), address: address(ip), client: false },
-  ...more,
+  ...overrides,
 });
-const attributes = (more: Partial<Attributes> = {}): Attributes => ({
+const attributes = (overrides: Partial<Attributes> = {}): Attributes => ({
   ...{ origin: 0, asPath: [{ type: 2, ases: [100] }], nextHop: address("10.0.0.1") },
-  ...more,
+  ...overrides,
 });
 
 describe("the decision process", () => {
   const base: Candidate = { attributes: attributes(), source: source("external", "10.0.0.9"), cost: 10 };
-  const other = (more: Partial<Attributes>, from: Partial<Source> = {}, cost = 10): Candidate => ({
-    ...{ attributes: { ...base.attributes, ...more }, source: { ...base.source, ...from }, cost },
+  const other = (overrides: Partial<Attributes>, from: Partial<Source> = {}, cost = 10): Candidate => ({
+    ...{ attributes: { ...base.attributes, ...overrides }, source: { ...base.source, ...from }, cost },
   });
   const path = (...ases: number[]) => [{ type: 2, ases }];
 

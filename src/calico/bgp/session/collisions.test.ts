@@ -1,5 +1,4 @@
-// Two peers that connect to each other at nearly the same time, over a network that
-// keeps the order of a connection's events but delays each by a time of its own.
+// Two peers connect to each other almost simultaneously, over a network with random delays that preserves each connection's order.
 import { expect, test } from "bun:test";
 import { seed, seeded } from "../../../testing/seed.ts";
 import type { Capabilities } from "../wire/open.ts";
@@ -46,11 +45,11 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
   const random = seeded(from);
   const queue: { at: number; act(): void }[] = [];
   let [now, lastId] = [0, 0];
-  const later = (ms: number, act: () => void) => void queue.push({ at: now + ms, act });
+  const schedule = (ms: number, act: () => void) => void queue.push({ at: now + ms, act });
   /** Delivers an event after all earlier ones for that end. */
   const arrive = (end: End, act: () => void) => {
     end.latest = Math.max(end.latest, now + random() * MAX_DELAY) + 1e-6;
-    later(end.latest - now, act);
+    schedule(end.latest - now, act);
   };
   const capabilities: Capabilities = {
     ...{ families: new Set([0 as const]), fourOctetAs: true, routeRefresh: true, extendedNextHop: false, addPath: new Map() },
@@ -102,14 +101,14 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
     return near.id;
   }
 
-  for (const { peer } of sides) later(random() * MAX_START_OFFSET, () => peer.start(now));
+  for (const { peer } of sides) schedule(random() * MAX_START_OFFSET, () => peer.start(now));
   const lose = (end: End) => {
     if (end.isClosed) return;
     end.isClosed = true;
     if (end.id !== 0) end.side.peer.closed(end.id, now);
   };
   if (breaks)
-    later(random() * (MAX_START_OFFSET + 5 * MAX_DELAY), () => {
+    schedule(random() * (MAX_START_OFFSET + 5 * MAX_DELAY), () => {
       const ends = sides.flatMap(({ ends }) => [...ends.values()]);
       const end = ends[Math.floor(random() * ends.length)];
       for (const each of end ? [end, end.other] : []) lose(each);

@@ -9,9 +9,9 @@ export type Event =
   /** 1 and 3 to 7: a manual or automatic start, optionally delayed by `after` milliseconds. */
   | { type: "start"; passive?: boolean; after?: number }
   /** 2 */
-  | { type: "stop"; why: Notification }
+  | { type: "stop"; reason: Notification }
   /** 8 */
-  | { type: "automaticStop"; why: Notification }
+  | { type: "automaticStop"; reason: Notification }
   /** 9 to 13 */
   | { type: "expired"; timer: TimerName }
   /** 16 and 17: an outgoing or incoming connection. Events 14 and 15 are handled before the FSM. */
@@ -21,9 +21,9 @@ export type Event =
   /** 19 and 20 */
   | { type: "open"; open: OpenMessage }
   /** 21, 22 and 28: an invalid message, with the NOTIFICATION to send. */
-  | { type: "wrongMessage"; why: Notification }
+  | { type: "wrongMessage"; reason: Notification }
   /** 23 */
-  | { type: "collisionDump"; why: Notification }
+  | { type: "collisionDump"; reason: Notification }
   /** 24 and 25 */
   | { type: "notification"; notification: Notification }
   /** 26 */

@@ -29,7 +29,7 @@ const keepalive: Event = { type: "keepalive" };
 const update: Event = { type: "update" };
 const open = { type: "open", open: { holdTime: 30 } } as Event;
 const expired = (timer: TimerName): Event => ({ type: "expired", timer });
-const stop: Event = { type: "stop", why: notification(Code.cease, Cease.administrativeShutdown) };
+const stop: Event = { type: "stop", reason: notification(Code.cease, Cease.administrativeShutdown) };
 const up = [start, connected, open, keepalive];
 
 test("a session comes up, lives and is ended", () => {
@@ -55,7 +55,7 @@ test("an unreachable peer is retried, and may connect meanwhile", () => {
   ]);
 });
 
-test("with DelayOpen the peer's OPEN is answered, or the own one sent when the time is over", () => {
+test("with DelayOpen, OPEN is sent after the peer's, or when the timer expires", () => {
   const late = { delayOpenTime: 5000 };
   expect(run([start, connected, open, keepalive], late).slice(1)).toEqual(["Connect", "OPEN, KEEPALIVE → OpenConfirm", "up → Established"]);
   expect(run([start, connected, expired("delayOpen")], late).slice(1)).toEqual(["Connect", "OPEN → OpenSent"]);
@@ -76,7 +76,7 @@ test("a passive session waits for the peer", () => {
 });
 
 group("each state ends with what RFC 4271 and RFC 6608 say", () => {
-  const wrong: Event = { type: "wrongMessage", why: notification(Code.update, 1) };
+  const wrong: Event = { type: "wrongMessage", reason: notification(Code.update, 1) };
   const ceaseEvent: Event = { type: "notification", notification: notification(Code.cease, 2) };
   const ends: [string, number, Event, string][] = [
     ["OpenSent", 2, expired("hold"), "Hold timer expired, disconnect"],
@@ -100,7 +100,7 @@ group("each state ends with what RFC 4271 and RFC 6608 say", () => {
 });
 
 test("automatic stops and collisions do not end the idle hold time", () => {
-  const reset: Event = { type: "automaticStop", why: notification(Code.cease, Cease.maximumPrefixes) };
+  const reset: Event = { type: "automaticStop", reason: notification(Code.cease, Cease.maximumPrefixes) };
   expect(run([...up, reset, reset, expired("idleHold")]).slice(4)).toEqual([
     "Maximum number of prefixes reached, disconnect, down → Idle",
     "Idle",

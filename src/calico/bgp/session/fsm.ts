@@ -67,10 +67,10 @@ export class Fsm {
   }
 
   handle(event: Event, now: number): void {
-    if (event.type === "stop") return this.#stop(event.why);
+    if (event.type === "stop") return this.#stop(event.reason);
     // In Idle these events are ignored, so the IdleHoldTimer keeps running.
     const isEnd = event.type === "automaticStop" || event.type === "collisionDump";
-    if (isEnd) return this.#state === "Idle" ? undefined : this.#fail(event.why, now);
+    if (isEnd) return this.#state === "Idle" ? undefined : this.#fail(event.reason, now);
     switch (this.#state) {
       case "Idle":
         return this.#idle(event, now);
@@ -132,7 +132,7 @@ export class Fsm {
       case "start":
         return;
       default:
-        return this.#fail(event.type === "wrongMessage" ? event.why : undefined, now);
+        return this.#fail(event.type === "wrongMessage" ? event.reason : undefined, now);
     }
   }
 
@@ -214,14 +214,14 @@ export class Fsm {
 
   /** Handles the events that end a connection from OpenSent on. */
   #ended(event: Event, now: number): void {
-    if (event.type === "wrongMessage") return this.#fail(event.why, now);
+    if (event.type === "wrongMessage") return this.#fail(event.reason, now);
     if (event.type === "disconnected") return this.#fail(undefined, now);
     if (event.type === "notification") return this.#fail(undefined, now, event.notification);
   }
 
-  #stop(why: Notification): void {
+  #stop(reason: Notification): void {
     const { state } = this;
-    if (state === "OpenSent" || state === "OpenConfirm" || state === "Established") this.#effects.sendNotification(why);
+    if (state === "OpenSent" || state === "OpenConfirm" || state === "Established") this.#effects.sendNotification(reason);
     this.#end(state === "Established", true);
   }
 
@@ -229,12 +229,12 @@ export class Fsm {
    * @param why the NOTIFICATION to send
    * @param received the peer's NOTIFICATION
    */
-  #fail(why: Notification | undefined, now: number, received?: Notification): void {
+  #fail(reason: Notification | undefined, now: number, received?: Notification): void {
     const { state } = this;
     const isOpen = state === "OpenSent" || state === "OpenConfirm" || state === "Established";
-    if (why && isOpen) this.#effects.sendNotification(why);
+    if (reason && isOpen) this.#effects.sendNotification(reason);
     const up = this.age(now);
-    this.#end(state === "Established", (why !== undefined && isOpen) || received !== undefined);
+    this.#end(state === "Established", (reason !== undefined && isOpen) || received !== undefined);
     if (this.once || state === "Idle") return;
     // A version error is retried immediately (event 24).
     const isVersion = received?.code === Code.open && received.subcode === Open.unsupportedVersion;
@@ -249,6 +249,6 @@ export class Fsm {
   }
 }
 
-export const errorEvent = (error: BgpError): Event => ({ type: "wrongMessage", why: error.notification });
+export const errorEvent = (error: BgpError): Event => ({ type: "wrongMessage", reason: error.notification });
 
 export const collision: Notification = notification(Code.cease, Cease.collisionResolution);

@@ -65,8 +65,8 @@ interface Connection extends Omit<Contender, "state"> {
 
 /** Resets all per-connection state. */
 function resetConnection(connection: Connection, id: number, ours: boolean): void {
-  const nothing = { held: undefined, sent: undefined, open: undefined, session: undefined };
-  Object.assign(connection, { id, ours, isLate: false, frames: new Frames(), ...nothing });
+  const initial = { held: undefined, sent: undefined, open: undefined, session: undefined };
+  Object.assign(connection, { id, ours, isLate: false, frames: new Frames(), ...initial });
 }
 
 export class Peer {
@@ -108,14 +108,14 @@ export class Peer {
     this.#main.fsm.handle({ type: "start", after }, now);
   }
 
-  stop(why: Notification, now: number): void {
-    for (const connection of this.#both()) connection.fsm.handle({ type: "stop", why }, now);
+  stop(reason: Notification, now: number): void {
+    for (const connection of this.#connections()) connection.fsm.handle({ type: "stop", reason }, now);
     this.#other = undefined;
   }
 
   /** Ends the session, and retries after the backoff. */
-  reset(why: Notification, now: number): void {
-    this.#main.fsm.handle({ type: "automaticStop", why }, now);
+  reset(reason: Notification, now: number): void {
+    this.#main.fsm.handle({ type: "automaticStop", reason }, now);
   }
 
   next(): number {
@@ -124,7 +124,7 @@ export class Peer {
   }
 
   tick(now: number): void {
-    for (const { fsm } of this.#both()) fsm.tick(now);
+    for (const { fsm } of this.#connections()) fsm.tick(now);
     this.#resumePaused(now);
   }
 
@@ -147,7 +147,7 @@ export class Peer {
       return true;
     }
     // The peer only knows its newest connection.
-    this.#other?.fsm.handle({ type: "collisionDump", why: collision }, now);
+    this.#other?.fsm.handle({ type: "collisionDump", reason: collision }, now);
     const other = this.#connection();
     resetConnection(other, id, false);
     other.isLate = main.fsm.age(now) > COLLISION_WINDOW;
@@ -159,9 +159,9 @@ export class Peer {
   }
 
   /** A connection or an attempt has ended. */
-  closed(id: number, now: number, why?: string): void {
+  closed(id: number, now: number, reason?: string): void {
     this.#with(id, now, (connection) => {
-      if (why !== undefined) this.#recordError(connection, why);
+      if (reason !== undefined) this.#recordError(connection, reason);
       connection.id = 0;
       connection.held = undefined;
       connection.fsm.handle({ type: "disconnected" }, now);
@@ -190,16 +190,16 @@ export class Peer {
   }
 
   /** Records an error, unless it is that of a second connection to an established peer. */
-  #recordError(connection: Connection, why: string): void {
-    if (connection === this.#main || this.state !== "Established") this.lastError = why;
+  #recordError(connection: Connection, reason: string): void {
+    if (connection === this.#main || this.state !== "Established") this.lastError = reason;
   }
 
-  #both(): Connection[] {
+  #connections(): Connection[] {
     return this.#other ? [this.#main, this.#other] : [this.#main];
   }
 
   #with(id: number, now: number, act: (connection: Connection) => void): void {
-    const connection = this.#both().find((c) => c.id === id);
+    const connection = this.#connections().find((c) => c.id === id);
     if (!connection) return;
     act(connection);
     this.#resumePaused(now);
@@ -212,7 +212,7 @@ export class Peer {
   /** Drops an ended second connection, and resumes one that was paused for it. */
   #resumePaused(now: number): void {
     if (this.#other?.fsm.state === "Idle") this.#other = undefined;
-    for (const connection of this.#both()) {
+    for (const connection of this.#connections()) {
       const { held, id, fsm } = connection;
       const rival = this.#rivalOf(connection)?.fsm.state;
       if (!held || rival === "OpenSent" || rival === "OpenConfirm" || rival === "Established") continue;
@@ -295,7 +295,7 @@ export class Peer {
 
   #dump(connection: Connection, now: number): void {
     this.#demote(connection);
-    connection.fsm.handle({ type: "collisionDump", why: collision }, now);
+    connection.fsm.handle({ type: "collisionDump", reason: collision }, now);
   }
 
   /** Promotes the other connection before this one is closed. */
@@ -321,7 +321,7 @@ export class Peer {
     const isOpen = state === "OpenSent" || state === "OpenConfirm";
     if (isOpen && connection.ours && !rival.ours && !this.#isHigherThan(connection.open!)) return;
     // Close a session from before the peer's restart without a NOTIFICATION, so that its routes are retained.
-    rival.fsm.handle(state === "Established" ? { type: "disconnected" } : { type: "stop", why: collision }, 0);
+    rival.fsm.handle(state === "Established" ? { type: "disconnected" } : { type: "stop", reason: collision }, 0);
     this.#other = undefined;
   }
 
@@ -376,14 +376,14 @@ export class Peer {
 
   #negotiate({ sent, open }: Connection): Negotiated {
     const [ours, theirs] = [sent!, open!.capabilities];
-    const both = new Set([...ours.families].filter((family) => theirs.families.has(family)));
+    const commonFamilies = new Set([...ours.families].filter((family) => theirs.families.has(family)));
     const paths = (from: Capabilities, to: Capabilities) =>
-      new Set([...both].filter((family) => from.addPath.get(family)?.send && to.addPath.get(family)?.receive));
+      new Set([...commonFamilies].filter((family) => from.addPath.get(family)?.send && to.addPath.get(family)?.receive));
     return {
       internal: open!.as === this.#settings.localAs,
       fourOctetAs: ours.fourOctetAs && theirs.fourOctetAs,
       extendedNextHop: ours.extendedNextHop && theirs.extendedNextHop,
-      families: both,
+      families: commonFamilies,
       receivesPaths: paths(theirs, ours),
       sendsPaths: paths(ours, theirs),
       remoteAs: open!.as,

@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
 import { seed, seeded } from "../../../testing/seed.ts";
-import { type Node, neighbor, own, Simulation } from "../testing.ts";
+import { type Node, neighbor, ownRoute, Simulation } from "../testing.ts";
 
 const ipOf = (n: number) => `10.0.0.${n + 1}`;
 const networkOf = (n: number) => `10.${n + 1}.0.0/26`;
 
 /** Traces a packet to its destination, a dead end, or a loop. */
 function follow(network: Simulation, from: Node, prefix: string): string {
-  const been = new Set<string>();
+  const visited = new Set<string>();
   for (let at = from; ; ) {
-    if (been.has(at.ip)) return "loop";
-    been.add(at.ip);
+    if (visited.has(at.ip)) return "loop";
+    visited.add(at.ip);
     const next = at.routes().get(prefix);
     if (next === undefined || next === "own") return next ?? "nowhere";
     at = network.nodes.get(next)!;
@@ -40,7 +40,7 @@ test("eBGP converges without loops, whichever links fail and recover", () => {
     const nodes = Array.from({ length: COUNT }, (_, a) => {
       const others = Array.from({ length: COUNT }, (_, b) => b).filter((b) => b !== a && wired.has(key(a, b)));
       const neighbors = others.map((b) => neighbor(ipOf(b), { remoteAs: 100 + b, holdTime: 9000 }));
-      return network.add(ipOf(a), { as: 100 + a, neighbors, routes: [own(networkOf(a))] });
+      return network.add(ipOf(a), { as: 100 + a, neighbors, routes: [ownRoute(networkOf(a))] });
     });
     const cut = new Set<string>();
     for (let step = 0; step < 25; step++) {
@@ -55,9 +55,15 @@ test("eBGP converges without loops, whichever links fail and recover", () => {
     }
     network.run(70_000);
     for (let a = 0; a < COUNT; a++) {
-      const near = reached(COUNT, a, (x, y) => wired.has(key(x, y)) && !cut.has(key(x, y)));
+      const reachable = reached(COUNT, a, (x, y) => wired.has(key(x, y)) && !cut.has(key(x, y)));
       for (let b = 0; b < COUNT; b++)
-        expect([seed, round, a, b, follow(network, nodes[a]!, networkOf(b))]).toEqual([seed, round, a, b, near.has(b) ? "own" : "nowhere"]);
+        expect([seed, round, a, b, follow(network, nodes[a]!, networkOf(b))]).toEqual([
+          seed,
+          round,
+          a,
+          b,
+          reachable.has(b) ? "own" : "nowhere",
+        ]);
     }
   }
 });
@@ -70,7 +76,7 @@ function configOf(count: number, a: number, reflectors: number) {
     neighbors: Array.from({ length: count }, (_, b) => b)
       .filter((b) => b !== a && (reflectors === 0 || isReflector(a) || isReflector(b)))
       .map((b) => neighbor(ipOf(b), { restartTime: 120, passive: b > a, client: isReflector(a) && !isReflector(b) })),
-    routes: [own(networkOf(a))],
+    routes: [ownRoute(networkOf(a))],
   };
 }
 

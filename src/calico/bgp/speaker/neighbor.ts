@@ -196,9 +196,9 @@ export class Neighbor implements Source {
     return this.#isDisabled;
   }
 
-  disable(why: Notification): void {
+  disable(reason: Notification): void {
     this.#isDisabled = true;
-    this.peer.stop(why, this.#host.now());
+    this.peer.stop(reason, this.#host.now());
     this.since = this.#host.now();
   }
 
@@ -209,8 +209,8 @@ export class Neighbor implements Source {
     this.peer.start(this.#host.now());
   }
 
-  restart(why: Notification): void {
-    this.peer.stop(why, this.#host.now());
+  restart(reason: Notification): void {
+    this.peer.stop(reason, this.#host.now());
     this.#isDisabled = false;
     this.peer.start(this.#host.now());
   }
@@ -232,8 +232,8 @@ export class Neighbor implements Source {
   }
 
   /** Ends the session, and removes its routes. */
-  remove(why: Notification): void {
-    this.peer.stop(why, this.#host.now());
+  remove(reason: Notification): void {
+    this.peer.stop(reason, this.#host.now());
     for (const family of families) this.#drop(family);
   }
 

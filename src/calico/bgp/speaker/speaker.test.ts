@@ -4,7 +4,7 @@ import { seed, seeded } from "../../../testing/seed.ts";
 import { type Family, IPV4 } from "../model/family.ts";
 import { Cease, Code, notification, shutdown } from "../model/notification.ts";
 import { Filter } from "../policy/filter.ts";
-import { address, type Node, neighbor, own, Simulation } from "../testing.ts";
+import { address, type Node, neighbor, ownRoute, Simulation } from "../testing.ts";
 import { encodeNotification } from "../wire/control-messages.ts";
 import { frame, keepalive, MessageType } from "../wire/frame.ts";
 import { encodeOpen } from "../wire/open.ts";
@@ -39,10 +39,10 @@ const openOf = (ip: string) => {
 const first = (node: Node) => [...node.speaker.neighbors][0]!;
 
 /** Two speakers of an AS, with a route each. */
-function pair(more: Parameters<typeof neighbor>[1] = {}, seed = 1) {
+function pair(overrides: Parameters<typeof neighbor>[1] = {}, seed = 1) {
   const network = new Simulation(seed);
-  const a = network.add("10.0.0.1", { neighbors: [neighbor("10.0.0.2", more)], routes: [own("10.1.0.0/26")] });
-  const b = network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1", more)], routes: [own("10.2.0.0/26")] });
+  const a = network.add("10.0.0.1", { neighbors: [neighbor("10.0.0.2", overrides)], routes: [ownRoute("10.1.0.0/26")] });
+  const b = network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1", overrides)], routes: [ownRoute("10.2.0.0/26")] });
   network.run(10_000);
   return { network, a, b };
 }
@@ -57,7 +57,7 @@ test("two speakers exchange their routes, whichever connects first", () => {
 
 test("removed routes are withdrawn, as are all routes of a peer that sends Cease", () => {
   const { network, a, b } = pair({ restartTime: 120 });
-  network.configure(b, { routes: [own("10.3.0.0/26")] });
+  network.configure(b, { routes: [ownRoute("10.3.0.0/26")] });
   network.run(100);
   expect([...a.routes().keys()].sort()).toEqual(["10.1.0.0/26", "10.3.0.0/26"]);
   network.act(b, () => b.speaker.stop());
@@ -98,10 +98,10 @@ describe("a peer that restarts", () => {
     network.remove(b);
     network.run(5000);
     expect([...a.routes().keys()].sort()).toEqual(["10.1.0.0/26", "10.2.0.0/26"]);
-    const again = network.add("10.0.0.2", { neighbors, routes: [own("10.9.0.0/26")] }, 15_000);
+    const restarted = network.add("10.0.0.2", { neighbors, routes: [ownRoute("10.9.0.0/26")] }, 15_000);
     network.run(20_000);
     expect([...a.routes().keys()].sort()).toEqual(["10.1.0.0/26", "10.9.0.0/26"]);
-    expect(again.routes().size).toBe(2);
+    expect(restarted.routes().size).toBe(2);
   });
 
   test("loses them when it doesn't come back in time", () => {
@@ -119,10 +119,10 @@ describe("a peer that restarts", () => {
       const { neighbors } = b.config;
       network.vanish(b);
       network.run(1000);
-      const again = network.add("10.0.0.2", { neighbors, routes: [own("10.9.0.0/26")] }, restartTime > 0 ? 15_000 : undefined);
+      const restarted = network.add("10.0.0.2", { neighbors, routes: [ownRoute("10.9.0.0/26")] }, restartTime > 0 ? 15_000 : undefined);
       network.run(20_000);
       const routes = [...a.routes().keys()].sort();
-      expect([restartTime, routes.at(-1), stateOf(again, "10.0.0.1") === "Established"]).toEqual(
+      expect([restartTime, routes.at(-1), stateOf(restarted, "10.0.0.1") === "Established"]).toEqual(
         restartTime > 0 ? [120, "10.9.0.0/26", true] : [0, "10.2.0.0/26", false],
       );
       // Other peers must wait for the hold timer.
@@ -169,11 +169,11 @@ describe("a peer that restarts", () => {
       const { network, b } = pair({ restartTime });
       network.remove(b);
       const [start, other] = [network.now, address("10.0.0.1")];
-      const again = network.add("10.0.0.2", { neighbors: b.config.neighbors }, 15_000, [other]);
+      const restarted = network.add("10.0.0.2", { neighbors: b.config.neighbors }, 15_000, [other]);
       network.run(foundAfter);
-      network.act(again, () => again.speaker.bfdUp(other));
+      network.act(restarted, () => restarted.speaker.bfdUp(other));
       network.run(100);
-      return [stateOf(again, "10.0.0.1"), first(again).since - start >= foundAfter];
+      return [stateOf(restarted, "10.0.0.1"), first(restarted).since - start >= foundAfter];
     };
     expect([begins(120, 700), begins(120, 9800)]).toEqual(Array(2).fill(["Established", true]));
     // The wait ends after 10 s, or after the restart time if that is shorter.
@@ -183,20 +183,23 @@ describe("a peer that restarts", () => {
   test("defers route selection until its peers have sent their routes", () => {
     const { network, a, b } = pair({ restartTime: 120 });
     network.remove(b);
-    const again = network.add("10.0.0.2", { neighbors: b.config.neighbors }, 15_000);
-    while (!(stateOf(again, "10.0.0.1") === "Established")) network.run(1);
-    expect([again.speaker.isRestarting, again.speaker.fibs[0].isSettled]).toEqual([true, true]);
+    const restarted = network.add("10.0.0.2", { neighbors: b.config.neighbors }, 15_000);
+    while (!(stateOf(restarted, "10.0.0.1") === "Established")) network.run(1);
+    expect([restarted.speaker.isRestarting, restarted.speaker.fibs[0].isSettled]).toEqual([true, true]);
     network.run(1000);
-    expect([again.speaker.isRestarting, again.routes().size, a.log.length]).toEqual([false, 1, 3]);
+    expect([restarted.speaker.isRestarting, restarted.routes().size, a.log.length]).toEqual([false, 1, 3]);
   });
 });
 
 describe("between ASes", () => {
-  const chain = (more: Parameters<typeof neighbor>[1] = {}) => {
+  const chain = (overrides: Parameters<typeof neighbor>[1] = {}) => {
     const network = new Simulation(3);
     const as = (n: number) => ({ remoteAs: n });
-    const a = network.add("10.0.0.1", { as: 1, neighbors: [neighbor("10.0.0.2", as(2))], routes: [own("10.1.0.0/26", { med: 7 })] });
-    const b = network.add("10.0.0.2", { as: 2, neighbors: [neighbor("10.0.0.1", as(1)), neighbor("10.0.0.3", { ...as(3), ...more })] });
+    const a = network.add("10.0.0.1", { as: 1, neighbors: [neighbor("10.0.0.2", as(2))], routes: [ownRoute("10.1.0.0/26", { med: 7 })] });
+    const b = network.add("10.0.0.2", {
+      as: 2,
+      neighbors: [neighbor("10.0.0.1", as(1)), neighbor("10.0.0.3", { ...as(3), ...overrides })],
+    });
     const c = network.add("10.0.0.3", { as: 3, neighbors: [neighbor("10.0.0.2", as(2))] });
     network.run(10_000);
     return { network, a, b, c };
@@ -217,7 +220,7 @@ describe("between ASes", () => {
   test("NO_EXPORT routes stay in the AS, and the next hop can be kept", () => {
     const { network, a, c } = chain({ nextHop: "keep" });
     expect(attributesAt(c, "10.1.0.0/26")!.nextHop).toEqual(address("10.0.0.1"));
-    network.configure(a, { routes: [own("10.1.0.0/26", { communities: [0xffffff01] })] });
+    network.configure(a, { routes: [ownRoute("10.1.0.0/26", { communities: [0xffffff01] })] });
     network.run(100);
     expect(c.routes().size).toBe(0);
   });
@@ -237,7 +240,7 @@ test("a reflector sends its clients' routes to all, with ORIGINATOR_ID and CLUST
     neighbors: [neighbor("10.0.0.1", { client: true }), neighbor("10.0.0.2", { client: true }), neighbor("10.0.0.3"), neighbor("10.0.0.4")],
   });
   const clients = [1, 2, 3, 4].map((n) =>
-    network.add(`10.0.0.${n}`, { neighbors: [neighbor("10.0.0.9")], routes: [own(`10.${n}.0.0/26`)] }),
+    network.add(`10.0.0.${n}`, { neighbors: [neighbor("10.0.0.9")], routes: [ownRoute(`10.${n}.0.0/26`)] }),
   );
   network.run(10_000);
   expect(reflector.routes().size).toBe(4);
@@ -253,7 +256,7 @@ test("ADD-PATH peers receive all paths", () => {
   const paths = { addPaths: true };
   const client = { ...paths, client: true };
   network.add("10.0.0.9", { neighbors: [1, 2, 3].map((n) => neighbor(`10.0.0.${n}`, client)) });
-  for (const n of [1, 2]) network.add(`10.0.0.${n}`, { neighbors: [neighbor("10.0.0.9", paths)], routes: [own("10.7.0.0/26")] });
+  for (const n of [1, 2]) network.add(`10.0.0.${n}`, { neighbors: [neighbor("10.0.0.9", paths)], routes: [ownRoute("10.7.0.0/26")] });
   const receiver = network.add("10.0.0.3", { neighbors: [neighbor("10.0.0.9", paths)] });
   network.run(10_000);
   const gateways = () => {
@@ -296,10 +299,10 @@ test("capabilities are renegotiated in each session", () => {
 test("exceeding the prefix limit ends the session", () => {
   const network = new Simulation(7);
   const a = network.add("10.0.0.1", { neighbors: [neighbor("10.0.0.2", { maxPrefixes: 3 })] });
-  const b = network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1")], routes: [1, 2, 3].map((n) => own(`10.${n}.0.0/26`)) });
+  const b = network.add("10.0.0.2", { neighbors: [neighbor("10.0.0.1")], routes: [1, 2, 3].map((n) => ownRoute(`10.${n}.0.0/26`)) });
   network.run(5000);
   expect(a.routes().size).toBe(3);
-  network.configure(b, { routes: [1, 2, 3, 4].map((n) => own(`10.${n}.0.0/26`)) });
+  network.configure(b, { routes: [1, 2, 3, 4].map((n) => ownRoute(`10.${n}.0.0/26`)) });
   network.run(50);
   expect([a.routes().size, first(b).peer.lastError]).toEqual([0, "Received: Maximum number of prefixes reached"]);
 });
@@ -311,7 +314,7 @@ test("a flapping peer is damped", () => {
   for (let i = 0; i < 120; i++) {
     network.remove(node);
     network.run(50);
-    node = network.add("10.0.0.2", { neighbors, routes: [own("10.2.0.0/26")] });
+    node = network.add("10.0.0.2", { neighbors, routes: [ownRoute("10.2.0.0/26")] });
     network.run(150);
   }
   expect(a.log.filter((line) => line.includes("session established")).length).toBeLessThan(12);
@@ -340,11 +343,11 @@ test("garbage only ends the session, and leaks nothing", () => {
   expect([seed, a.speaker.attributes.count, a.speaker.ribs[0].prefixes.count]).toEqual([seed, before, prefixes]);
 });
 
-test("a peer that reads nothing is given up, and served again once it does", () => {
+test("a peer that stops reading is dropped, and can reconnect", () => {
   const { network, a, b } = pair({ holdTime: 0 });
   network.silence("10.0.0.1", "10.0.0.2");
   a.isStuck = true;
-  network.configure(a, { routes: [own("10.3.0.0/26")] });
+  network.configure(a, { routes: [ownRoute("10.3.0.0/26")] });
   network.run(470_000);
   expect(stateOf(a, "10.0.0.2")).toBe("Established");
   network.run(15_000);
@@ -356,7 +359,7 @@ test("a peer that reads nothing is given up, and served again once it does", () 
   expect([...b.routes().keys()].sort()).toEqual(["10.2.0.0/26", "10.3.0.0/26"]);
 });
 
-test("a peer that sends half a message is given up when the hold time is over", () => {
+test("a peer that sends half a message is dropped when the hold timer expires", () => {
   const { network, a, b } = pair();
   const update = frame(MessageType.update, new Uint8Array(100));
   network.inject(b, a, update.subarray(0, 60));

@@ -103,24 +103,24 @@ export class Speaker {
     this.#self.clusterId = clusterId;
     for (const fib of this.fibs) fib.exclude(others);
     const known = new Map([...this.#neighbors].map((n) => [n.address.join("."), n]));
-    const stay = new Set<Neighbor>();
+    const retained = new Set<Neighbor>();
     const fresh: NeighborConfig[] = [];
     for (const config of neighbors) {
       // A peer may get another name, such as when a node of the mesh becomes a reflector.
       const neighbor = known.get(config.address.join("."));
       if (neighbor && isSameSession(neighbor.config, config)) {
         neighbor.reconfigure(config, isOtherCluster);
-        stay.add(neighbor);
+        retained.add(neighbor);
       } else fresh.push(config);
     }
     for (const neighbor of known.values()) {
-      if (stay.has(neighbor)) continue;
+      if (retained.has(neighbor)) continue;
       const isOther = fresh.some(({ address }) => Buffer.compare(address, neighbor.address) === 0);
       neighbor.remove(notification(Code.cease, isOther ? Cease.otherConfigurationChange : Cease.peerDeconfigured));
       this.#sources[neighbor.number] = undefined;
     }
     this.#advertise(routes);
-    this.#neighbors = new Set([...stay, ...fresh.map((config) => this.#add(config))]);
+    this.#neighbors = new Set([...retained, ...fresh.map((config) => this.#add(config))]);
   }
 
   #add(config: NeighborConfig): Neighbor {
@@ -135,8 +135,8 @@ export class Speaker {
   }
 
   /** Ends all sessions with a NOTIFICATION. */
-  stop(why: Notification = shutdown(Cease.administrativeShutdown)): void {
-    for (const { peer } of this.#neighbors) peer.stop(why, this.#o.now());
+  stop(reason: Notification = shutdown(Cease.administrativeShutdown)): void {
+    for (const { peer } of this.#neighbors) peer.stop(reason, this.#o.now());
   }
 
   connected(connection: number): void {
@@ -165,10 +165,10 @@ export class Speaker {
   }
 
   /** Reports that a connection or an attempt has ended. */
-  closed(connection: number, why?: string): void {
+  closed(connection: number, reason?: string): void {
     const neighbor = this.#connections.get(connection);
     this.#connections.delete(connection);
-    neighbor?.peer.closed(connection, this.#o.now(), why);
+    neighbor?.peer.closed(connection, this.#o.now(), reason);
   }
 
   /** Also called for neighbours that BFD does not monitor. */
@@ -231,9 +231,9 @@ export class Speaker {
 
   /** Returns the effects since the last call, in order. */
   takeEffects(): Effect[] {
-    const taken = this.#effects;
+    const effects = this.#effects;
     this.#effects = [];
-    return taken;
+    return effects;
   }
 
   /** Replaces the local routes. */
@@ -245,8 +245,8 @@ export class Speaker {
     });
     const ribOf = ({ network }: OwnRoute) => this.ribs[network.family === "IPv4" ? IPV4 : IPV6];
     const key = (r: OwnRoute) => `${r.network.family} ${r.network.base}/${r.network.prefix}`;
-    const stay = new Set(routes.map(key));
-    for (const route of this.#own) if (!stay.has(key(route))) ribOf(route).withdraw(LOCAL_SOURCE, place(route), 0);
+    const retained = new Set(routes.map(key));
+    for (const route of this.#own) if (!retained.has(key(route))) ribOf(route).withdraw(LOCAL_SOURCE, place(route), 0);
     for (const route of routes) {
       const id = this.attributes.add(route.attributes);
       ribOf(route).announce(LOCAL_SOURCE, place(route), 0, id, id, Math.floor(this.#o.now() / 1000));

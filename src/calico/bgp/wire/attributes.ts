@@ -68,7 +68,7 @@ function readPath(value: Uint8Array, size: 2 | 4): AsSegment[] | undefined {
 
 const optional = Flag.optional;
 const transitive = Flag.transitive;
-const both = kind;
+const optionalTransitive = kind;
 
 /** Builds a reader that stores the decoded value under `key`. */
 const into =
@@ -105,11 +105,11 @@ const rows: Readonly<Record<number, Row>> = {
     read: into("atomicAggregate", (v) => (v.length === 0 ? true : undefined)),
   },
   [Type.aggregator]: {
-    ...{ name: "AGGREGATOR", flags: both, fault: "discard" },
+    ...{ name: "AGGREGATOR", flags: optionalTransitive, fault: "discard" },
     read: into("aggregator", (v, { fourOctetAs }) => aggregator(v, fourOctetAs ? 4 : 2)),
   },
   [Type.communities]: {
-    ...{ name: "COMMUNITIES", flags: both, fault: "withdraw" },
+    ...{ name: "COMMUNITIES", flags: optionalTransitive, fault: "withdraw" },
     read: into("communities", (v) => (isList(v, 4) ? numbers(v) : undefined)),
   },
   [Type.originatorId]: {
@@ -123,13 +123,18 @@ const rows: Readonly<Record<number, Row>> = {
   [Type.mpReach]: { name: "MP_REACH_NLRI", flags: optional, fault: "withdraw", read: into("mpReach", (v) => v) },
   [Type.mpUnreach]: { name: "MP_UNREACH_NLRI", flags: optional, fault: "withdraw", read: into("mpUnreach", (v) => v) },
   [Type.extendedCommunities]: {
-    ...{ name: "EXTENDED_COMMUNITIES", flags: both, fault: "withdraw" },
+    ...{ name: "EXTENDED_COMMUNITIES", flags: optionalTransitive, fault: "withdraw" },
     read: into("extendedCommunities", (v) => (isList(v, 8) ? copy(v) : undefined)),
   },
-  [Type.as4Path]: { name: "AS4_PATH", flags: both, fault: "discard", read: into("as4Path", (v) => readPath(v, 4)) },
-  [Type.as4Aggregator]: { name: "AS4_AGGREGATOR", flags: both, fault: "discard", read: into("as4Aggregator", (v) => aggregator(v, 4)) },
+  [Type.as4Path]: { name: "AS4_PATH", flags: optionalTransitive, fault: "discard", read: into("as4Path", (v) => readPath(v, 4)) },
+  [Type.as4Aggregator]: {
+    name: "AS4_AGGREGATOR",
+    flags: optionalTransitive,
+    fault: "discard",
+    read: into("as4Aggregator", (v) => aggregator(v, 4)),
+  },
   [Type.largeCommunities]: {
-    ...{ name: "LARGE_COMMUNITY", flags: both, fault: "withdraw" },
+    ...{ name: "LARGE_COMMUNITY", flags: optionalTransitive, fault: "withdraw" },
     read: into("largeCommunities", (v) => (isList(v, 12) ? numbers(v) : undefined)),
   },
 };
@@ -194,14 +199,14 @@ function mergeFourOctets(draft: Draft, path: readonly AsSegment[] | undefined, a
   if (draft.aggregator && draft.aggregator.as !== AS_TRANS) return;
   if (draft.aggregator && aggregator) draft.aggregator = aggregator;
   if (!path || !draft.asPath) return;
-  let more = pathLength(draft.asPath) - pathLength(path);
-  if (more < 0) return;
+  let surplus = pathLength(draft.asPath) - pathLength(path);
+  if (surplus < 0) return;
   const front: AsSegment[] = [];
   for (const { type, ases } of draft.asPath) {
-    if (more === 0) break;
-    const taken = type === Segment.sequence ? ases.slice(0, more) : ases;
+    if (surplus === 0) break;
+    const taken = type === Segment.sequence ? ases.slice(0, surplus) : ases;
     front.push({ type, ases: taken });
-    more -= type === Segment.sequence ? taken.length : 1;
+    surplus -= type === Segment.sequence ? taken.length : 1;
   }
   const [last, next] = [front.at(-1), path[0]];
   const joins = last?.type === Segment.sequence && next?.type === Segment.sequence && last.ases.length + next.ases.length <= 255;

@@ -38,7 +38,7 @@ test("whatever a peer sends is read, or ends the session with a notification", (
   for (let round = 0; round < rounds(20_000); round++) {
     const message = Uint8Array.from(samples[below(samples.length)]!);
     for (let i = below(4); i >= 0; i--) message[16 + below(message.length - 16)] = below(256);
-    // Mostly a length that lets the body be read.
+    // Usually set a valid length, so that the body is parsed.
     if (random() < 0.9) [message[16], message[17]] = [message.length >> 8, message.length & 255];
     try {
       new Frames().push(message, ({ type, body }) => {

@@ -1,14 +1,14 @@
-// What tests of messages share.
+// Test helpers for BGP messages.
 import { bytesOf, parseNetwork } from "../../../api/rules/ip.ts";
 import { IPV4, IPV6 } from "../model/family.ts";
 import { eachPrefix, type Nlri } from "./nlri.ts";
 import type { Session } from "./session.ts";
 import type { Prefixes } from "./writer.ts";
 
-export const session = (more: Partial<Session> = {}): Session => ({
+export const session = (overrides: Partial<Session> = {}): Session => ({
   ...{ internal: true, fourOctetAs: true, extendedNextHop: false, families: new Set([IPV4, IPV6]) },
   ...{ receivesPaths: new Set(), sendsPaths: new Set() },
-  ...more,
+  ...overrides,
 });
 
 /** Encodes prefixes as NLRI, each with the ADD-PATH identifier `path` if that is given. */

@@ -40,36 +40,36 @@ test("as many prefixes as fit go into each message, in either family, with and w
       const paths = new Set(path === undefined ? [] : [family]);
       const list = prefixes(lists[family], path);
       const encoded = bodies(announce(family, { ...full, nextHop }, list, { fourOctetAs: true, sendsPaths: paths }));
-      const gone = bodies(withdraw(family, list));
+      const withdrawals = bodies(withdraw(family, list));
       const read = (b: Uint8Array) => decodeUpdate(b, session({ receivesPaths: paths }));
       const decodedPrefixes = encoded.flatMap((b) => read(b).announced.flatMap(({ nlri }) => textsOf(nlri)));
       expect([decodedPrefixes.length, new Set(decodedPrefixes).size]).toEqual([1200, 1200]);
-      expect(gone.flatMap((b) => read(b).withdrawn.flatMap(textsOf))).toEqual(decodedPrefixes);
-      expect(Math.max(...[...encoded, ...gone].map((b) => b.length + HEADER))).toBeLessThanOrEqual(4096);
+      expect(withdrawals.flatMap((b) => read(b).withdrawn.flatMap(textsOf))).toEqual(decodedPrefixes);
+      expect(Math.max(...[...encoded, ...withdrawals].map((b) => b.length + HEADER))).toBeLessThanOrEqual(4096);
     }
   }
 });
 
-test("End-of-RIB is a message of its own", () => {
+test("End-of-RIB is a separate message", () => {
   for (const family of [0, 1] as const) expect(decodeUpdate(endOfRib(family).subarray(HEADER), session()).endOfRib).toBe(family);
 });
 
 const ORIGIN = "40 01 01 00";
 const PATH = "40 02 06 02 01 0000fc01";
 const HOP = "40 03 04 0a000001";
-const FINE = `${ORIGIN} ${PATH} ${HOP}`;
+const VALID = `${ORIGIN} ${PATH} ${HOP}`;
 
 const update = (attributes: string, nlri = "08 0a", withdrawn = "") => {
   const length = (text: string) => hex(text).length.toString(16).padStart(4, "0");
   return hex(`${length(withdrawn)} ${withdrawn} ${length(attributes)} ${attributes} ${nlri}`);
 };
 
-/** Which routes came and went, or how the session ended. */
+/** Describes the announced and withdrawn routes, or the session's error. */
 function outcome(body: Uint8Array, s: Session = session()): string {
   try {
     const { announced, withdrawn } = decodeUpdate(body, s);
-    const [reachable, gone] = [announced.flatMap(({ nlri }) => textsOf(nlri)), withdrawn.flatMap(textsOf)];
-    return [...reachable.map((t) => `+${t}`), ...gone.map((t) => `-${t}`)].join(" ");
+    const [reachable, withdrawals] = [announced.flatMap(({ nlri }) => textsOf(nlri)), withdrawn.flatMap(textsOf)];
+    return [...reachable.map((t) => `+${t}`), ...withdrawals.map((t) => `-${t}`)].join(" ");
   } catch (error) {
     if (!(error instanceof BgpError)) throw error;
     return `reset ${error.notification.code}/${error.notification.subcode}`;
@@ -82,14 +82,14 @@ test("each fault in an UPDATE has the effect that RFC 7606 gives it", () => {
     `80 0e ${(hex(hop).length + hex(nlri).length + 5).toString(16).padStart(2, "0")} 0002 01 ${hex(hop).length.toString(16).padStart(2, "0")} ${hop} 00 ${nlri}`;
   const global = `fd00${"00".repeat(13)}01`;
   const cases: [string, Uint8Array, string, Session?][] = [
-    ["nothing wrong", update(FINE), "+10/8"],
+    ["nothing wrong", update(VALID), "+10/8"],
     ["withdrawn routes past the end", hex("0005 0000"), "reset 3/1"],
     ["attributes past the end", hex("0000 0009 00"), "reset 3/1"],
-    ["prefix of 33 bits", update(FINE, "21 0a00000000"), "reset 3/10"],
-    ["half a prefix", update(FINE, "10 0a"), "reset 3/10"],
-    ["withdrawn prefix of 33 bits", update(FINE, "", "21 0a00000000"), "reset 3/10"],
-    ["attribute past the end of the list", update(`${FINE} 80 04 09 00`), "-10/8"],
-    ["a byte after the last attribute", update(`${FINE} 80`), "-10/8"],
+    ["prefix of 33 bits", update(VALID, "21 0a00000000"), "reset 3/10"],
+    ["half a prefix", update(VALID, "10 0a"), "reset 3/10"],
+    ["withdrawn prefix of 33 bits", update(VALID, "", "21 0a00000000"), "reset 3/10"],
+    ["attribute past the end of the list", update(`${VALID} 80 04 09 00`), "-10/8"],
+    ["a byte after the last attribute", update(`${VALID} 80`), "-10/8"],
     ["no ORIGIN", update(`${PATH} ${HOP}`), "-10/8"],
     ["no AS_PATH", update(`${ORIGIN} ${HOP}`), "-10/8"],
     ["no NEXT_HOP", update(`${ORIGIN} ${PATH}`), "-10/8"],
@@ -103,22 +103,22 @@ test("each fault in an UPDATE has the effect that RFC 7606 gives it", () => {
     ["NEXT_HOP of three bytes", update(`${ORIGIN} ${PATH} 40 03 03 0a0000`), "-10/8"],
     ["NEXT_HOP 0.0.0.0", update(`${ORIGIN} ${PATH} 40 03 04 00000000`), "-10/8"],
     ["NEXT_HOP 224.0.0.1", update(`${ORIGIN} ${PATH} 40 03 04 e0000001`), "-10/8"],
-    ["MULTI_EXIT_DISC of one byte", update(`${FINE} 80 04 01 00`), "-10/8"],
-    ["LOCAL_PREF of one byte", update(`${FINE} 40 05 01 00`), "-10/8"],
-    ["LOCAL_PREF of one byte, from another AS", update(`${FINE} 40 05 01 00`), "+10/8", external],
-    ["ATOMIC_AGGREGATE with a value", update(`${FINE} 40 06 01 00`), "+10/8"],
-    ["AGGREGATOR of one byte", update(`${FINE} c0 07 01 00`), "+10/8"],
-    ["COMMUNITIES of five bytes", update(`${FINE} c0 08 05 0000000000`), "-10/8"],
-    ["COMMUNITIES without any", update(`${FINE} c0 08 00`), "-10/8"],
-    ["ORIGINATOR_ID of one byte", update(`${FINE} 80 09 01 00`), "-10/8"],
-    ["ORIGINATOR_ID of one byte, from another AS", update(`${FINE} 80 09 01 00`), "+10/8", external],
-    ["CLUSTER_LIST of one byte", update(`${FINE} 80 0a 01 00`), "-10/8"],
-    ["EXTENDED_COMMUNITIES of four bytes", update(`${FINE} c0 10 04 00000000`), "-10/8"],
-    ["LARGE_COMMUNITY of four bytes", update(`${FINE} c0 20 04 00000000`), "-10/8"],
-    ["an attribute twice", update(`${FINE} 40 01 01 03`), "+10/8"],
-    ["unknown and well-known", update(`${FINE} 40 63 01 00`), "reset 3/2"],
-    ["unknown and optional", update(`${FINE} 80 63 01 00`), "+10/8"],
-    ["a fault, and no routes that it could be about", update("40 01 01 03", ""), "reset 3/1"],
+    ["MULTI_EXIT_DISC of one byte", update(`${VALID} 80 04 01 00`), "-10/8"],
+    ["LOCAL_PREF of one byte", update(`${VALID} 40 05 01 00`), "-10/8"],
+    ["LOCAL_PREF of one byte, from another AS", update(`${VALID} 40 05 01 00`), "+10/8", external],
+    ["ATOMIC_AGGREGATE with a value", update(`${VALID} 40 06 01 00`), "+10/8"],
+    ["AGGREGATOR of one byte", update(`${VALID} c0 07 01 00`), "+10/8"],
+    ["COMMUNITIES of five bytes", update(`${VALID} c0 08 05 0000000000`), "-10/8"],
+    ["COMMUNITIES without any", update(`${VALID} c0 08 00`), "-10/8"],
+    ["ORIGINATOR_ID of one byte", update(`${VALID} 80 09 01 00`), "-10/8"],
+    ["ORIGINATOR_ID of one byte, from another AS", update(`${VALID} 80 09 01 00`), "+10/8", external],
+    ["CLUSTER_LIST of one byte", update(`${VALID} 80 0a 01 00`), "-10/8"],
+    ["EXTENDED_COMMUNITIES of four bytes", update(`${VALID} c0 10 04 00000000`), "-10/8"],
+    ["LARGE_COMMUNITY of four bytes", update(`${VALID} c0 20 04 00000000`), "-10/8"],
+    ["an attribute twice", update(`${VALID} 40 01 01 03`), "+10/8"],
+    ["unknown and well-known", update(`${VALID} 40 63 01 00`), "reset 3/2"],
+    ["unknown and optional", update(`${VALID} 80 63 01 00`), "+10/8"],
+    ["an error in an UPDATE without routes", update("40 01 01 03", ""), "reset 3/1"],
     ["IPv6", update(`${ORIGIN} ${PATH} ${v6(global, "10 fd01")}`, ""), "+253.1/16"],
     ["IPv6 with a next hop of five bytes", update(`${ORIGIN} ${PATH} ${v6("0102030405", "10 fd01")}`, ""), "reset 3/9"],
     ["IPv6 with a prefix of 129 bits", update(`${ORIGIN} ${PATH} ${v6(global, `81${"00".repeat(17)}`)}`, ""), "reset 3/9"],
@@ -132,12 +132,12 @@ test("each fault in an UPDATE has the effect that RFC 7606 gives it", () => {
 
 test("AS4_PATH restores four-octet AS numbers", () => {
   const old = session({ fourOctetAs: false });
-  const through = (path: string, as4: string, more = "") =>
+  const decodePath = (path: string, as4: string, more = "") =>
     decodeUpdate(update(`${ORIGIN} ${path} ${HOP} ${as4} ${more}`), old).announced[0]!.attributes.asPath;
   const as4 = "c0 11 06 02 01 fa56ea00";
-  expect(through("40 02 06 02 02 fc01 5ba0", as4)).toEqual([{ type: 2, ases: [64_513, 4_200_000_000] }]);
+  expect(decodePath("40 02 06 02 02 fc01 5ba0", as4)).toEqual([{ type: 2, ases: [64_513, 4_200_000_000] }]);
   // An AS4_PATH that is longer than the AS_PATH is ignored.
-  expect(through("40 02 04 02 01 5ba0", "c0 11 0a 02 02 fa56ea00 fa56ea01")).toEqual([{ type: 2, ases: [23_456] }]);
+  expect(decodePath("40 02 04 02 01 5ba0", "c0 11 0a 02 02 fa56ea00 fa56ea01")).toEqual([{ type: 2, ases: [23_456] }]);
   // It is also ignored if a two-octet speaker aggregated the route.
-  expect(through("40 02 04 02 01 5ba0", as4, "c0 07 06 fc01 0a000001")).toEqual([{ type: 2, ases: [23_456] }]);
+  expect(decodePath("40 02 04 02 01 5ba0", as4, "c0 07 06 fc01 0a000001")).toEqual([{ type: 2, ases: [23_456] }]);
 });

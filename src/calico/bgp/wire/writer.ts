@@ -20,7 +20,7 @@ export interface Prefixes {
 
 const TRANSITIVE = 0x40;
 const OPTIONAL = 0x80;
-const BOTH = OPTIONAL | TRANSITIVE;
+const OPTIONAL_TRANSITIVE = OPTIONAL | TRANSITIVE;
 const EXTENDED = 0x10;
 
 const of16 = (n: number) => [n >> 8, n & 0xff];
@@ -46,17 +46,18 @@ export function encodeAttributes(a: Attributes, fourOctetAs: boolean): Uint8Arra
   if (a.atomicAggregate) add(TRANSITIVE, Type.atomicAggregate, []);
   if (a.aggregator) {
     const { as, address } = a.aggregator;
-    add(BOTH, Type.aggregator, [...(fourOctetAs ? of32(as) : of16(short(as))), ...of32(address)]);
+    add(OPTIONAL_TRANSITIVE, Type.aggregator, [...(fourOctetAs ? of32(as) : of16(short(as))), ...of32(address)]);
   }
-  if (a.communities) add(BOTH, Type.communities, a.communities.flatMap(of32));
+  if (a.communities) add(OPTIONAL_TRANSITIVE, Type.communities, a.communities.flatMap(of32));
   if (a.originatorId !== undefined) add(OPTIONAL, Type.originatorId, of32(a.originatorId));
   if (a.clusterList) add(OPTIONAL, Type.clusterList, a.clusterList.flatMap(of32));
-  if (a.extendedCommunities) add(BOTH, Type.extendedCommunities, a.extendedCommunities);
+  if (a.extendedCommunities) add(OPTIONAL_TRANSITIVE, Type.extendedCommunities, a.extendedCommunities);
   if (!fourOctetAs) {
-    if (isWide(a.asPath)) add(BOTH, Type.as4Path, path(a.asPath, true));
-    if (a.aggregator && a.aggregator.as > 0xffff) add(BOTH, Type.as4Aggregator, [...of32(a.aggregator.as), ...of32(a.aggregator.address)]);
+    if (isWide(a.asPath)) add(OPTIONAL_TRANSITIVE, Type.as4Path, path(a.asPath, true));
+    if (a.aggregator && a.aggregator.as > 0xffff)
+      add(OPTIONAL_TRANSITIVE, Type.as4Aggregator, [...of32(a.aggregator.as), ...of32(a.aggregator.address)]);
   }
-  if (a.largeCommunities) add(BOTH, Type.largeCommunities, a.largeCommunities.flatMap(of32));
+  if (a.largeCommunities) add(OPTIONAL_TRANSITIVE, Type.largeCommunities, a.largeCommunities.flatMap(of32));
   for (const { flags, type, value } of a.others ?? []) add(flags, type, value);
   return Uint8Array.from(out);
 }

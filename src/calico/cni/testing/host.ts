@@ -1,5 +1,5 @@
-// A host in a network namespace of its own, started by a test with `unshare --net`: an
-// API, and pods that the plugin connects as a runtime calls it. Prints what they reach.
+// A test host, started with `unshare --net`. It runs an API server, connects pods through the CNI plugin, and prints
+// their connectivity.
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HttpTransport } from "../../../client/http.ts";
@@ -37,10 +37,10 @@ await make("v6", { cidr: "fd07::/112" });
 await transport.create(nodes, { metadata: { name: "n1" } });
 await transport.create({ ...serviceAccounts, namespace: "default" }, { metadata: { name: "default" } });
 
-const plugin = async (type: string, command: string, pod: string, more: object = {}) => {
+const plugin = async (type: string, command: string, pod: string, overrides: object = {}) => {
   const config = {
     ...{ cniVersion: "1.0.0", name: "k8s", type, nodename: "n1", kubernetes: { kubeconfig: api.kubeconfig }, mtu: 1400 },
-    ...{ ipam: { type: "calico-ipam", assign_ipv6: "true" }, ...more },
+    ...{ ipam: { type: "calico-ipam", assign_ipv6: "true" }, ...overrides },
   };
   const { code, stdout } = await run([join(dir, "bin", type)], {
     input: JSON.stringify(config),

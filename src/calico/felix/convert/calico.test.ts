@@ -10,7 +10,7 @@ test("an HTTP rule, which only upstream's CRDs accept, allows nothing", () => {
   expect(calicoPolicy(policy).ingress?.map(({ path }) => path)).toEqual(["spec.ingress[1]"]);
 });
 
-test("in a global policy, notSelector alone does not ask for an endpoint", () => {
+test("in a global policy, notSelector alone does not require an endpoint", () => {
   const spec = { ingress: [{ action: "Deny" as const, source: { notSelector: "has(trusted)" } }] };
   expect(calicoPolicy({ metadata: { name: "p" }, spec }).ingress?.[0]?.source).toEqual({ notSelector: { op: "has", key: "trusted" } });
 });

@@ -14,12 +14,12 @@ const member = (namespace: string, labels: Record<string, string>, n: number, te
   ports: [{ name: "web", protocol: 6, port: 80 + n }],
 });
 
-const policy = (name: string, selector: string, from: string, more: Partial<Policy> = {}): Policy => ({
+const policy = (name: string, selector: string, from: string, overrides: Partial<Policy> = {}): Policy => ({
   name,
   tier: "default",
   selector: parseSelector(selector),
   ingress: [{ action: "allow", source: { selector: parseSelector(from) }, path: "spec.ingress[0]" }],
-  ...more,
+  ...overrides,
 });
 
 const flat = (changes: ReturnType<Graph["takeChanges"]>) => ({
@@ -59,7 +59,7 @@ test("a change only affects what depends on it", () => {
   expect(flat(graph.takeChanges())).toEqual({ endpoints: ["web"], policies: ["web"], members: [] });
 });
 
-test("tiers and policies go by their order, then by name; those without one come last", () => {
+test("tiers and policies are sorted by order, then by name; those without an order come last", () => {
   const graph = new Graph();
   graph.setTier("security", { name: "security", order: 10, defaultAction: "pass" });
   graph.setTier("last", { name: "last", defaultAction: "deny" });
@@ -104,7 +104,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   }),
 );
 
-test("any history of changes leaves the kernel with what a new start would give it", () => {
+test("any sequence of changes gives the same kernel state as a fresh start", () => {
   const options = { name: "t", podNetworks: ["10.244.0.0/24"] };
   const take = (graph: Graph, s: Step) => {
     if ("policy" in s) graph.setPolicy(s.policy.name, s.gone ? undefined : s.policy);

@@ -76,7 +76,7 @@ export const portNamesOf = (policy: Policy): string[] => [
   ),
 ];
 
-/** Those without an order come last; equal ones go by name. */
+/** Sorts by order, then by name. Entries without an order come last. */
 function compare<T extends { order?: number; name: string; sortKey?: string }>(a: T, b: T): number {
   if (a.order !== b.order) return (a.order ?? Number.POSITIVE_INFINITY) - (b.order ?? Number.POSITIVE_INFINITY);
   const [first, second] = [a.sortKey ?? a.name, b.sortKey ?? b.name];

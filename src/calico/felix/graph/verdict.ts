@@ -92,14 +92,14 @@ export function verdicts(graph: Graph, flow: Flow): Partial<Record<Direction, Ve
     members: graph.membersAt(address),
   });
   const [source, destination] = [end(flow.source, flow.sourcePort), end(flow.destination, flow.destinationPort)];
-  const itself = flow.source === flow.destination;
+  const isSelf = flow.source === flow.destination;
   const found: Partial<Record<Direction, Verdict>> = {};
   for (const [direction, { address }] of [
     ["egress", source],
     ["ingress", destination],
   ] as const) {
     const applied = graph.endpointAt(address);
-    if (applied) found[direction] = itself ? { allowed: true } : decide(applied[direction], direction, flow, source, destination);
+    if (applied) found[direction] = isSelf ? { allowed: true } : decide(applied[direction], direction, flow, source, destination);
   }
   return found;
 }

@@ -4,7 +4,7 @@ import type { Labels, Selector } from "./selector.ts";
 
 export type Direction = "ingress" | "egress";
 
-/** "log" goes on with the next rule, "pass" with the next tier. */
+/** "log" continues with the next rule, "pass" with the next tier. */
 export type Action = "allow" | "deny" | "log" | "pass";
 
 /** A port range, or a named port. */
@@ -51,7 +51,7 @@ export interface Policy {
   /** A unique display name, such as "NetworkPolicy default/allow". */
   readonly name: string;
   readonly tier: string;
-  /** Those without one come last; equal ones go by `sortKey`, or else by name. */
+  /** Entries without an order come last. Ties are broken by `sortKey`, or else by name. */
   readonly order?: number;
   /** As upstream breaks ties: "NAME/NAMESPACE/KIND". */
   readonly sortKey?: string;

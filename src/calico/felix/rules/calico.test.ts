@@ -25,7 +25,7 @@ const member = (address: string, labels: Record<string, string>, account: string
   ports: [{ name: "web", protocol: 6, port: 80 }],
 });
 
-/** Asks both the rules and the graph, which have to agree. */
+/** Evaluates both the rules and the graph, which must agree. */
 function world(policies: readonly Policy[], tiers: readonly { name: string; order: number; defaultAction?: "Pass" | "Deny" }[] = []) {
   const graph = new Graph();
   const table = new PolicyTable("IPv4", { name: "t", podNetworks: ["10.244.0.0/24"] });
@@ -49,8 +49,14 @@ function world(policies: readonly Policy[], tiers: readonly { name: string; orde
   const nft = new FakeNft();
   nft.apply(table.table.script()!.text);
   const filter = new PacketFilter(nft);
-  return (source: string, destination: string, more: Partial<Packet> = {}): boolean => {
-    const packet: Packet = { source, destination, protocol: 6, ...(more.icmp ? {} : { sourcePort: 40_000, destinationPort: 80 }), ...more };
+  return (source: string, destination: string, overrides: Partial<Packet> = {}): boolean => {
+    const packet: Packet = {
+      source,
+      destination,
+      protocol: 6,
+      ...(overrides.icmp ? {} : { sourcePort: 40_000, destinationPort: 80 }),
+      ...overrides,
+    };
     const passes = filter.passes(packet, "forward-egress", "forward-ingress");
     expect([packet, isAllowed(graph, { family: "IPv4", ...packet })]).toEqual([packet, passes]);
     return passes;
@@ -62,12 +68,12 @@ const global = (spec: CalicoPolicy["spec"]): Policy =>
   calicoPolicy({ metadata: { name: `p${policyCount++}` }, spec: { selector: "app == 'web'", ...spec } });
 const inX = (spec: CalicoPolicy["spec"]): Policy =>
   calicoPolicy({ metadata: { name: `p${policyCount++}`, namespace: "x" }, spec: { selector: "app == 'web'", ...spec } });
-const allow = (source: object, more: object = {}) => ({ ingress: [{ action: "Allow" as const, source, ...more }] });
+const allow = (source: object, overrides: object = {}) => ({ ingress: [{ action: "Allow" as const, source, ...overrides }] });
 
 test("rules match by each of their fields", () => {
   const rows: [policy: Policy, who: string[]][] = [
     [global(allow({ selector: "app == 'client'" })), [CLIENT, OTHER_POD]],
-    // In a namespace selectors are about its own pods, unless they name others.
+    // A namespaced policy's selectors match only its namespace, unless they name others.
     [inX(allow({ selector: "app == 'client'" })), [CLIENT]],
     [inX(allow({ selector: "app == 'client'", namespaceSelector: "team == 'y'" })), [OTHER_POD]],
     [inX(allow({ namespaceSelector: "all()" })), [CLIENT, OTHER_POD]],
@@ -95,10 +101,10 @@ test("rules match by each of their fields", () => {
 
 test("ICMP is matched by type and code", () => {
   const ping = { protocol: 1, icmp: { type: 8, code: 0 } };
-  const late = { protocol: 1, icmp: { type: 11, code: 1 } };
+  const timeExceeded = { protocol: 1, icmp: { type: 11, code: 1 } };
   const answers = (rule: object) => {
     const allows = world([global(allow({}, { protocol: "ICMP", ...rule }))]);
-    return [allows(CLIENT, SERVER, ping), allows(CLIENT, SERVER, late), allows(CLIENT, SERVER)];
+    return [allows(CLIENT, SERVER, ping), allows(CLIENT, SERVER, timeExceeded), allows(CLIENT, SERVER)];
   };
   expect(answers({ icmp: { type: 8 } })).toEqual([true, false, false]);
   expect(answers({ icmp: { type: 11, code: 0 } })).toEqual([false, false, false]);
@@ -106,7 +112,7 @@ test("ICMP is matched by type and code", () => {
   expect(answers({ notICMP: { type: 11, code: 0 } })).toEqual([true, true, false]);
 });
 
-test("what goes to a Service's endpoints is allowed by its name, on its ports", () => {
+test("a rule that names a Service allows traffic to its endpoints and ports", () => {
   const policy = global({
     selector: "app == 'client'",
     egress: [{ action: "Allow", destination: { services: { name: "api", namespace: "y" } } }],
@@ -131,7 +137,7 @@ test("the first policy by order decides, Log continues, and a tier ends with its
 
   const security = { name: "security", order: 10 };
   const passClient = { tier: "security", ingress: [{ action: "Pass" as const, source: { selector: "app == 'client'" } }] };
-  // After the last tier all is allowed, as Kubernetes has it without policies.
+  // Traffic that passes the last tier is allowed, as in Kubernetes without policies.
   expect(who([global(passClient)], [security])).toEqual([CLIENT]);
   expect(who([global(passClient)], [{ ...security, defaultAction: "Pass" }])).toEqual([CLIENT, OUTSIDE]);
   // Passed traffic reaches the Kubernetes policies in the next tier.

@@ -9,10 +9,10 @@ import { merged, networkText, oneOf, outermost, rangeText } from "./networks.ts"
 type Alternatives = readonly (readonly string[])[];
 
 const always: Alternatives = [[]];
-const never: Alternatives = [];
+const matchesNothing: Alternatives = [];
 
 /** All combinations. */
-const both = (a: Alternatives, b: Alternatives): Alternatives => a.flatMap((x) => b.map((y) => [...x, ...y]));
+const crossProduct = (a: Alternatives, b: Alternatives): Alternatives => a.flatMap((x) => b.map((y) => [...x, ...y]));
 
 const keywords = {
   IPv4: { ip: "ip", icmp: "icmp", other: "icmpv6" },
@@ -30,7 +30,7 @@ const isAll = (net: { prefix: number }) => net.prefix === 0;
 function netMatches({ nets, notNets = [] }: EntityMatch, family: Family, address: string): Alternatives {
   const wanted = nets && outermost(nets, family);
   const unwanted = outermost(notNets, family);
-  if (wanted?.length === 0 || unwanted.some(isAll)) return never;
+  if (wanted?.length === 0 || unwanted.some(isAll)) return matchesNothing;
   return [
     [
       ...(wanted && !wanted.some(isAll) ? [`${address} ${oneOf(wanted.map(networkText))}`] : []),
@@ -50,12 +50,12 @@ function selectorAndPortMatches(entity: EntityMatch, address: string, port: stri
   const { selector, ports, notPorts = [] } = entity;
   const all = portMatches(entity, address, port);
   if (!selector) return all;
-  const endpoints = both([[`${address} @${addressSet(selector)}`]], all);
+  const endpoints = crossProduct([[`${address} @${addressSet(selector)}`]], all);
   if (!selectsNetworks(selector)) return endpoints;
   const numbers = (list: typeof notPorts) => list.filter((p) => typeof p !== "string");
   const noEndpoint = notPorts.some((p) => typeof p === "string") ? [`${address} != @${addressSet(selector)}`] : [];
   const numbered = portMatches({ ...(ports ? { ports: numbers(ports) } : {}), notPorts: numbers(notPorts) }, address, port);
-  return [...endpoints, ...both([[`${address} @${networkSet(selector)}`, ...noEndpoint]], numbered)];
+  return [...endpoints, ...crossProduct([[`${address} @${networkSet(selector)}`, ...noEndpoint]], numbered)];
 }
 
 function portMatches({ ports, notPorts = [] }: EntityMatch, address: string, port: string): Alternatives {
@@ -70,7 +70,7 @@ function portMatches({ ports, notPorts = [] }: EntityMatch, address: string, por
     alternatives = [...(numbers.length > 0 ? [[`${port} ${oneOf(numbers)}`]] : []), ...names.map((n) => [`${named} @${portSet(n)}`])];
   }
   const not = parts(notPorts);
-  return both(alternatives, [
+  return crossProduct(alternatives, [
     [...(not.numbers.length > 0 ? [`${port} != ${oneOf(not.numbers)}`] : []), ...not.names.map((n) => `${named} != @${portSet(n)}`)],
   ]);
 }
@@ -80,7 +80,7 @@ const hasPorts = (entity: EntityMatch | undefined) => entity?.ports !== undefine
 function protocolMatches(rule: Rule, family: Family): Alternatives {
   const { icmp, other } = keywords[family];
   // Neither family has the other's ICMP.
-  if (rule.protocol === protocols[other]) return never;
+  if (rule.protocol === protocols[other]) return matchesNothing;
   const matches: string[] = [];
   if (rule.protocol !== undefined) matches.push(`meta l4proto ${rule.protocol}`);
   else if (hasPorts(rule.source) || hasPorts(rule.destination)) matches.push(`meta l4proto ${oneOf(withPorts.map(String))}`);
@@ -93,7 +93,7 @@ function protocolMatches(rule: Rule, family: Family): Alternatives {
   if (!rule.notIcmp || rule.notIcmp.type === undefined) return [matches];
   const { type, code } = rule.notIcmp;
   const number = protocols[icmp]!;
-  return both(
+  return crossProduct(
     [matches],
     [
       ...(rule.protocol === number ? [] : [[`meta l4proto != ${number}`]]),
@@ -113,9 +113,9 @@ export function matchLines(rule: Rule, family: Family): string[] {
   ] as const) {
     if (!entity) continue;
     const address = `${keywords[family].ip} ${end}addr`;
-    alternatives = both(alternatives, netMatches(entity, family, address));
-    alternatives = both(alternatives, notSelectorMatches(entity, address));
-    alternatives = both(alternatives, selectorAndPortMatches(entity, address, `th ${end}port`));
+    alternatives = crossProduct(alternatives, netMatches(entity, family, address));
+    alternatives = crossProduct(alternatives, notSelectorMatches(entity, address));
+    alternatives = crossProduct(alternatives, selectorAndPortMatches(entity, address, `th ${end}port`));
   }
   return alternatives.map((matches) => matches.join(" "));
 }

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
 
-const few = <T>(item: fc.Arbitrary<T>, maxLength = 2) => fc.array(item, { maxLength });
+const shortArray = <T>(item: fc.Arbitrary<T>, maxLength = 2) => fc.array(item, { maxLength });
 const maybe = <T>(item: fc.Arbitrary<T>) => fc.option(item, { nil: undefined });
 
 const expression = (key: string, values: readonly string[]): fc.Arbitrary<metaV1.LabelSelectorRequirement> =>
@@ -40,14 +40,14 @@ export function arbitraryPolicy(v: Vocabulary): fc.Arbitrary<networkingV1.Networ
     fc.record({ podSelector: pods, namespaceSelector: selector("team", v.teams) }),
     fc.record({ ipBlock: fc.constantFrom(...v.blocks) }),
   );
-  const ports = few(fc.constantFrom(...v.ports), 3);
+  const ports = shortArray(fc.constantFrom(...v.ports), 3);
   return fc
     .record({
       name: fc.constantFrom("p", "q", "r"),
       namespace: fc.constantFrom(...v.namespaces),
       podSelector: pods,
-      ingress: maybe(few(fc.record({ from: few(peer), ports }))),
-      egress: maybe(few(fc.record({ to: few(peer), ports }))),
+      ingress: maybe(shortArray(fc.record({ from: shortArray(peer), ports }))),
+      egress: maybe(shortArray(fc.record({ to: shortArray(peer), ports }))),
       policyTypes: fc.constantFrom(["Ingress"], ["Egress"], ["Ingress", "Egress"]),
     })
     .map(({ name, namespace, podSelector, ingress, egress, policyTypes }) => ({

@@ -12,7 +12,7 @@ export interface ModelEntity {
   notNets?: string[];
   selector?: Expression;
   notSelector?: Expression;
-  /** "all()" are all namespaces, "global()" is what has none. */
+  /** "all()" selects all namespaces, and "global()" selects non-namespaced objects. */
   namespaceSelector?: Expression | "all()" | "global()";
   accounts?: { names?: string[]; selector?: Expression };
   /** 80, "80:90", or a name. */
@@ -187,10 +187,7 @@ export interface ModelHost {
   failsafeOut: readonly string[];
 }
 
-/**
- * Whether an interface of the host lets a packet through that ends or begins on the
- * host, or that it forwards.
- */
+/** Whether a host endpoint allows a local or forwarded packet. */
 export function hostAllows({ world, end, ...failsafe }: ModelHost, packet: ModelPacket, path: "in" | "out" | "forward"): boolean {
   const direction = path === "out" ? "egress" : "ingress";
   const evaluate = (tiers: readonly ModelTier[], counts: (stage: ModelPolicy["stage"]) => boolean) =>

@@ -1,6 +1,5 @@
-// A host in a network namespace of its own, started by a test with `unshare --net`:
-// `kubun calico node` on it, beside an API that has two nodes and, as most clusters,
-// only the CRDs of crd.projectcalico.org. Prints what came of it.
+// A test host, started with `unshare --net`. It runs `kubun calico node` against an API server with two nodes and only
+// the crd.projectcalico.org CRDs, and prints the result.
 
 import { formatAddress } from "../../../api/rules/ip.ts";
 import { impliedTwin } from "../../../apiserver/customresources/kind/calico.ts";

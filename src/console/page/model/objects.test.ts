@@ -1,4 +1,4 @@
-// What the page concludes from objects and logs.
+// Tests how the page interprets objects and logs.
 import { expect, test } from "bun:test";
 import type * as apps from "../../../api/gen/apps/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
@@ -63,15 +63,15 @@ test("a Deployment whose ready pods are of an older revision is not healthy, and
 test("a drain skips, evicts and is blocked by the same pods as kubectl's", () => {
   const pod = (
     kind: string | undefined,
-    more: { name?: string; emptyDir?: boolean; phase?: "Succeeded"; annotations?: Record<string, string> } = {},
+    overrides: { name?: string; emptyDir?: boolean; phase?: "Succeeded"; annotations?: Record<string, string> } = {},
   ): core.Pod => ({
     metadata: {
       namespace: "n",
-      annotations: more.annotations,
-      ownerReferences: kind ? [{ apiVersion: "", kind, name: more.name ?? "d", uid: "", controller: true }] : [],
+      annotations: overrides.annotations,
+      ownerReferences: kind ? [{ apiVersion: "", kind, name: overrides.name ?? "d", uid: "", controller: true }] : [],
     },
-    spec: { containers: [], volumes: more.emptyDir ? [{ name: "v", emptyDir: {} }] : [] },
-    status: { phase: more.phase },
+    spec: { containers: [], volumes: overrides.emptyDir ? [{ name: "v", emptyDir: {} }] : [] },
+    status: { phase: overrides.phase },
   });
   const pods = [
     pod("ReplicaSet"),

@@ -41,10 +41,10 @@ function useLog(
       batch.push(more);
       timer ??= setTimeout(flush, BATCH);
     };
-    const own = new LogFollower(previous, { lines: collect, problems: setProblems });
-    follower.current = own;
+    const newFollower = new LogFollower(previous, { lines: collect, problems: setProblems });
+    follower.current = newFollower;
     return () => {
-      own.follow([]);
+      newFollower.follow([]);
       clearTimeout(timer);
       setLines([]);
     };
@@ -67,9 +67,9 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
   );
   const names = [...new Set(pods.flatMap(containersOf))];
   const all = pods.flatMap((pod) => {
-    const own = containersOf(pod);
-    const labelOf = (one: string) => (!withPod ? one : own.length > 1 ? `${pod.metadata.name}/${one}` : pod.metadata.name!);
-    return own.filter((one) => !container || one === container).map((one) => ({ pod, container: one, label: labelOf(one) }));
+    const newFollower = containersOf(pod);
+    const labelOf = (one: string) => (!withPod ? one : newFollower.length > 1 ? `${pod.metadata.name}/${one}` : pod.metadata.name!);
+    return newFollower.filter((one) => !container || one === container).map((one) => ({ pod, container: one, label: labelOf(one) }));
   });
   const sources = all.slice(0, maxStreams());
   const { lines, problems } = useLog(sources, Boolean(previous), container);

@@ -33,9 +33,9 @@ export function Chart({ title, times, values, write }: Props) {
     const draw = () => {
       plot.current?.destroy();
       const colors = getComputedStyle(element.parentElement!);
-      const [ink, line] = [colors.color, getComputedStyle(element).borderTopColor];
+      const [textColor, line] = [colors.color, getComputedStyle(element).borderTopColor];
       const { color } = getComputedStyle(element);
-      const axis = { stroke: ink, font: `11px ${colors.fontFamily}`, grid: { stroke: line, width: 1 }, ticks: { show: false } };
+      const axis = { stroke: textColor, font: `11px ${colors.fontFamily}`, grid: { stroke: line, width: 1 }, ticks: { show: false } };
       plot.current = new UPlot(
         {
           width: element.clientWidth,

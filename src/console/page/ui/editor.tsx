@@ -70,9 +70,9 @@ function minimalChange(before: string, after: string) {
   const maxCommon = Math.min(before.length, after.length);
   let from = 0;
   while (from < maxCommon && before[from] === after[from]) from++;
-  let same = 0;
-  while (same < maxCommon - from && before.at(-1 - same) === after.at(-1 - same)) same++;
-  return { from, to: before.length - same, insert: after.slice(from, after.length - same) };
+  let commonSuffix = 0;
+  while (commonSuffix < maxCommon - from && before.at(-1 - commonSuffix) === after.at(-1 - commonSuffix)) commonSuffix++;
+  return { from, to: before.length - commonSuffix, insert: after.slice(from, after.length - commonSuffix) };
 }
 
 interface Props {

@@ -1,7 +1,7 @@
 import type { KubeObject } from "../../../api/object.ts";
 import type { Kind } from "../model/kind.ts";
 
-/** What each view of an object is given. */
+/** The props of an object's tabs. */
 export interface TabProps<T = KubeObject> {
   kind: Kind;
   object: T;

@@ -56,8 +56,9 @@ const tabs: readonly Tab[] = [
 /** Milliseconds for which the result of an action is shown. */
 const TOAST_DURATION = 8000;
 
-/** The list that an object is in: that of all namespaces if the user has chosen all, else that of its own. */
-export const parentLink = (kind: Kind, chosen: string, own: string | undefined): string => listLink(kind, chosen && (own ?? ""));
+/** Links to the object's list: across all namespaces if the user chose that, and otherwise in the object's namespace. */
+export const parentLink = (kind: Kind, chosen: string, objectNamespace: string | undefined): string =>
+  listLink(kind, chosen && (objectNamespace ?? ""));
 
 export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespace?: string; name: string; tab: string }) {
   const { object, gone, problem } = useObject(kind, namespace, name);
@@ -68,14 +69,14 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
     const timer = setTimeout(() => setResult((shown) => (shown === result ? undefined : shown)), TOAST_DURATION);
     return () => clearTimeout(timer);
   }, [result]);
-  const own = tabs.filter(({ kinds }) => kinds?.includes(kind.id) ?? true);
+  const objectNamespace = tabs.filter(({ kinds }) => kinds?.includes(kind.id) ?? true);
   const forbidden = usePermissions(
     kind,
-    own.flatMap(({ needs }) => needs ?? []),
+    objectNamespace.flatMap(({ needs }) => needs ?? []),
     namespace,
     name,
   );
-  const current = own.find(({ id }) => id === tab) ?? own[0]!;
+  const current = objectNamespace.find(({ id }) => id === tab) ?? objectNamespace[0]!;
   const forbiddenReason = current.needs && forbidden(current.needs);
   return (
     <article class="view">
@@ -93,7 +94,7 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
         {object && !gone && <Actions kind={kind} object={object} report={setResult} />}
       </div>
       <nav class="tabs" aria-label="Views of the object">
-        {own.map((one) => {
+        {objectNamespace.map((one) => {
           const disabledReason = one.needs && forbidden(one.needs);
           return (
             <a

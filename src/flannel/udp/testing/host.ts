@@ -1,5 +1,4 @@
-// One host's udp backend, as a process of its own: `host.ts NETWORK N OFFLOAD`,
-// NETWORK being the name of the test network. Ends when its standard input does.
+// Runs one host's udp backend: `host.ts NETWORK N OFFLOAD`, where NETWORK names the test network. Exits when stdin closes.
 
 import type { Lease } from "../../model/types.ts";
 import { dualStack, TestHost } from "../../testing.ts";

@@ -209,8 +209,8 @@ function sentMessages(memory: WebAssembly.Memory, count: number): Sent[] {
 const written = (memory: WebAssembly.Memory, area: number, count: number): Buffer[] => {
   const view = new DataView(memory.buffer);
   return Array.from({ length: count }, (_, i) => {
-    const own = area + L.WRITES + i * L.WRITE_BYTES;
-    return bytesAt(memory, view.getUint32(own, true), view.getUint32(own + 4, true));
+    const record = area + L.WRITES + i * L.WRITE_BYTES;
+    return bytesAt(memory, view.getUint32(record, true), view.getUint32(record + 4, true));
   });
 };
 

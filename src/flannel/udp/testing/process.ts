@@ -1,4 +1,4 @@
-// A host's udp backend as a process of its own.
+// Starts a host's udp backend in a child process.
 import { basename, join } from "node:path";
 import type { TestHost } from "../../testing.ts";
 import type { Offload } from "../udp.ts";

@@ -59,7 +59,7 @@ export class Clients {
   }
 
   /** Puts a value through one machine, without waiting. */
-  poke(machine: Machine): void {
+  writeTo(machine: Machine): void {
     this.#put(this.#names++, machine, this.#random.pick(keys), () => {});
   }
 

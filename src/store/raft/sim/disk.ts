@@ -22,7 +22,7 @@ export interface Frame {
 export interface DiskEvents {
   /** All writes up to this one are on the disk. */
   synced(write: number): void;
-  /** A write was refused, with all that wait behind it. The disk is not used again before retry() or discard(); never if it is broken. */
+  /** A write failed, along with those queued behind it. The disk is unused until retry() or discard(), or for good if it is broken. */
   failed(frames: readonly Frame[], broken: boolean): void;
 }
 

@@ -11,9 +11,9 @@ const weights = {
   halves: 3,
   forgetfulLeader: 2,
   unawareLeader: 4,
-  nap: 2,
-  hurry: 2,
-  farewell: 2,
+  pausedLeader: 2,
+  tickBurst: 2,
+  leaderRemovesItself: 2,
   install: 2,
 };
 
@@ -74,7 +74,7 @@ export class FaultSequences {
     this.#write(first);
     this.#whenLeads(first, (rival) => {
       this.#isolate(rival);
-      this.#later(5, 40, () => {
+      this.#afterDelay(5, 40, () => {
         network.heal();
         this.#isolate(rival);
         this.#keepCampaigning(first);
@@ -97,9 +97,9 @@ export class FaultSequences {
     const machines = random.shuffled(this.#cluster.machines());
     const slow = random.between(2, 60);
     for (const m of machines) m.disk.latency = () => random.between(0.1, slow);
-    for (const m of machines.filter((m) => m !== leader).slice(0, 2)) this.#later(0, 3, () => leader.transfer(m.id));
-    for (const m of [leader, random.pick(machines)]) this.#later(1, 40, () => this.#reboot(m, random.between(0, 8)));
-    this.#later(100, 300, () => {
+    for (const m of machines.filter((m) => m !== leader).slice(0, 2)) this.#afterDelay(0, 3, () => leader.transfer(m.id));
+    for (const m of [leader, random.pick(machines)]) this.#afterDelay(1, 40, () => this.#reboot(m, random.between(0, 8)));
+    this.#afterDelay(100, 300, () => {
       for (const m of machines) m.disk.latency = () => random.between(0.1, 3);
       this.#finish();
     });
@@ -124,9 +124,9 @@ export class FaultSequences {
         for (const a of machines()) {
           for (const b of machines()) if (side.has(a.id) !== side.has(b.id)) network.cut(a.id, b.id);
         }
-        for (let i = 0; i < 4; i++) this.#later(10, 150, () => this.#write(leader));
+        for (let i = 0; i < 4; i++) this.#afterDelay(10, 150, () => this.#write(leader));
         for (const m of machines()) if (!side.has(m.id)) this.#keepCampaigning(m);
-        this.#later(300, EVENT_TIMEOUT, () => this.#finish());
+        this.#afterDelay(300, EVENT_TIMEOUT, () => this.#finish());
       },
     );
   }
@@ -136,7 +136,7 @@ export class FaultSequences {
     const { random, machines } = this.#cluster;
     const slow = random.between(20, 150);
     leader.disk.latency = () => random.between(slow / 2, slow);
-    this.#later(0, 20, () => {
+    this.#afterDelay(0, 20, () => {
       this.#write(leader);
       this.#when(
         (m, what) => m === leader && what === "commit",
@@ -144,10 +144,10 @@ export class FaultSequences {
           const others = machines().filter((m) => m !== leader);
           if (others.length > 0) this.#isolate(random.pick(others));
           if (random.chance(0.3)) this.#isolate(leader);
-          this.#later(0, 2, () => {
+          this.#afterDelay(0, 2, () => {
             this.#reboot(leader, random.between(0, 20));
             leader.disk.latency = () => random.between(0.1, 3);
-            this.#later(250, 600, () => this.#finish());
+            this.#afterDelay(250, 600, () => this.#finish());
           });
         },
       );
@@ -162,45 +162,45 @@ export class FaultSequences {
     if (!rival) return this.#finish();
     const before = random.pick(["transfer", "reboots", "nothing"]);
     if (before === "transfer") leader.transfer(random.pick(others).id);
-    if (before === "reboots") for (const m of others) this.#later(0, 30, () => this.#reboot(m, random.between(0, 8)));
+    if (before === "reboots") for (const m of others) this.#afterDelay(0, 30, () => this.#reboot(m, random.between(0, 8)));
     const all = random.chance(0.5);
-    this.#later(0, 10, () => (all ? this.#isolate(leader) : network.cut(leader.id, rival.id)));
+    this.#afterDelay(0, 10, () => (all ? this.#isolate(leader) : network.cut(leader.id, rival.id)));
     for (const m of all ? others : [rival]) this.#keepCampaigning(m);
     this.#when(
       (m, what, status) => m !== leader && what === "status" && (status?.role === "candidate" || status?.role === "leader"),
       (m) => {
         this.#isolate(leader);
         this.#write(m);
-        for (let i = 0; i < 3; i++) this.#later(1, 30, () => this.#write(m));
-        this.#later(100, 400, () => this.#finish());
+        for (let i = 0; i < 3; i++) this.#afterDelay(1, 30, () => this.#write(m));
+        this.#afterDelay(100, 400, () => this.#finish());
       },
     );
   }
 
   /** The leader is paused during an election, and gets requests as soon as it resumes. */
-  nap(leader: Machine): void {
+  pausedLeader(leader: Machine): void {
     const { random, electionMillis } = this.#cluster;
     leader.stop(random.between(0.9, 3) * electionMillis);
     this.#whenLeads(leader, (m) => {
-      for (let i = 0; i < 3; i++) this.#later(1, 30, () => this.#write(m));
-      this.#later(50, 300, () => this.#finish());
+      for (let i = 0; i < 3; i++) this.#afterDelay(1, 30, () => this.#write(m));
+      this.#afterDelay(50, 300, () => this.#finish());
     });
   }
 
   /** The leader is isolated, and all other members get a burst of ticks. */
-  hurry(leader: Machine): void {
+  tickBurst(leader: Machine): void {
     const { random, machines } = this.#cluster;
     this.#isolate(leader);
     for (const m of machines()) if (m !== leader) m.burst(10 + random.below(15));
     this.#whenLeads(leader, (m) => {
-      for (let i = 0; i < 3; i++) this.#later(1, 30, () => this.#write(m));
-      this.#later(50, 300, () => this.#finish());
+      for (let i = 0; i < 3; i++) this.#afterDelay(1, 30, () => this.#write(m));
+      this.#afterDelay(50, 300, () => this.#finish());
     });
     for (const m of machines()) if (m !== leader) this.#keepCampaigning(m);
   }
 
   /** The leader removes itself and other voters, and is isolated before the rest learn of the commit. */
-  farewell(leader: Machine): void {
+  leaderRemovesItself(leader: Machine): void {
     const { random } = this.#cluster;
     const { voters, outgoing } = leader.raft!.configuration;
     if (outgoing.length > 0 || voters.length < 2) return this.#finish();
@@ -211,7 +211,7 @@ export class FaultSequences {
       (m, what) => m === leader && what === "configuration" && !membersOf(m.raft!.configuration).includes(m.id),
       () => {
         this.#isolate(leader);
-        this.#later(50, 500, () => this.#finish());
+        this.#afterDelay(50, 500, () => this.#finish());
       },
     );
   }
@@ -222,14 +222,14 @@ export class FaultSequences {
     this.#isolate(leader);
     for (let i = 5 + random.below(20); i > 0; i--) this.#write(leader);
     this.#whenLeads(leader, (m) => {
-      for (let i = random.below(8); i > 0; i--) this.#later(0, 30, () => this.#write(m));
-      this.#later(30, 60, () => {
+      for (let i = random.below(8); i > 0; i--) this.#afterDelay(0, 30, () => this.#write(m));
+      this.#afterDelay(30, 60, () => {
         m.snapshot();
         network.heal();
         const slow = random.between(5, 40);
         leader.disk.latency = () => random.between(slow / 2, slow);
-        this.#later(20, 200, () => this.#reboot(leader, 1));
-        this.#later(200, 300, () => {
+        this.#afterDelay(20, 200, () => this.#reboot(leader, 1));
+        this.#afterDelay(200, 300, () => {
           leader.disk.latency = () => random.between(0.1, 3);
           this.#finish();
         });
@@ -245,7 +245,7 @@ export class FaultSequences {
   #keepCampaigning(machine: Machine): void {
     if (!this.#busy || machine.leads) return;
     machine.campaign();
-    this.#later(1, 8, () => this.#keepCampaigning(machine));
+    this.#afterDelay(1, 8, () => this.#keepCampaigning(machine));
   }
 
   #whenLeads(except: Machine, then: (machine: Machine) => void): void {
@@ -261,7 +261,7 @@ export class FaultSequences {
   }
 
   /** Schedules a step, which is skipped if the sequence has ended. */
-  #later(from: number, to: number, run: () => void): void {
+  #afterDelay(from: number, to: number, run: () => void): void {
     const { schedule, random } = this.#cluster;
     schedule.after(random.between(from, to), () => {
       if (this.#busy) run();

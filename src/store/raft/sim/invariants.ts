@@ -37,7 +37,7 @@ export class Observer {
   }
 
   /** Checks election safety and leader completeness. `has` returns the term of a log entry, or Infinity if it is in a snapshot. */
-  leads(id: bigint, { term }: Status, has: (index: number) => number | undefined): void {
+  onLeader(id: bigint, { term }: Status, has: (index: number) => number | undefined): void {
     const other = this.#leaders.get(term);
     if (other === id) return;
     if (other !== undefined) throw new Violation(`election safety: ${id} and ${other} both lead in term ${term}`);
@@ -89,7 +89,7 @@ export class Observer {
     if (!seen || by < seen.by) this.#committed[index] = { term, by };
   }
 
-  /** State machine safety: nobody applies another entry at an index. */
+  /** State machine safety: no two members apply different entries at one index. */
   applies(id: bigint, entry: Entry): void {
     const seen = this.#applied[entry.index];
     if (!seen) this.#applied[entry.index] = entry;
@@ -100,7 +100,7 @@ export class Observer {
     }
   }
 
-  refuses(proposal: number): void {
+  onRefused(proposal: number): void {
     this.#refused.add(proposal);
   }
 
@@ -109,7 +109,7 @@ export class Observer {
     if (this.#refused.has(proposal)) throw new Violation(`${id} applies proposal ${proposal}, which was refused`);
   }
 
-  /** Linearizable reads: one is answered with an index that includes all that was committed when it was asked for. */
+  /** Checks that a read's index covers everything committed before the read started. */
   reads(id: bigint, index: number, minIndex: number): void {
     if (index < minIndex) throw new Violation(`stale read: ${id} may read at ${index}, and ${minIndex} were committed before it asked`);
   }

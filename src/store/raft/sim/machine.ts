@@ -40,7 +40,7 @@ export class Machine {
   #configuration: Configuration;
   /** Snapshots received, by index, until Raft says what to do with them. */
   #received = new Map<number, SavedState>();
-  /** Those being installed, by write. */
+  /** Snapshots being installed, by write. */
   readonly #installs = new Map<number, SavedState>();
   /** Whether it was removed and permanently shut down. */
   retired = false;
@@ -108,7 +108,7 @@ export class Machine {
     this.#installs.clear();
   }
 
-  /** As SIGSTOP does: nothing happens for a while, but time goes by. */
+  /** Pauses the process, like SIGSTOP. */
   stop(millis: number): void {
     const until = this.#world.schedule.now + millis;
     if (!this.#raft || until <= this.#stoppedUntil) return;
@@ -142,7 +142,7 @@ export class Machine {
     this.#input((raft) => this.#requests.propose(raft, command, answer));
   }
 
-  /** Answers a read when the state includes all that was committed when it was asked for. */
+  /** Performs a linearizable read. */
   read(txn: TxnRequest, mode: ReadMode, answer: (answer: Answer) => void): void {
     this.readIndex(
       mode,
@@ -152,7 +152,7 @@ export class Machine {
   }
 
   /** Requests a read index without reading anything. */
-  readIndex(mode: ReadMode, done: () => void = () => {}, refuse: (why: string) => void = () => {}): void {
+  readIndex(mode: ReadMode, done: () => void = () => {}, refuse: (reason: string) => void = () => {}): void {
     const minIndex = this.#world.observer.committed;
     this.#input((raft) => this.#requests.read(raft, mode, minIndex, done, refuse));
   }
@@ -185,7 +185,7 @@ export class Machine {
     this.#input((raft) => raft.campaign());
   }
 
-  /** Saves the state as of now and lets go of the log before it. */
+  /** Takes a snapshot and compacts the log. */
   snapshot(): void {
     this.#input((raft) => {
       const saved = save(this.#state, raft);
@@ -249,7 +249,7 @@ export class Machine {
     if (ready.write !== undefined) this.#write(ready);
     this.#committed(raft);
     if (ready.status?.role === "leader") {
-      this.#world.observer.leads(this.id, ready.status, (index) => (index <= this.#base ? Infinity : this.#terms[index]));
+      this.#world.observer.onLeader(this.id, ready.status, (index) => (index <= this.#base ? Infinity : this.#terms[index]));
     }
     if (ready.status) events.status(this, ready.status);
     for (const message of ready.messages) this.#send(raft, message);

@@ -1,4 +1,4 @@
-// The one source of chance in a simulation: the same seed, the same history.
+// The simulation's only source of randomness, so that a seed reproduces a run.
 
 /** A small fast counter-based generator (sfc32 by Chris Doty-Humphrey), seeded with one number. */
 export class Random {

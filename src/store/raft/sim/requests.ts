@@ -14,7 +14,7 @@ interface PendingRead {
   index: number | undefined;
   /** Called once the read index is applied. */
   done: () => void;
-  refuse: (why: string) => void;
+  refuse: (reason: string) => void;
 }
 
 /** The size of the unique tag in front of a command. */
@@ -62,7 +62,7 @@ export class Requests {
 
   /** Reports a proposal as dropped. */
   refuse(tag: number, refused: string): void {
-    this.#world.observer.refuses(tag);
+    this.#world.observer.onRefused(tag);
     this.answer(tag, { refused });
   }
 
@@ -82,7 +82,7 @@ export class Requests {
   }
 
   /** @param minIndex the commit index when the read started */
-  read(raft: Raft, mode: ReadMode, minIndex: number, done: () => void, refuse: (why: string) => void): void {
+  read(raft: Raft, mode: ReadMode, minIndex: number, done: () => void, refuse: (reason: string) => void): void {
     const context = this.#world.unique();
     this.#reads.set(context, { minIndex, index: undefined, done, refuse });
     if (raft.readIndex(context, mode)) return;

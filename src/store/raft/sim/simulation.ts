@@ -99,7 +99,7 @@ class Simulation {
       electionMillis: ELECTION * TICK,
       disruptsLeaders,
       retires: random.chance(0.5),
-      write: (machine) => this.#clients.poke(machine),
+      write: (machine) => this.#clients.writeTo(machine),
       machines: () => this.#machines,
       newMachine: () => this.#add(joining()),
       trace: this.#world.trace,

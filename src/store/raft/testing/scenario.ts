@@ -1,4 +1,4 @@
-// Members in one process whose every message, write and crash a script decides.
+// In-process members whose messages, writes and crashes a script controls.
 import { bootstrap } from "../configuration.ts";
 import type { Entry, SnapshotMeta } from "../entry.ts";
 import type { Message } from "../messages.ts";
@@ -23,9 +23,9 @@ export class Member {
   entries: Entry[];
   /** Written and not synced. */
   pending: Written[] = [];
-  /** Syncs only when told. */
+  /** Syncs only on request. */
   slow = false;
-  /** Milliseconds that its ticks have brought its clock ahead of the others'. */
+  /** Milliseconds by which its clock is ahead of the others. */
   ahead = 0;
 
   constructor(id: bigint, stored: StoredState, options: Partial<RaftConfig>) {
@@ -113,7 +113,7 @@ export class Scenario {
     this.#cut.clear();
   }
 
-  /** A tick's time passes for one member, and for no other. */
+  /** Advances only this member's clock, by one tick. */
   tick(id: bigint): void {
     this.member(id).ahead += TICK;
     this.input(id, (raft) => raft.tick());

@@ -1,4 +1,4 @@
-// How a scenario's outcome is written: a line for each thing that happens.
+// Formats a scenario's events, one per line.
 import { membersOf } from "../configuration.ts";
 import { type Configuration, type Entry, EntryType, type Position } from "../entry.ts";
 import type { Message } from "../messages.ts";

@@ -41,7 +41,7 @@ async function session(target: string, from: string): Promise<Socket> {
   }
 }
 
-/** @param established called once the other side has taken this one's OPEN */
+/** @param established called once the peer has accepted our OPEN */
 function begin(socket: Socket, from: string, established: () => void): void {
   const identifier = from.split(".").reduce((n, part) => n * 256 + Number(part), 0);
   const capabilities = {
@@ -99,7 +99,7 @@ const modes: Record<string, (target: string, from: string, count: number) => Pro
   },
   million: async (...ends) => sendAll(await session(ends[0], ends[1]), million()),
   churn: async (...ends) => sendAll(await session(ends[0], ends[1]), churn()),
-  /** Comes and goes, with half a message each time. */
+  /** Repeatedly connects, sends half a message and disconnects. */
   flap: async (target, from) => {
     for (let i = 0; i < 2000; i++) {
       const socket = createConnection({ host: target, port: 179, localAddress: from });

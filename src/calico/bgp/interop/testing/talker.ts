@@ -26,7 +26,7 @@ const open = (from: string) =>
     },
   });
 
-/** "3/10" for a notification, "closed" for an end without one, "up" where the session goes on. */
+/** "3/10" for a NOTIFICATION, "closed" for a close without one, "up" if the session survives. */
 function runCase(target: string, one: Case): Promise<string> {
   const { from, open: wrong, update } = one;
   return new Promise((resolve) => {
@@ -40,7 +40,7 @@ function runCase(target: string, one: Case): Promise<string> {
     const send = (bytes: Uint8Array) => socket.write(bytes);
     socket.on("connect", () => send(wrong === undefined ? open(from) : Buffer.from(wrong, "hex")));
     socket.on("error", (error: NodeJS.ErrnoException) => {
-      // It is still starting.
+      // The speaker is still starting.
       if (error.code === "ECONNREFUSED") setTimeout(() => resolve(runCase(target, one)), 100);
       else done(error.message);
     });
