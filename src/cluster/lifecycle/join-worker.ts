@@ -24,7 +24,7 @@ import { checkNode } from "./checks.ts";
 import { launch, resolveOnMachine } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 import { checkNodeArguments } from "./node-arguments.ts";
-import { keepsRunning } from "./version.ts";
+import { keepsRunning, readAfterStart } from "./version.ts";
 
 export interface Join extends LaunchOptions {
   dir: DataDir;
@@ -116,8 +116,8 @@ async function restart(join: Join, stored: WorkerFile, onReady: () => Promise<vo
 }
 
 /** Resolves with the exit code. */
-export function joinWorker(join: Join, onReady: () => Promise<void>): Promise<number> {
-  const stored = join.dir.read();
+export async function joinWorker(join: Join, onReady: () => Promise<void>): Promise<number> {
+  const stored = await readAfterStart(join.dir);
   if (!stored) return joinFirstTime(join, onReady);
   if (!isWorker(stored))
     throw new UsageError(`${join.dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`);

@@ -19,7 +19,7 @@ import { allocate, reserve } from "./allocate.ts";
 import { checkData, checkNode, checkPlatform, checkRestartable, checkSpec } from "./checks.ts";
 import { lastKubeconfig, launch, resolveOnMachine } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
-import { keepsRunning, peersOf, upgradeOf } from "./version.ts";
+import { keepsRunning, peersOf, readAfterStart, upgradeOf } from "./version.ts";
 
 /** What a command prints. */
 export interface Reporter {
@@ -59,8 +59,8 @@ export async function up(
   report: Reporter,
   spawned?: Preloaded,
 ): Promise<number> {
-  const stored = dir.read();
-  checkMayChange(stored);
+  checkMayChange(dir.read());
+  const stored = await readAfterStart(dir);
   // Whether a rootless cluster runs shows only in its namespaces, where this function is called again.
   const isOutside = !isRoot() && stored?.rootless?.cgroup !== undefined;
   const upgrade = stored && (await upgradeOf(dir, stored, request.kubernetesVersion));

@@ -1,8 +1,9 @@
+import { existsSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { answers } from "../main-process.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { type DataDir, isRunning, startFileOf } from "../model/data-dir.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { checkUpgrade, type PeerVersions, versionOf, versionToFollow } from "../model/upgrade.ts";
 import { isRestarting, isSupervised } from "../processes/supervisor.ts";
@@ -20,6 +21,14 @@ export async function peersOf(dir: DataDir, cluster: ClusterFile): Promise<PeerV
 /** Waits for a process that is stopping, as after `kill PID`: this start replaces that one. */
 export const keepsRunning = async (cluster: ClusterFile): Promise<boolean> =>
   isRunning(cluster) && !isRestarting(cluster) && (await answers(cluster));
+
+/** The record after any start that is in progress, such as that of a command which was killed: only then does it have the spec. */
+export async function readAfterStart(dir: DataDir): Promise<ClusterFile | undefined> {
+  const cluster = dir.read();
+  if (!cluster || !existsSync(startFileOf(cluster.runDir))) return cluster;
+  await keepsRunning(cluster);
+  return dir.read();
+}
 
 /**
  * The version that an existing cluster is upgraded to by this start, if any: the one asked for, or that of the
