@@ -31,7 +31,7 @@ const sequences = fc.tuple(...Array.from({ length: STEPS }, () => optional(step,
 
 for (let seed = firstSeed; seed < firstSeed + cases; seed++) {
   const isSingle = seed % SEVERAL_MACHINES !== 0;
-  const names = isSingle ? ["one"] : ["one", "two", "three", "four"];
+  const names = isSingle ? ["one"] : ["one", "two", "three", "four"].slice(0, seed % 3 === 0 ? 4 : 3);
   const actionsAt = (i: number) =>
     isSingle ? clusterActions : i === 1 || i === 2 ? joinActions : { ...clusterActions, ...machineActions };
 

@@ -31,9 +31,9 @@ async function checkProcess(part: Part): Promise<void> {
   if (part.isRunning) {
     const exists = () => assert(part.machine.read(`/proc/${recordOf(part).pid}/cmdline`), `${where(part)} has stopped`);
     // A worker restarts by itself to follow a restored cluster.
-    if (part.role === "worker" && part.cluster.generation > 0) return eventually(exists);
-    exists();
-    assert(pid === (part.pid ?? pid), `${where(part)} was restarted`);
+    const mayRestart = part.role === "worker" && part.cluster.generation > 0;
+    await (mayRestart ? eventually(exists) : exists());
+    assert(mayRestart || pid === (part.pid ?? pid), `${where(part)} was restarted`);
   } else if (part.role !== "worker")
     await eventually(async () => {
       const { status } = await part.machine.request(kubeconfigOf(part), "GET", "/version");

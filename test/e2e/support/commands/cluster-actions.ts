@@ -127,21 +127,21 @@ const parts =
 
 export const clusterActions: Record<string, Action> = {
   create: action(
-    2,
+    1,
     ({ model, names }) =>
       names.length === 1 ? freeSlots(model, "one", [slots.a, slots.b, slots.unnamed]) : model.parts.length === 0 ? [slots.a] : [],
     async (step, slot) => {
       const machine = await step.world.machine("one");
       const isSingle = step.world.names.length === 1;
       // A node triples the CPU time of a start.
-      const shape = isSingle && step.random() < 0.8 ? "--control-plane-only" : "";
+      const shape = isSingle && step.random() < 0.9 ? "--control-plane-only" : "";
       const store = isSingle && step.random() < 0.1 ? await externalEtcd(machine, `/cluster-${step.model.next()}`) : "";
       await create(step, { machine, ...slot }, `${shape} ${store} ${step.pick(settings)}`);
     },
   ),
 
   "start as status suggests": action(
-    4,
+    3,
     parts(({ isRunning, fate }) => !isRunning && fate !== "removed"),
     async (step, part) =>
       start(step, part, part.fate ? undefined : remedyIn(await part.machine.look(`kubun status ${part.flag}`), "up|join")),
@@ -171,7 +171,7 @@ export const clusterActions: Record<string, Action> = {
   ),
 
   upgrade: action(
-    1.5,
+    1.2,
     parts((part, { model }) => {
       const planes = model.planesOf(part.cluster);
       const isNext = planes.includes(part) && planes.every(({ version }) => version >= part.version);
@@ -205,7 +205,7 @@ export const clusterActions: Record<string, Action> = {
   backup: action(2.5, sources, (step, part) => backUp(step, part, step.random() < 0.7)),
 
   restore: action(
-    3,
+    2,
     (world) =>
       world.model.backups.flatMap((backup) => {
         const isBeside = ({ cluster, role }: Part) =>
@@ -222,7 +222,7 @@ export const clusterActions: Record<string, Action> = {
   ),
 
   clone: action(
-    1.5,
+    1,
     (world) => sources(world).flatMap((source) => placesOn(world, source.machine).map((place) => ({ source, place }))),
     (step, { source, place }) => clone(step, source, place),
   ),

@@ -71,18 +71,19 @@ export class Sequence implements World {
   async step<T>(title: string, act: (step: Step) => Promise<T>, step = new Step(this, 0)): Promise<T> {
     const { model } = this;
     this.#script.push("", comment(title));
-    const processes = (): string => model.parts.map((part) => `${where(part)} ${part.isRunning}`).join();
+    const processes = (): string => model.parts.map((part) => `${where(part)} ${part.pid} ${[...part.cluster.nodes]}`).join();
     const before = processes();
     const result = await act(step);
     model.settle();
     await checkClusters(model);
     await this.#checkNodesIfMoved();
     const { subject } = step;
-    // `list` reads only the records and processes that were just checked.
-    if (subject && processes() !== before) await checkList(model, subject.machine);
+    // After a backup or a token, these two would take more CPU time than the step.
+    const hasChanged = processes() !== before;
+    if (subject && hasChanged) await checkList(model, subject.machine);
     const target = model.parts.find((part) => subject && where(part) === where(subject));
     const witness = step.pick(model.parts.filter(({ machine, isRunning }) => isRunning && machine !== subject?.machine));
-    for (const part of [target, witness]) if (part) await checkStatus(model, part);
+    for (const part of [target, witness]) if (part && (hasChanged || step.hasFailed)) await checkStatus(model, part);
     await writeEverywhere(model);
     // Every member has then applied the writes, so that a recovery may lose none.
     if (this.#machines.size > 1) await checkClusters(model);

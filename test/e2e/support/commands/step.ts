@@ -57,6 +57,8 @@ export class Step {
   readonly random: () => number;
   /** Where its last command was aimed. */
   subject: Place | undefined;
+  /** Whether any of its commands has. */
+  hasFailed = false;
   #fault: Fault | undefined;
 
   constructor(world: World, seed: number, fault?: Fault) {
@@ -75,7 +77,9 @@ export class Step {
     this.subject = place;
     for (const part of this.model.partsOn(place.machine)) if (part.dir === place.dir) part.pid = undefined;
     await place.machine.switchOn();
-    return place.machine.run(line, PROJECT, kill);
+    const result = await place.machine.run(line, PROJECT, kill);
+    this.hasFailed ||= result.code !== 0;
+    return result;
   }
 
   async refused(place: Place, line: string): Promise<Result> {
