@@ -92,8 +92,8 @@ const onContainerd: readonly string[] = ["hello"];
 const onOtherStores: readonly string[] = ["hello"];
 const onOtherStoresInAll: readonly string[] = ["hello", "kubectl", "helm", "clients", "resilience"];
 
-/** These run several control planes, whose elections and health checks time out after a second. */
-const highlyAvailable: readonly string[] = ["certificates", "console", "control-planes", "control-plane-machines", "generations"];
+/** These run several control planes, whose elections and health checks time out after a second, or a full node. */
+const needingCpu: readonly string[] = ["full-node", "certificates", "console", "control-planes", "control-plane-machines", "generations"];
 
 /** Started first, so that no long job is left to run alone at the end. */
 const longestFirst: readonly string[] = [
@@ -144,7 +144,7 @@ function e2eJobs(file: string, { isExhaustive, runtime, store }: Selection): Job
       files: [file],
       env: { KUBUN_E2E_RUNTIME: variant.runtime, KUBUN_E2E_STORE: variant.store },
       isOnline: ["first-run", "install", "release"].includes(name),
-      cpu: name === "soak" ? "all" : highlyAvailable.includes(name) ? "first" : "shared",
+      cpu: name === "soak" ? "all" : needingCpu.includes(name) ? "first" : "shared",
     }));
 }
 

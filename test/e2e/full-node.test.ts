@@ -65,9 +65,8 @@ test.skipIf(lacks(exhaustive))(
     process.kill(node!.process.pid, "SIGKILL");
     // The new kubelet may get the first value from its lists. The second needs every watch.
     for (const value of ["listed", "watched"]) {
-      await Promise.all(
-        ready().flatMap(({ metadata }) => objectsOf(metadata.name!).map((o) => api.patch(o, "merge", dataOf(o.resource, value)))),
-      );
+      for (const { metadata } of ready())
+        await Promise.all(objectsOf(metadata.name!).map((o) => api.patch(o, "merge", dataOf(o.resource, value))));
       await until(`all volumes to show "${value}"`, () => ready().every((pod) => shows(pod, value)), TIMEOUT);
     }
     const lease = async () =>

@@ -76,7 +76,8 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
     ...(unix ? { socketPath: unix } : {}),
   };
   const onResponse = (message: IncomingMessage) => resolve(responseOf(message));
-  const endTurn = await dialTurn(unix ?? url.origin, init.signal);
+  // Requests that stay open have a queue of their own, so that a thousand new watches delay no other request.
+  const endTurn = await dialTurn(`${unix ?? url.origin} ${init.timeout === false}`, init.signal);
   try {
     const request: ClientRequest =
       url.protocol === "https:"
