@@ -192,6 +192,7 @@ function rules({ call, define, apply }: Client): void {
         "['a'].exists_one(i, v, v == 'a')",
         "type(ip('::1')) == net.IP && type(cidr('::/0')) == net.CIDR",
         "sign(quantity('-1')) == -1",
+        "!isURL('https://a^b') && !isURL('https://a#b') && isURL('https://<a>') && url('/?a=1;b').getQuery().size() == 0",
       ),
     );
     const spec = { namespace: "n", a: { x: "a/b" }, wait: "2d", inner: { apiVersion: "v1", kind: "K", metadata: { namespace: "n" } } };

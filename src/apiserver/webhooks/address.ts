@@ -2,17 +2,17 @@
 import { X509Certificate } from "node:crypto";
 import type { WebhookClientConfig } from "../../api/gen/apiextensions/v1.ts";
 import { dns1123Subdomain } from "../../api/names.ts";
+import { parseUrl } from "../../api/rules/url.ts";
 import type { Errors } from "../../api/validation/errors.ts";
 import { certificatesIn } from "../../platform/crypto/certificate.ts";
 
 const FORM = "; desired format: https://host[/path]";
 
 export function checkUrl(text: string, errors: Errors, at: string): void {
-  const [, scheme = "", rest = text] = /^([a-zA-Z][a-zA-Z0-9+.-]*):(.*)$/s.exec(text) ?? [];
-  if (scheme.toLowerCase() !== "https") errors.invalid(at, scheme, `'https' is the only allowed URL scheme${FORM}`);
-  const [, authority = "", , query, , fragment] = /^(?:\/\/([^/?#]*))?([^?#]*)(?:\?([^#]*))?(#(.*))?$/s.exec(rest) ?? [];
-  const user = authority.includes("@") ? authority.slice(0, authority.lastIndexOf("@")) : undefined;
-  const host = user === undefined ? authority : authority.slice(user.length + 1);
+  const url = parseUrl(text);
+  if (url instanceof Error) return errors.required(at, `url must be a valid URL: ${url.message}${FORM}`);
+  const { scheme, user, host, query, fragment } = url;
+  if (scheme !== "https") errors.invalid(at, scheme, `'https' is the only allowed URL scheme${FORM}`);
   if (host === "") errors.invalid(at, host, `host must be specified${FORM}`);
   if (user !== undefined) errors.invalid(at, user, "user information is not permitted in the URL");
   if (fragment) errors.invalid(at, fragment, "fragments are not permitted in the URL");

@@ -1,6 +1,7 @@
 // What Kubernetes adds to CEL: quantities, versions, formats of names, and net.ts.
 import { dns1035Label, dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../../names.ts";
 import { parseQuantity, type Quantity } from "../../quantity.ts";
+import { parseRequestUri } from "../../rules/url.ts";
 import {
   CHARACTER,
   cost,
@@ -16,7 +17,7 @@ import {
 } from "../model/functions.ts";
 import { boolType, doubleType, intType, list, opaque, optional, stringType } from "../model/types.ts";
 import { CelError, int, List, Opaque, Optional } from "../model/values.ts";
-import { net, toUrl } from "./net.ts";
+import { net } from "./net.ts";
 import { parseTimestamp } from "./time.ts";
 
 export const quantityType = opaque("kubernetes.Quantity");
@@ -117,15 +118,20 @@ export function toSemver(text: string, normalize = false): Semver {
 /** Errors of a name that something is going to be appended to. */
 const prefix = (check: (text: string) => string[]) => (text: string) => check(text.endsWith("-") ? `${text.slice(0, -1)}a` : text);
 const pattern = (expression: RegExp, error: string) => (text: string) => (expression.test(text) ? [] : [error]);
-const reading = (read: (text: string) => unknown, error?: string) => (text: string) => {
+const reading = (read: (text: string) => unknown, error: string) => (text: string) => {
   try {
     read(text);
     return [];
   } catch (e) {
     if (!(e instanceof CelError)) throw e;
-    return [error ?? e.message.replace(/^URL parse error during conversion from string: /, "")];
+    return [error];
   }
 };
+
+function uri(text: string): string[] {
+  const result = parseRequestUri(text);
+  return result instanceof Error ? [result.message] : [];
+}
 
 /** By name: the check, and the length of the expression that upstream reckons with. */
 const formats: Readonly<Record<string, readonly [(text: string) => readonly string[], number]>> = {
@@ -137,7 +143,7 @@ const formats: Readonly<Record<string, readonly [(text: string) => readonly stri
   dns1123SubdomainPrefix: [prefix(dns1123Subdomain), 60],
   dns1035LabelPrefix: [prefix(dns1035Label), 30],
   labelValue: [labelValue, 40],
-  uri: [reading(toUrl), 1105],
+  uri: [uri, 1105],
   uuid: [pattern(/^[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{12}$/i, "does not match the UUID format"), 86],
   byte: [pattern(/^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/, "invalid base64"), 84],
   date: [reading((text) => parseTimestamp(`${text}T00:00:00Z`), "invalid date"), 74],

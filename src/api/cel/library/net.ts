@@ -1,5 +1,6 @@
 // Addresses, networks and URLs: ip("10.0.0.1"), cidr("10.0.0.0/8"), url("https://…").
 import { type Address, contains, formatAddress, networkOf, parseAddress, widthOf } from "../../rules/ip.ts";
+import { escapedPath, isRequestUri, parseRequestUri, parseUrl, queryValues, type UrlParts } from "../../rules/url.ts";
 import { add, CHARACTER, cost, exactly, type Functions, global, method, one, type Range, reads, scale } from "../model/functions.ts";
 import { boolType, intType, list, map, opaque, stringType } from "../model/types.ts";
 import { CelError, Entries, List, Opaque } from "../model/values.ts";
@@ -110,55 +111,33 @@ const masked = add(scale(addressLength, CHARACTER), exactly(1));
 class Url extends Opaque {
   readonly type = urlType;
   readonly text: string;
-  readonly scheme: string;
-  readonly host: string;
-  readonly path: string;
-  readonly query: string;
+  readonly parts: UrlParts;
   constructor(text: string) {
     super();
-    // Absolute, as OpenAPI's format "uri" wants it; a lone path is one too.
-    const m = /^(?:([a-zA-Z][a-zA-Z0-9+.-]*):)?(?:\/\/([^/?#]*))?([^?#]*)(?:\?([^#]*))?(?:#.*)?$/s.exec(text);
-    const [, scheme = "", authority, path = "", query = ""] = m ?? [];
-    const fail = (why: string) => new CelError(`URL parse error during conversion from string: parse ${JSON.stringify(text)}: ${why}`);
-    // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what is refused
-    if (/[\x00-\x1f\x7f]/.test(text)) throw fail("net/url: invalid control character in URL");
-    if (!m || (scheme === "" && !text.startsWith("/"))) throw fail("invalid URI for request");
-    if (/%(?![0-9a-fA-F]{2})/.test(path))
-      throw fail(`invalid URL escape ${JSON.stringify(/%.{0,2}/s.exec(path.slice(path.search(/%(?![0-9a-fA-F]{2})/)))![0])}`);
-    const host = (authority ?? "").replace(/^.*@/, "");
-    if (/[ <>"]/.test(host)) throw fail(`invalid character ${JSON.stringify(/[ <>"]/.exec(host)![0])} in host name`);
-    if (/:[^\]]*$/.test(host) && !/:\d*$/.test(host)) throw fail(`invalid port ${JSON.stringify(/:[^:]*$/.exec(host)![0])} after host`);
+    // It must be a request URI, but that parser does not split off the fragment.
+    const parts = isRequestUri(text) ? parseUrl(text) : parseRequestUri(text);
+    if (parts instanceof Error) throw new CelError(`URL parse error during conversion from string: ${parts.message}`);
     this.text = text;
-    this.scheme = scheme.toLowerCase();
-    this.host = host;
-    this.path = path;
-    this.query = query;
+    this.parts = parts;
   }
   equals(other: Opaque): boolean {
     return other instanceof Url && other.text === this.text;
   }
   get port(): string {
-    return /:(\d*)$/.exec(this.host)?.[1] ?? "";
+    return /:(\d*)$/.exec(this.parts.host)?.[1] ?? "";
   }
   get hostname(): string {
-    return this.host.replace(/:\d*$/, "").replace(/^\[(.*)\]$/, "$1");
+    return this.parts.host.replace(/:\d*$/, "").replace(/^\[(.*)\]$/, "$1");
   }
 }
 
 const toUrl = (text: string) => new Url(text);
 
-function queryOf({ query }: Url): Entries {
-  const values = new Map<string, string[]>();
-  for (const [key, value] of new URLSearchParams(query)) values.set(key, [...(values.get(key) ?? []), value]);
+function queryOf({ parts }: Url): Entries {
   const entries = new Entries();
-  for (const [key, all] of values) entries.add(key, new List(all));
+  for (const [key, all] of queryValues(parts)) entries.add(key, new List(all));
   return entries;
 }
-
-/** As Go writes a path: what may not stand in one is escaped, what is escaped stays. */
-const escapedPath = ({ path }: Url) => path.replace(/[^A-Za-z0-9\-_.~$&+,/:;=@%!'()*[\]]/gu, (c) => encodeURIComponent(c));
-
-export { toUrl };
 
 export const net: Functions = {
   ip: [
@@ -207,11 +186,11 @@ export const net: Functions = {
     global("cidr_to_string", [cidrType], stringType, (c: Cidr) => c.toString(), one),
   ],
   url: [global("string_to_url", [stringType], urlType, toUrl, reads())],
-  isURL: [global("is_url_string", [stringType], boolType, works(toUrl))],
-  getScheme: [method("url_get_scheme", [urlType], stringType, (u: Url) => u.scheme)],
-  getHost: [method("url_get_host", [urlType], stringType, (u: Url) => u.host)],
+  isURL: [global("is_url_string", [stringType], boolType, isRequestUri)],
+  getScheme: [method("url_get_scheme", [urlType], stringType, (u: Url) => u.parts.scheme)],
+  getHost: [method("url_get_host", [urlType], stringType, (u: Url) => u.parts.host)],
   getHostname: [method("url_get_hostname", [urlType], stringType, (u: Url) => u.hostname)],
   getPort: [method("url_get_port", [urlType], stringType, (u: Url) => u.port)],
-  getEscapedPath: [method("url_get_escaped_path", [urlType], stringType, escapedPath)],
+  getEscapedPath: [method("url_get_escaped_path", [urlType], stringType, (u: Url) => escapedPath(u.parts))],
   getQuery: [method("url_get_query", [urlType], map(stringType, list(stringType)), queryOf)],
 };

@@ -1,4 +1,5 @@
 // Groups of the Kubernetes project are for kinds that it has approved, which an annotation says.
+import { parseRequestUri } from "../../../api/rules/url.ts";
 
 export const APPROVAL_ANNOTATION = "api-approved.kubernetes.io";
 
@@ -17,6 +18,7 @@ export function approvalOf(group: string, annotations: Readonly<Record<string, s
   const proposal = "see https://github.com/kubernetes/enhancements/pull/1111";
   if (said === "") return { state: "Missing", why: `${asked}, ${proposal}` };
   if (said.startsWith("unapproved")) return { state: "Unapproved", why: `not approved: ${JSON.stringify(said)}` };
-  if (/^[a-zA-Z][a-zA-Z0-9+.-]*:\/\/[^/?#\s]+/.test(said) && URL.canParse(said)) return { state: "Approved", why: `approved in ${said}` };
+  const url = parseRequestUri(said);
+  if (!(url instanceof Error) && url.host !== "") return { state: "Approved", why: `approved in ${said}` };
   return { state: "Invalid", why: `${asked} with either a URL or a reason starting with "unapproved", ${proposal}` };
 }

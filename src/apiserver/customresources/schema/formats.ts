@@ -4,6 +4,7 @@ import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../../../api/names.ts";
 import { parseAddress } from "../../../api/rules/ip.ts";
+import { isRequestUri } from "../../../api/rules/url.ts";
 
 const matches = (pattern: RegExp) => (text: string) => pattern.test(text);
 const uuid = (version: string, variant = "[0-9a-f]") =>
@@ -67,11 +68,6 @@ const HOSTNAME =
   /^(?:[\p{L}\p{S}\d](?:-?[\p{L}\p{S}\d]{0,62})?|(?:[\p{L}\p{S}\d](?:[\p{L}\p{S}\d-]{0,61}[\p{L}\p{S}\d])?\.)+\p{L}{2,63})$/u;
 const isHostname = (text: string) => text.length <= 255 && HOSTNAME.test(text) && text.split(".").every((label) => label.length <= 63);
 
-function isUri(text: string): boolean {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: no address has them
-  return (/^[a-zA-Z][a-zA-Z0-9+.-]*:/.test(text) || text.startsWith("/")) && !/[\x00-\x1f\x7f]|%(?![0-9a-fA-F]{2})/.test(text);
-}
-
 const isCidr = (text: string) => {
   const [, ip = "", bits = ""] = /^([^/]+)\/(\d{1,3})$/.exec(text) ?? [];
   const address = parseAddress(ip);
@@ -80,7 +76,7 @@ const isCidr = (text: string) => {
 
 const formats: Readonly<Record<string, (text: string) => boolean>> = {
   bsonobjectid: matches(/^[0-9a-f]{24}$/i),
-  uri: isUri,
+  uri: isRequestUri,
   email: matches(/^(?:[^<>]*<)?[^\s@<>]+@[^\s@<>]+>?$/),
   hostname: isHostname,
   ipv4: (text) => text.includes(".") && parseAddress(withoutZeros(text)) !== undefined,
