@@ -68,8 +68,16 @@ test("a change of the spec does not wait for the batch period", async () => {
   expect(cluster.list(pods).filter(isActive)).toEqual([]);
 });
 
-test("the pod after a successful one does not wait for the batch period", async () => {
-  await start({});
+test("a pod that succeeds gets no successor if another fails the Job within a second", async () => {
+  await start({ backoffLimit: 0 });
+  await end("Succeeded", 300);
+  await end("Failed", 700);
+  expect(cluster.list(pods).length).toBeLessThanOrEqual(3);
+  expect(status()).toMatchObject({ succeeded: 1, failed: 2 });
+});
+
+test("the successor of the only active pod does not wait for the batch period", async () => {
+  await start({ parallelism: 1 });
   await end("Succeeded", 0);
-  expect(status()).toMatchObject({ succeeded: 1, active: 3 });
+  expect(status()).toMatchObject({ succeeded: 1, active: 1 });
 });

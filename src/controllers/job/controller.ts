@@ -3,7 +3,7 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { labelMatcher } from "../../api/rules/label-matcher.ts";
-import { isActive } from "../../api/rules/pods.ts";
+import { isActive, isTerminal } from "../../api/rules/pods.ts";
 import { isNotFound } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import { jobs, keyOf, pods } from "../../client/resources.ts";
@@ -25,13 +25,10 @@ export function jobController(ctx: ControllerContext, workers: number): Controll
 const isManagedByController = ({ spec }: batchV1.Job) => !spec.managedBy || spec.managedBy === "kubernetes.io/job-controller";
 
 /**
- * Milliseconds by which a sync is delayed after a pod finishes that may decide the Job's outcome, so that pods that
- * finish together are evaluated together. Upstream waits as long after every pod change.
+ * Milliseconds by which a sync is delayed after a pod finishes while others are active, so that pods that finish
+ * together are evaluated together, as upstream.
  */
 const BATCH_PERIOD = 1000;
-
-const mayDecideOutcome = (job: batchV1.Job, { status }: coreV1.Pod): boolean =>
-  status?.phase === "Failed" || (status?.phase === "Succeeded" && !!job.spec.successPolicy);
 
 class JobController implements Controller {
   readonly #ctx: ControllerContext;
@@ -104,7 +101,7 @@ class JobController implements Controller {
   #startBatch(pod: coreV1.Pod): void {
     const key = this.#control.ownerKey(pod);
     if (key === undefined || this.#batchEnds.has(key) || !hasTrackingFinalizer(pod)) return;
-    if (mayDecideOutcome(this.#control.owners.lister.get(key)!, pod)) this.#batchEnds.set(key, this.#ctx.clock.elapsed() + BATCH_PERIOD);
+    if (isTerminal(pod)) this.#batchEnds.set(key, this.#ctx.clock.elapsed() + BATCH_PERIOD);
   }
 
   /** Whether the pod has a tracking finalizer that no Job will remove. */
