@@ -23,7 +23,7 @@ function podOf(pods: PodManager, parts: string[], withContainer: boolean): { pod
 }
 
 /** The container that runs under a name. Throws HttpError where none does. */
-export async function runningContainer(context: PodContext, pods: PodManager, parts: string[]): Promise<RuntimeContainer> {
+export async function runningContainer(context: PodContext, pods: PodManager, parts: string[], verb = "exec"): Promise<RuntimeContainer> {
   const { pod, container } = podOf(pods, parts, true);
   const running = (rt: RuntimePod) => {
     const found = findContainer(rt, container);
@@ -32,6 +32,8 @@ export async function runningContainer(context: PodContext, pods: PodManager, pa
   const uid = pod.metadata.uid!;
   // It may have started a moment ago.
   const found = running(context.pleg.get(uid)) ?? running(await context.pleg.refresh(uid));
+  if (!found && verb === "attach")
+    throw new HttpError(500, `container ${container} not found in pod ${pod.metadata.name}_${pod.metadata.namespace}`);
   if (!found) throw new HttpError(500, `container not found (${JSON.stringify(container)})`);
   return found;
 }
@@ -65,7 +67,7 @@ async function streamUrl(context: PodContext, pods: PodManager, verb: string, pa
       return new URL((await runtime.exec({ containerId: id, cmd: q.getAll("command"), ...streams })).url);
     }
     if (verb === "attach") {
-      const { id } = await runningContainer(context, pods, parts);
+      const { id } = await runningContainer(context, pods, parts, verb);
       return new URL((await runtime.attach({ containerId: id, ...streams })).url);
     }
     const { pod } = podOf(pods, parts, false);

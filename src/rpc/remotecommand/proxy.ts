@@ -1,5 +1,5 @@
 // Proxies upgraded connections: from the API server to a kubelet, and from a kubelet to a runtime's streaming server.
-import { spoken } from "../../api/status.ts";
+import { spoken, unknown } from "../../api/status.ts";
 import { waitAtMost } from "../../platform/wait.ts";
 import { type ByteChannel, type ByteStream, copy } from "../model/bytes.ts";
 import { acceptWebSocket, kindOf, queryOf, refuse, spdyProtocols, type Upgrade, websocketProtocol } from "./accept.ts";
@@ -7,9 +7,13 @@ import { type DialTarget, dialUpgrade, UpgradeRefused } from "./dial.ts";
 import type { ExecConnection } from "./exec-server.ts";
 import { NodeChannel } from "./node.ts";
 import {
+  EXEC_V5,
   type ExecStreams,
   encodeStatus,
   execStreams,
+  exitCode,
+  exitStatus,
+  failureStatus,
   PORT_FORWARD_PROTOCOL,
   PORT_FORWARD_TUNNEL,
   portForwardChannels,
@@ -26,7 +30,12 @@ import {
 export async function proxyExec(upgrade: Upgrade, target: DialTarget, streams: ExecStreams = execStreams(queryOf(upgrade))): Promise<void> {
   if (kindOf(upgrade) !== "websocket") return proxySpdy(upgrade, target);
   const { dialExecConnection } = await import("./exec-client.ts");
-  const backend = await dialOrRefuse(upgrade, target, () => dialExecConnection(target, streams));
+  const isV5 = websocketProtocol(upgrade, [EXEC_V5]) !== undefined;
+  const backend = await dialOrRefuse(upgrade, target, () =>
+    dialExecConnection(target, streams).catch((error: Error) =>
+      isV5 ? failInStream(upgrade, streams, target, error) : Promise.reject(error),
+    ),
+  );
   if (!backend) return;
   const { acceptExecConnection } = await import("./exec-server.ts");
   const client = await acceptExecConnection(upgrade, streams);
@@ -47,9 +56,20 @@ export async function proxyExec(upgrade: Upgrade, target: DialTarget, streams: E
   backend.close();
 }
 
+/** With v5, upstream accepts the WebSocket before it dials, so the client gets the failure as the command's result. */
+async function failInStream(upgrade: Upgrade, streams: ExecStreams, target: DialTarget, error: Error): Promise<undefined> {
+  const { acceptExec } = await import("./exec-server.ts");
+  const { message = "" } = dialFailure(target, error);
+  (await acceptExec(upgrade, streams))?.finish(
+    failureStatus(error instanceof UpgradeRefused ? `unable to upgrade connection: ${message}` : message),
+  );
+}
+
 /** Sends the command's result in the client's protocol version. */
 async function sendStatus(client: ExecConnection, status: Status): Promise<void> {
-  const encoded = encodeStatus(client.protocol, status);
+  // With v5, upstream rebuilds the status from the exit code.
+  const code = client.protocol === EXEC_V5 ? exitCode(status) : undefined;
+  const encoded = encodeStatus(client.protocol, code === undefined ? status : exitStatus(code));
   if (encoded.length > 0) await client.streams.error!.write(encoded);
   client.streams.error!.end();
 }
@@ -79,8 +99,7 @@ async function proxyChannels(upgrade: Upgrade, target: DialTarget): Promise<void
     inputs.push(input);
     await Promise.all([input, connecting.then((connection) => copy(connection.readable, stream))]);
     const error = await (await connecting).error;
-    // Strip the prefix that the backend added, because our server adds it again.
-    if (error) throw new Error(error.replace(`error forwarding port ${port}: `, ""));
+    if (error) throw new Error(error);
   });
   await waitAtMost(Promise.allSettled(inputs), STREAM_TIMEOUT);
   backend.close();
@@ -106,17 +125,19 @@ async function dialOrRefuse<T>(upgrade: Upgrade, target: DialTarget, dial: () =>
   try {
     return await dial();
   } catch (error) {
-    if (error instanceof UpgradeRefused) {
-      const text = new TextDecoder().decode(error.body);
-      const body = error.contentType.startsWith("application/json") ? text : JSON.stringify(spoken(error.status, text).status);
-      refuse(upgrade, error.status, body, { "Content-Type": "application/json" });
-    } else {
-      const why = error instanceof Error ? error.message : String(error);
-      const message = `error dialing backend: ${new URL(target.url).host}: ${why}`;
-      const status = { kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", message, code: 500 };
-      refuse(upgrade, 500, JSON.stringify(status), { "Content-Type": "application/json" });
-    }
+    const code = error instanceof UpgradeRefused ? error.status : 500;
+    refuse(upgrade, code, JSON.stringify(dialFailure(target, error as Error)), { "Content-Type": "application/json" });
     return undefined;
+  }
+}
+
+function dialFailure(target: DialTarget, error: Error): Status {
+  if (!(error instanceof UpgradeRefused)) return unknown(`error dialing backend: ${new URL(target.url).host}: ${error.message}`).status;
+  const text = new TextDecoder().decode(error.body);
+  try {
+    return error.contentType.startsWith("application/json") ? { ...JSON.parse(text) } : spoken(error.status, text).status;
+  } catch {
+    return spoken(error.status, text).status;
   }
 }
 
