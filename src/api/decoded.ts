@@ -1,6 +1,8 @@
 // What decoding JSON takes and gives, whatever the shape.
 
 export interface DecodeOptions {
+  /** A custom resource keeps the nulls that its schema does not allow, so that validation rejects them. */
+  keepsNulls?: boolean;
   /** Paths from parseJsonStrict, passed on in the result's words. */
   duplicates?: readonly string[];
 }

@@ -1,10 +1,15 @@
 // How values merge: what structured-merge-diff calls a schema.
 
+export type Scalar = "string" | "numeric" | "boolean";
+
 /** A leaf: scalars, and what is owned and replaced as a whole. */
 export interface LeafType {
   readonly kind: "leaf";
-  /** Of an atomic value: the type that its field names and list keys are checked against. A list's is a map. */
+  readonly scalar?: Scalar;
+  /** Of an atomic map or struct: what it would be otherwise. */
   readonly inside?: MergeType;
+  /** Of an atomic list. */
+  readonly element?: MergeType;
 }
 /** Any JSON: objects merge member by member, the rest is a leaf. */
 export interface UntypedType {
@@ -22,6 +27,7 @@ export interface MapType {
 /** A list of scalars, each its own key. */
 export interface SetType {
   readonly kind: "set";
+  readonly element?: MergeType;
 }
 /** A list of objects that some of their fields tell apart. */
 export interface ListType {

@@ -86,6 +86,12 @@ export class App {
     this.#impersonation = new Impersonation((attributes) => api.check(attributes), api.registry.gates.enabled("ConstrainedImpersonation"));
     this.#native = nativeHistograms(api.registry.gates, this.metrics, options.fairness?.metrics, api.registry.metrics.queues);
     this.#hono = this.#routes();
+    api.registry.resources.onChange((removed) => {
+      if (!removed) return;
+      const { group, version, plural: resource } = removed;
+      this.metrics.forget({ group, version, resource });
+      options.stalls.forget({ group, resource });
+    });
   }
 
   /** Answers a request of somebody who is known already. */
@@ -190,7 +196,9 @@ export class App {
     incoming.onDone = (bytes) => {
       left?.();
       audit?.reach("ResponseComplete");
-      this.metrics.observe(labels, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds, dryRunOf(asked));
+      // Its CRD may have been deleted meanwhile.
+      const counted = this.#served(asked) ? labels : labelsOf(incoming, undefined);
+      this.metrics.observe(counted, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds, dryRunOf(asked));
     };
     return reply;
   }

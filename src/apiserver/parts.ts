@@ -101,7 +101,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     resources,
     metrics,
     admission: new Admission(
-      admissionSource(resources, authorizer, gates, () => registry),
+      admissionSource(resources, authorizer, gates, metrics.admission, () => registry),
       options,
       {
         enabled: options.enabledAdmission,

@@ -11,6 +11,7 @@ import type { EscalationOptions } from "./auth/escalation.ts";
 import type { RbacSource } from "./auth/rbac.ts";
 import type { ServiceAccountTokenOptions } from "./auth/service-account-tokens.ts";
 import type { FairnessSource } from "./fairness/fairness.ts";
+import type { AdmissionMetrics } from "./model/admission-metrics.ts";
 import { type Allowed, loopback } from "./model/request.ts";
 import { get } from "./registry/read.ts";
 import type { Registry, Resources } from "./registry/registry.ts";
@@ -86,11 +87,13 @@ export function admissionSource(
   resources: Resources,
   authorizer: { readonly allowed: Allowed },
   gates: FeatureGates,
+  metrics: AdmissionMetrics,
   registry: () => Registry,
 ): AdmissionSource {
   const chains = new Chains();
   return {
     gates,
+    metrics,
     // What the cache has not seen yet may have been made a moment ago.
     async get(group, resource, namespace, name) {
       const key = objectKey(namespace, name);

@@ -13,6 +13,7 @@ import { FETCH_BUDGET } from "../platform/runtime/fetch-budget.ts";
 import { isBun } from "../platform/runtime/runtime.ts";
 import { pathOf, queryOf } from "./path.ts";
 import { RequestWindow } from "./request-window.ts";
+import { withType } from "./resources.ts";
 import type { ApiTransport, DeleteOptions, ListOptions, PatchType, Target, WatchEvent, WatchOptions, WriteOptions } from "./transport.ts";
 import { JsonLines } from "./watch-lines.ts";
 
@@ -151,11 +152,11 @@ export class HttpTransport implements ApiTransport {
   }
 
   create<T = KubeObject>(target: Target, object: object, options?: WriteOptions): Promise<T> {
-    return this.#json<T>("POST", pathOf(target) + writeQuery(options), JSON.stringify(object), "application/json");
+    return this.#json<T>("POST", pathOf(target) + writeQuery(options), JSON.stringify(withType(target, object)), "application/json");
   }
 
   update<T = KubeObject>(target: Target & { name: string }, object: object, options?: WriteOptions): Promise<T> {
-    return this.#json<T>("PUT", pathOf(target) + writeQuery(options), JSON.stringify(object), "application/json");
+    return this.#json<T>("PUT", pathOf(target) + writeQuery(options), JSON.stringify(withType(target, object)), "application/json");
   }
 
   patch<T = KubeObject>(target: Target & { name: string }, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T> {

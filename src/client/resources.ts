@@ -80,13 +80,21 @@ export const csiStorageCapacities = builtin("storage.k8s.io/v1/CSIStorageCapacit
 export const csiNodes = builtin("storage.k8s.io/v1/CSINode");
 export const priorityClasses = builtin("scheduling.k8s.io/v1/PriorityClass");
 
+/** A custom resource has to name its type. `of` has the kind if it is a {@link Collection}. */
+export function withType(of: GroupVersionResource & { kind?: string }, object: object): object {
+  const { group, version, kind } = of;
+  return !kind || byName.has(nameOfKind({ group, version, kind })) ? object : { apiVersion: `${group}/${version}`, kind, ...object };
+}
+
 /** The verbs on one collection, in one namespace or over all. Every method throws StatusError when refused. */
 export class Resource<T = KubeObject> {
   readonly #transport: ApiTransport;
+  readonly #of: GroupVersionResource;
   readonly #target: GroupVersionResource & { namespace?: string };
 
   constructor(transport: ApiTransport, of: GroupVersionResource & { item?: T }, namespace?: string) {
     this.#transport = transport;
+    this.#of = of;
     this.#target = { group: of.group, version: of.version, resource: of.resource, ...(namespace === undefined ? {} : { namespace }) };
   }
 
@@ -97,13 +105,17 @@ export class Resource<T = KubeObject> {
     return this.#transport.list<T>(this.#target, options);
   }
   create(object: T & object, options?: WriteOptions): Promise<T> {
-    return this.#transport.create<T>(this.#target, object, options);
+    return this.#transport.create<T>(this.#target, withType(this.#of, object), options);
   }
   update(object: T & KubeObject, options?: WriteOptions): Promise<T> {
-    return this.#transport.update<T>({ ...this.#target, name: object.metadata.name ?? "" }, object, options);
+    return this.#transport.update<T>({ ...this.#target, name: object.metadata.name ?? "" }, withType(this.#of, object), options);
   }
   updateStatus(object: T & KubeObject, options?: WriteOptions): Promise<T> {
-    return this.#transport.update<T>({ ...this.#target, name: object.metadata.name ?? "", subresource: "status" }, object, options);
+    return this.#transport.update<T>(
+      { ...this.#target, name: object.metadata.name ?? "", subresource: "status" },
+      withType(this.#of, object),
+      options,
+    );
   }
   patch(name: string, type: PatchType, patch: unknown, options?: WriteOptions & { subresource?: string }): Promise<T> {
     const { subresource, ...rest } = options ?? {};

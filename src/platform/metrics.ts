@@ -37,6 +37,13 @@ export function family(name: string, help: string, type: "gauge" | "counter", sa
 
 interface Metric {
   lines(): string[];
+  delete(labels: Labels): void;
+}
+
+/** Deletes the entries whose keys, which are label texts, have all of these labels. */
+export function deleteSeries(series: Map<string, unknown>, labels: Labels): void {
+  const pairs = Object.entries(labels).map(([name, value]) => `,${labelText({ [name]: value })}`);
+  for (const key of series.keys()) if (pairs.every((pair) => `,${key}`.includes(pair))) series.delete(key);
 }
 
 /** A counter or gauge. */
@@ -56,6 +63,9 @@ export class Value implements Metric {
   }
   get(labels: Labels = {}): number {
     return this.#values.get(labelText(labels)) ?? 0;
+  }
+  delete(labels: Labels): void {
+    deleteSeries(this.#values, labels);
   }
   lines(): string[] {
     return [...this.#values].map(([labels, value]) => line(this.#name, labels, value));
@@ -141,6 +151,9 @@ export class Histogram implements Metric {
     for (let i = 0; i < counts.length; i++) series.counts[i]! += counts[i]!;
     series.sum += sum;
   }
+  delete(labels: Labels): void {
+    deleteSeries(this.#series, labels);
+  }
   lines(): string[] {
     return [...this.#series].flatMap(([labels, { counts, sum }]) => {
       let total = 0;
@@ -172,6 +185,11 @@ export class MetricSet {
     const histogram = new Histogram(name, bounds);
     this.histograms.push(histogram);
     return this.#add(name, "histogram", help, histogram);
+  }
+
+  /** Deletes every series that has all of these labels. */
+  delete(labels: Labels): void {
+    for (const { metric } of this.#metrics) metric.delete(labels);
   }
 
   #add<M extends Metric>(name: string, type: string, help: string, metric: M): M {

@@ -2,6 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { isObject } from "../api/equal.ts";
+import { resourceKinds } from "../api/kinds/mod.ts";
 import { ApiServer, type ApiServerOptions } from "../apiserver/mod.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import { type KeyPair, Pki } from "../cluster/certificates/pki.ts";
@@ -77,6 +79,24 @@ export async function startApiServer({
     return path;
   };
   const kubeconfig = write("admin", admin);
+  /** A custom resource has to name its type, which its CRD has. */
+  async function typed(path: string, body: unknown): Promise<unknown> {
+    const [, group = "", version, plural] = /^\/apis\/([^/]+)\/([^/]+)\/(?:namespaces\/[^/]+\/)?([^/?]+)/.exec(path) ?? [];
+    if (!isObject(body) || (body.kind && body.apiVersion) || path.includes("/scale") || resourceKinds.some((kind) => kind.group === group))
+      return body;
+    const definition = await call("GET", `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${plural}.${group}`);
+    return definition.code === 200 ? { apiVersion: `${group}/${version}`, kind: definition.body.spec.names.kind, ...body } : body;
+  }
+  const call: TestApiServer["call"] = async (method, path, body, type = "application/json") => {
+    const response = await fetch(server + path, {
+      method,
+      headers: { "content-type": type },
+      body: body === undefined ? undefined : JSON.stringify(method === "POST" || method === "PUT" ? await typed(path, body) : body),
+      tls: { ca: pki.ca.cert, cert: admin.cert, key: admin.key },
+    });
+    const isText = response.status === 404 && response.headers.get("content-type")?.startsWith("text/plain");
+    return { code: response.status, headers: response.headers, body: await (isText ? response.text() : response.json()) };
+  };
   return {
     api,
     server,
@@ -90,16 +110,7 @@ export async function startApiServer({
         pki.leaf({ name: `user-${user.replaceAll(":", "-")}`, commonName: user, organizations: groups }),
       );
     },
-    async call(method, path, body, type = "application/json") {
-      const response = await fetch(server + path, {
-        method,
-        headers: { "content-type": type },
-        body: body === undefined ? undefined : JSON.stringify(body),
-        tls: { ca: pki.ca.cert, cert: admin.cert, key: admin.key },
-      });
-      const isText = response.status === 404 && response.headers.get("content-type")?.startsWith("text/plain");
-      return { code: response.status, headers: response.headers, body: await (isText ? response.text() : response.json()) };
-    },
+    call,
     async kubectl(args, { stdin, fails, kubeconfig: config = kubeconfig } = {}) {
       const child = Bun.spawn(["kubectl", ...args], {
         env: { ...process.env, KUBECONFIG: config, HOME: dir },

@@ -1,36 +1,22 @@
-// The paths that an object sets, and the checks that a configuration has to
-// pass before its paths mean something.
+// The paths that an object sets.
 
 import { isObject } from "../equal.ts";
 import type { ListType, MergeType, SetType } from "../merge-type.ts";
-import { emptySet, type FieldSet, formatPath, insert, isEmpty } from "./sets.ts";
+import { emptySet, type FieldSet, insert, isEmpty } from "./sets.ts";
 import { keyOf } from "./types.ts";
 
 type Json = Record<string, unknown>;
-
-/** A configuration that its type does not allow. */
-export class TypedError extends Error {
-  override name = "TypedError";
-}
 
 const isEmptyValue = (v: unknown) => v === null || (isObject(v) && Object.keys(v).length === 0);
 
 class Walker {
   readonly set: FieldSet = {};
   readonly path: string[] = [];
-  readonly #strict: boolean;
-  constructor(strict: boolean) {
-    this.#strict = strict;
-  }
 
-  fail(why: string): never {
-    throw new TypedError(`${formatPath(this.path)}: ${why}`);
-  }
-
-  value(type: MergeType, v: unknown): void {
-    switch (type.kind) {
+  value(type: MergeType | undefined, v: unknown): void {
+    switch (type?.kind) {
+      case undefined:
       case "leaf":
-        if (this.#strict) this.#inside(type, v);
         insert(this.set, this.path);
         return;
       case "untyped":
@@ -38,35 +24,14 @@ class Walker {
         else insert(this.set, this.path);
         return;
       case "struct":
-        if (v === null) return;
-        if (!isObject(v)) this.fail(`expected map, got ${describe(v)}`);
-        this.#members(v as Json, (key) => type.field(key), false);
+        if (isObject(v)) this.#members(v, (key) => type.field(key), false);
         return;
       case "map":
-        if (v === null) return;
-        if (!isObject(v)) this.fail(`expected map, got ${describe(v)}`);
-        this.#members(v as Json, () => type.element, true);
+        if (isObject(v)) this.#members(v, () => type.element, true);
         return;
-      default:
-        if (v === null) return;
-        if (!Array.isArray(v)) this.fail(`expected list, got ${describe(v)}`);
-        this.#elements(type, v as unknown[]);
-    }
-  }
-
-  /** Checks the field names and list keys in an atomic value. What else is wrong there is left to the decoder. */
-  #inside(declared: MergeType | undefined, v: unknown): void {
-    const type = declared?.kind === "leaf" ? declared.inside : declared;
-    if (type === undefined || type.kind === "untyped" || typeof v !== "object" || v === null) return;
-    const isKeyed = Array.isArray(v) && (type.kind === "list" || type.kind === "set");
-    const keys = isKeyed ? this.#keys(type, v) : undefined;
-    for (const [i, [name, member]] of Object.entries(v).entries()) {
-      const element = Array.isArray(v) ? (keys?.[i] ?? `i:${i}`) : `f:${name}`;
-      this.path.push(element);
-      if (type.kind === "struct" && !Array.isArray(v) && member !== undefined && !type.field(name))
-        this.fail("field not declared in schema");
-      this.#inside(step(type, element), member);
-      this.path.pop();
+      case "list":
+      case "set":
+        if (Array.isArray(v)) this.#elements(type, v);
     }
   }
 
@@ -76,50 +41,25 @@ class Walker {
       const member = v[key];
       if (member === undefined) continue;
       this.path[depth] = `f:${key}`;
-      const type = typeOf(key);
-      if (type === undefined) {
-        if (this.#strict) this.fail("field not declared in schema");
-        insert(this.set, this.path);
-      } else {
-        this.value(type, member);
-        if (isKeyed || isEmptyValue(member)) insert(this.set, this.path);
-      }
+      this.value(typeOf(key), member);
+      if (isKeyed || isEmptyValue(member)) insert(this.set, this.path);
       this.path.length = depth;
     }
   }
 
-  /** The path element of each of a list's elements. */
-  #keys(type: ListType | SetType, list: unknown[]): string[] {
-    const seen = new Set<string>();
-    return list.map((element, i) => {
-      const key = keyOf(type, element);
-      if (!this.#strict) return key ?? `i:${i}`;
-      if (key === undefined)
-        this.fail(
-          `element ${i}: ${type.kind === "list" ? "associative list with keys has an element that omits all key fields " : ""}(and doesn't have default values for any key fields)`,
-        );
-      if (seen.has(key)) this.fail(`duplicate entries for key ${formatPath([key])}`);
-      seen.add(key);
-      return key;
-    });
-  }
-
   #elements(type: ListType | SetType, list: unknown[]): void {
     const depth = this.path.length;
-    for (const [i, key] of this.#keys(type, list).entries()) {
-      this.path[depth] = key;
-      if (type.kind === "list") this.value(type.element, list[i]);
+    for (const [i, element] of list.entries()) {
+      this.path[depth] = keyOf(type, element) ?? `i:${i}`;
+      if (type.kind === "list") this.value(type.element, element);
       insert(this.set, this.path);
       this.path.length = depth;
     }
   }
 }
 
-const describe = (v: unknown) => (Array.isArray(v) ? "&{list}" : typeof v === "object" ? "map" : `&{${String(v)}}`);
-
-/** The paths that an object sets. With `strict`, throws a TypedError on what its type does not have. */
-export function fieldSetOf(type: MergeType, object: unknown, strict = false): FieldSet {
-  const walker = new Walker(strict);
+export function fieldSetOf(type: MergeType, object: unknown): FieldSet {
+  const walker = new Walker();
   walker.value(type, object);
   return walker.set;
 }

@@ -7,8 +7,9 @@ import { parseJsonStrict } from "../codec/strict.ts";
 import type { MergeType } from "../merge-type.ts";
 import { ANNOTATION_BYTES } from "../validation/meta.ts";
 import { compare } from "./compare.ts";
-import { fieldSetOf, TypedError } from "./fieldset.ts";
+import { fieldSetOf } from "./fieldset.ts";
 import { difference, emptySet, type FieldSet, union } from "./sets.ts";
+import { TypedError, validateTyped } from "./validate.ts";
 
 type Json = Record<string, unknown>;
 
@@ -24,8 +25,9 @@ export function lastAppliedPaths(type: MergeType, live: Json, apiVersion: string
     const applied = parseJsonStrict(text, parseExact).value as Json | null;
     if (applied?.apiVersion !== apiVersion) return emptySet;
     // Throws if a list of the object has a key twice. Upstream then allows no takeover either.
-    fieldSetOf(type, live, true);
-    const paths = fieldSetOf(type, applied, true);
+    validateTyped(type, live);
+    validateTyped(type, applied);
+    const paths = fieldSetOf(type, applied);
     const { added, modified, removed } = compare(type, applied, live);
     return difference(paths, union(added, union(modified, removed)));
   } catch (error) {

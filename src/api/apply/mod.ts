@@ -10,7 +10,7 @@ import { badRequest, StatusError, unknown } from "../status.ts";
 import { type Comparison, compare, unowned } from "./compare.ts";
 import { applyConflict, type Conflict } from "./conflicts.ts";
 import { createdFields } from "./created.ts";
-import { fieldSetOf, reconciled, TypedError } from "./fieldset.ts";
+import { fieldSetOf, reconciled } from "./fieldset.ts";
 import { lastAppliedPaths, syncLastApplied } from "./last-applied.ts";
 import {
   capManagers,
@@ -37,6 +37,7 @@ import {
   union,
 } from "./sets.ts";
 import { mergeTypeOf } from "./types.ts";
+import { TypedError, validateTyped } from "./validate.ts";
 import { ConversionError, during, type OtherVersions, type Version, Versioned } from "./versions.ts";
 
 type Json = Record<string, unknown>;
@@ -313,7 +314,8 @@ function checkConfiguration(patch: Json, options: ApplyOptions): void {
 
 function configuredPaths(type: MergeType, patch: Json, options: ApplyOptions): FieldSet {
   try {
-    return fieldSetOf(type, patch, true);
+    validateTyped(type, patch);
+    return fieldSetOf(type, patch);
   } catch (error) {
     if (!(error instanceof TypedError)) throw error;
     const m = (patch.metadata ?? {}) as { namespace?: string; name?: string };

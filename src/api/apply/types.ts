@@ -7,7 +7,6 @@ import { type LeafType, type ListType, type MergeType, type SetType, type Struct
 import type { FieldSchema, MessageSchema } from "../schema.ts";
 
 const leaf: LeafType = { kind: "leaf" };
-const set: SetType = { kind: "set" };
 
 class Struct implements StructType {
   readonly kind = "struct";
@@ -43,7 +42,8 @@ function structOf(schema: MessageSchema): Struct {
 /** The type of one value: of the field itself, or of an element of a list or map. */
 function valueType(f: FieldSchema): MergeType {
   if (f.any) return untyped;
-  if (f.message === undefined) return leaf;
+  if (f.message === undefined)
+    return { kind: "leaf", scalar: f.type === "bool" ? "boolean" : f.type === "string" || f.type === "bytes" ? "string" : "numeric" };
   const { json } = f.message;
   if (json === "OBJECT") return structOf(f.message);
   return json.startsWith("SCHEMA_OR") ? untyped : leaf;
@@ -55,8 +55,7 @@ function keyDefault(f: FieldSchema | undefined): unknown {
   return f.type === "string" ? "" : 0;
 }
 
-/** A value that is owned and replaced as a whole. */
-export const atomicOf = (inside: MergeType): LeafType => ({ kind: "leaf", inside });
+const atomicOf = (inside: MergeType): LeafType => ({ kind: "leaf", inside });
 
 function fieldType(f: FieldSchema): MergeType {
   const element = valueType(f);
@@ -69,7 +68,7 @@ function fieldType(f: FieldSchema): MergeType {
       // Elements that are atomic have an owner each, and their fields none.
       return { kind: "list", keys, defaults, element: f.message!.structType === "atomic" ? atomicOf(element) : element };
     }
-    return f.listType === "set" || merges ? set : atomicOf({ kind: "map", element });
+    return { kind: f.listType === "set" || merges ? "set" : "leaf", element };
   }
   if (f.map) return f.mapType === "atomic" ? atomicOf({ kind: "map", element }) : { kind: "map", element };
   if (element.kind === "struct") {

@@ -1,7 +1,7 @@
 // A manager's paths are those of the API version that it wrote, so objects are converted to that version first.
 import type { MessageSchema } from "../schema.ts";
-import { fieldSetOf, TypedError } from "./fieldset.ts";
 import { mergeTypeOf } from "./types.ts";
+import { TypedError, validateTyped } from "./validate.ts";
 
 type Json = Record<string, unknown>;
 
@@ -59,7 +59,7 @@ export class Versioned {
     if (converted) return converted;
     converted = new Versioned(this.#others!.convert(this.value, this.#version, version), version, this.#others);
     try {
-      fieldSetOf(mergeTypeOf(version.schema), converted.value, true);
+      validateTyped(mergeTypeOf(version.schema), converted.value);
     } catch (error) {
       throw error instanceof TypedError ? new ConversionError(error.message) : error;
     }

@@ -132,7 +132,7 @@ const usesOldFormat = ({ name }: Case): boolean => /^string_ext\/format\/.*(scie
 
 /** Kubernetes type-checks every expression, and refuses literal lists and maps of mixed types. */
 const isRefusedByChecker = (c: Case, got: string): boolean =>
-  c.disableCheck ? got.startsWith("error: ERROR: <input>") : /expected type '.*' but found/.test(got);
+  c.disableCheck ? got.startsWith("error: compilation failed: ERROR: <input>") : /expected type '.*' but found/.test(got);
 
 test("the specification's cases give its results", () => {
   const run = cases.filter((c) => !usesOldFormat(c)).map((c) => [c, outcome(c)] as const);

@@ -29,7 +29,7 @@ const deviceType = (shared: boolean) =>
  */
 export function compileSelector(source: string, shared = false): Compiled | { error: string } {
   const compiled = compileExpression(source, { variables: { device: deviceType(shared) }, hasBind: true });
-  if ("error" in compiled) return { error: `compilation failed: ${compiled.error}` };
+  if ("error" in compiled) return compiled;
   const { kind } = compiled.type;
   if (kind !== "bool" && kind !== "dyn") return { error: `must evaluate to bool or the unknown type, not ${formatType(compiled.type)}` };
   return compiled;

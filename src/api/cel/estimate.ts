@@ -196,6 +196,7 @@ class Estimator {
         const schema = this.#schemas.get(parts[i]!.id)?.params[0];
         return schema?.most !== undefined ? { min: 0, max: schema.most } : unknown;
       },
+      type: (i) => this.#checked.typeOf(parts[i]!),
       constant: (i) => {
         const part = parts[i];
         return part?.kind === "literal" ? part.value : undefined;

@@ -1,8 +1,11 @@
-// Texts in an expression that the function they are given to can never read.
+// The checks of literals that only new expressions have to pass.
 import type { Expr, Issue } from "./ast.ts";
+import type { Checked } from "./checker.ts";
 import { tokenize } from "./lexer.ts";
+import { interpolate, takesArgument, wrongArgument } from "./library/format.ts";
 import { regex } from "./library/regex.ts";
 import { parseDuration, parseTimestamp } from "./library/time.ts";
+import { formatType, unwrapOptional } from "./model/types.ts";
 import { CelError } from "./model/values.ts";
 
 const readers = new Map<string, (text: string) => unknown>([
@@ -22,6 +25,47 @@ export function unreadable(e: Expr): Issue | undefined {
     if (error instanceof CelError) return { at: text.at, message: `invalid ${e.name} argument` };
     throw error;
   }
+}
+
+/** An argument of `format`, with the elements of its list and map literals. */
+function withElements(e: Expr): Expr[] {
+  if (e.kind === "list") return [e, ...e.elements.flatMap(({ value }) => withElements(value))];
+  return e.kind === "map" ? [e, ...e.entries.flatMap(({ key, value }) => [key, value].flatMap(withElements))] : [e];
+}
+
+/** What is wrong with a call of `format` whose template and list are literals. */
+export function misformatted(e: Expr, checked: Checked): Issue | undefined {
+  if (e.kind !== "call" || e.name !== "format" || e.target?.kind !== "literal" || e.args[0]?.kind !== "list") return undefined;
+  const { elements } = e.args[0];
+  let { at } = e;
+  let used = 0;
+  try {
+    interpolate(String(e.target.value), elements, ({ value }, verb) => {
+      const wrong = withElements(value).find((part) => !takesArgument(verb, checked.typeOf(part)));
+      used++;
+      if (!wrong) return "";
+      at = wrong.at;
+      throw wrongArgument(verb, checked.typeOf(wrong));
+    });
+  } catch (error) {
+    if (error instanceof CelError) return { at, message: error.message };
+    throw error;
+  }
+  if (used === elements.length) return undefined;
+  return { at, message: `too many arguments supplied to string.format (expected ${used}, got ${elements.length})` };
+}
+
+/** The checker lets a dynamic value stand beside a typed one in a list or map literal. Upstream then rejects that. */
+export function mixed(e: Expr, checked: Checked): Issue[] {
+  const columns =
+    e.kind === "list" ? [e.elements] : e.kind === "map" ? [e.entries.map(({ key }) => ({ value: key, optional: false })), e.entries] : [];
+  return columns.flatMap((elements) => {
+    const types = elements.map(({ value, optional }) => (optional ? unwrapOptional(checked.typeOf(value)) : checked.typeOf(value)));
+    const i = types.findIndex(({ kind }) => (kind === "dyn") !== (types[0]!.kind === "dyn"));
+    return i < 0
+      ? []
+      : { at: elements[i]!.value.at, message: `expected type '${formatType(types[0]!)}' but found '${formatType(types[i]!)}'` };
+  });
 }
 
 /** Field names in backticks are part of CEL, but Kubernetes does not turn them on. */

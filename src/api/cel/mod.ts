@@ -5,7 +5,7 @@
 // refuses an expression before it is stored, costs that do, optional fields.
 
 import type { FeatureGates } from "../features/gates.ts";
-import { type Expr, formatIssues } from "./ast.ts";
+import { type Expr, formatIssues, type Issue } from "./ast.ts";
 import { type Checked, check, type Declarations } from "./checker.ts";
 import { estimateCost } from "./estimate.ts";
 import { collections, includes } from "./library/collections.ts";
@@ -15,7 +15,7 @@ import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
 import { jsonPatch, strings } from "./library/strings.ts";
 import { time } from "./library/time.ts";
-import { quotedNames, unreadable } from "./literals.ts";
+import { misformatted, mixed, quotedNames, unreadable } from "./literals.ts";
 import { type Functions, merge } from "./model/functions.ts";
 import {
   boolType,
@@ -97,10 +97,14 @@ const names: Readonly<Record<string, Type>> = Object.fromEntries(
   ].map((t) => [t.name, t]),
 );
 
+const failed = (source: string, issues: readonly Issue[]): { error: string } => ({
+  error: `compilation failed: ${formatIssues(source, issues)}`,
+});
+
 /** Parses, checks and compiles; or says all that is wrong, as upstream prints it. */
 export function compileExpression(source: string, environment: Environment): Compiled | { error: string } {
   const parsed = parse(source, environment.hasBind);
-  if ("issues" in parsed) return { error: formatIssues(source, parsed.issues) };
+  if ("issues" in parsed) return failed(source, parsed.issues);
   const functions = environment.gates?.has("CELIncludes") === false ? older : environment.isNew ? newest : stored;
   const declarations: Declarations = {
     variables: new Map(Object.entries(environment.variables)),
@@ -108,13 +112,17 @@ export function compileExpression(source: string, environment: Environment): Com
     functions: environment.functions ? merge(functions, environment.functions) : functions,
   };
   const result = check(parsed.expr, declarations);
-  if ("issues" in result) return { error: formatIssues(source, result.issues) };
-  const misspelt = environment.isNew ? [...quotedNames(source), ...within(parsed.expr).flatMap((e) => unreadable(e) ?? [])] : [];
-  if (misspelt.length > 0) return { error: formatIssues(source, misspelt) };
+  if ("issues" in result) return failed(source, result.issues);
+  const misspelt = environment.isNew
+    ? [...quotedNames(source), ...literalIssues(parsed.expr, result.checked)].sort((a, b) => a.at - b.at)
+    : [];
+  if (misspelt.length > 0) return failed(source, misspelt);
   const { checked } = result;
   const uses = new Set<string>();
   collect(parsed.expr, checked, uses);
-  return { program: compile(checked), type: checked.typeOf(parsed.expr), mostCost: estimateCost(checked).max, uses };
+  const { program, constantErrors } = compile(checked);
+  if (environment.isNew && constantErrors[0]) return { error: `program instantiation failed: ${constantErrors[0].message}` };
+  return { program, type: checked.typeOf(parsed.expr), mostCost: estimateCost(checked).max, uses };
 }
 
 function collect(e: Expr, checked: Checked, uses: Set<string>): void {
@@ -123,7 +131,13 @@ function collect(e: Expr, checked: Checked, uses: Set<string>): void {
   for (const part of partsOf(e)) collect(part, checked, uses);
 }
 
-const within = (e: Expr): Expr[] => [e, ...partsOf(e).flatMap(within)];
+/** @param isFormatted it is within a call of `format`, whose arguments can have any types */
+function literalIssues(e: Expr, checked: Checked, isFormatted = false): Issue[] {
+  const own = unreadable(e) ?? misformatted(e, checked) ?? (isFormatted ? [] : mixed(e, checked));
+  return partsOf(e)
+    .flatMap((part) => literalIssues(part, checked, isFormatted || (e.kind === "call" && e.name === "format")))
+    .concat(own);
+}
 
 function partsOf(e: Expr): readonly Expr[] {
   switch (e.kind) {

@@ -3,6 +3,7 @@
 import { ACCUMULATOR, type Call, type Element, type Entry, type Expr, type Loop } from "./ast.ts";
 import type { Checked } from "./checker.ts";
 import { index, optionalIndex } from "./library/operators.ts";
+import { regex } from "./library/regex.ts";
 import { LIST_COST, MAP_COST, type Overload, STRUCT_COST } from "./model/functions.ts";
 import { dynType, type Type } from "./model/types.ts";
 import {
@@ -62,9 +63,11 @@ interface Node {
 
 export type Program = (variables: Variables, meter?: Meter) => Value;
 
-export function compile(checked: Checked): Program {
-  const { run } = new Compiler(checked).node(checked.expr);
-  return (variables, meter = new Meter()) => run({ variables, locals: [], meter });
+/** `constantErrors` are those of conversions and regular expressions that fail whatever the variables are. */
+export function compile(checked: Checked): { program: Program; constantErrors: readonly CelError[] } {
+  const compiler = new Compiler(checked);
+  const { run } = compiler.node(checked.expr);
+  return { program: (variables, meter = new Meter()) => run({ variables, locals: [], meter }), constantErrors: compiler.constantErrors };
 }
 
 const constant = (value: Value): Node => ({ run: () => value, constant: value });
@@ -79,7 +82,10 @@ const path = (run: Run): Node => ({
 /** Functions whose result for a constant is one too. */
 const conversions = new Set("bool bytes double duration dyn int string timestamp type uint".split(" "));
 
+const takesPattern = new Set(["matches", "find", "findAll"]);
+
 class Compiler {
+  readonly constantErrors: CelError[] = [];
   readonly #checked: Checked;
   /** Names of the locals, by their place in a frame. */
   readonly #locals: string[] = [];
@@ -250,7 +256,9 @@ class Compiler {
       this.#checked.overloadsOf(e),
       args.map((arg) => arg.run),
     );
-    return conversions.has(name) && target.length === 0 ? folded(run, [{ value: first, optional: false }]) : { run };
+    const pattern = takesPattern.has(name) ? second.constant : undefined;
+    if (typeof pattern === "string") folded(() => regex(pattern).pattern(), [], this.constantErrors);
+    return conversions.has(name) && target.length === 0 ? folded(run, [{ value: first, optional: false }], this.constantErrors) : { run };
   }
 
   /** What a macro's loop adds to its own result needs no copy. */
@@ -312,10 +320,12 @@ interface Part {
 }
 
 /** What is made of constants alone is made once, and costs nothing. */
-function folded(run: Run, parts: readonly Part[]): Node {
+function folded(run: Run, parts: readonly Part[], errors?: CelError[]): Node {
   if (!parts.every(({ value, optional }) => value.constant !== undefined && !optional)) return { run };
   const value = attempt(run, { variables: () => undefined, locals: [], meter: new Meter() });
-  return value instanceof CelError ? { run } : constant(value);
+  if (!(value instanceof CelError)) return constant(value);
+  errors?.push(value);
+  return { run };
 }
 
 function entries(parts: readonly (Part & { readonly key: Node })[], cost: number, typeName?: string): Run {

@@ -3,6 +3,7 @@ import { existsIn, type KubernetesVersion } from "../version.ts";
 
 export const versionChanges = {
   "1.36": {
+    NonStandardIPInvalid: "The warning for a non-standard IP address or CIDR calls it invalid.",
     ZPagesV1beta1: "/flagz and /statusz are also served as v1beta1.",
     ExternalIPsDeprecated: "A Service's externalIPs get a warning, and kube-proxy follows AllowServiceExternalIPs.",
     RuntimeHandlerRequired: "An empty handler of a RuntimeClass is Required, not Invalid.",

@@ -21,7 +21,7 @@ export function isDualStack(texts: readonly string[]): boolean {
   return texts.length === 2 && !!first && !!second && unmapped(first).family !== unmapped(second).family;
 }
 
-const withoutLeadingZeros = (text: string): string => text.replace(/\b0+(?=\d)/g, "");
+export const withoutLeadingZeros = (text: string): string => text.replace(/\b0+(?=\d)/g, "");
 
 /** What is wrong with an IP address, in upstream's words. */
 export function addressProblem(text: string, isStrict: boolean): string | undefined {

@@ -6,7 +6,7 @@ type Json = Record<string, unknown>;
 
 /** The ends of their paths, without list indexes and map keys. */
 const significant = new RegExp(
-  `\\.(${[
+  `^\\.(parameters|data|binaryData)$|\\.(${[
     "ephemeralContainers.(ports|resizePolicy|restartPolicyRules|resources.claims)",
     "spec.resources.claims",
     "(volumeClaimTemplate|spec).metadata.(ownerReferences|finalizers|managedFields)",
@@ -15,6 +15,8 @@ const significant = new RegExp(
     "dependencies",
   ].join("|")})$`,
 );
+
+const significantOnWindows = new RegExp(`${significant.source}|\\.supplementalGroups$`);
 
 const isComposite = (value: unknown): value is Json => typeof value === "object" && value !== null;
 
@@ -33,21 +35,23 @@ function mapped(value: Json, keys: readonly string[], restore: (key: string) => 
 /**
  * The object with the significant empty fields of the request's body. Neither is changed.
  * @param sent a whole object, or a patch of the same shape
+ * @param paths of the fields to restore
  */
-export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unknown, path = ""): T {
+export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unknown, paths = significant, path = ""): T {
   if (!isComposite(object) || !isComposite(sent)) return object;
+  if (paths === significant && (object.os as Json | undefined)?.name === "windows") paths = significantOnWindows;
   return mapped(object, Object.keys(sent), (name) => {
     const [field, value, given] = [schema.byJsonName.get(name), object[name], sent[name]];
     if (!field || !isComposite(given)) return value;
     const at = `${path}.${name}`;
     const isCollection = field.list || field.map;
-    if (isCollection && Object.keys(given).length === 0) return significant.test(at) ? given : value;
+    if (isCollection && Object.keys(given).length === 0) return paths.test(at) && (field.list || value === undefined) ? given : value;
     const inner = field.message?.json.startsWith("SCHEMA_OR") ? schema : field.message;
     if (inner?.json !== "OBJECT" || !isComposite(value)) return value;
-    if (!isCollection) return withEmptyFields(inner, value, given, at);
+    if (!isCollection) return withEmptyFields(inner, value, given, paths, at);
     // Patches and admission move the elements of a list.
     const idOf = (key: string, element: unknown): unknown => (field.list && (element as Json | null)?.name) || key;
     const byId = new Map(Object.entries(given).map(([key, element]) => [idOf(key, element), element]));
-    return mapped(value, Object.keys(value), (key) => withEmptyFields(inner, value[key], byId.get(idOf(key, value[key])), at));
+    return mapped(value, Object.keys(value), (key) => withEmptyFields(inner, value[key], byId.get(idOf(key, value[key])), paths, at));
   }) as T;
 }

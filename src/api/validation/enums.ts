@@ -31,6 +31,12 @@ const toldElsewhere = new Set([
   "ScopedResourceSelectorRequirement.scopeName",
   "StatefulSetSpec.podManagementPolicy",
   "Taint.effect",
+  "Toleration.operator",
+  "MutatingWebhook.sideEffects",
+  "ValidatingWebhook.sideEffects",
+  "NetworkPolicyPort.protocol",
+  "NetworkPolicySpec.policyTypes",
+  "StorageClass.reclaimPolicy",
   "VolumeMount.mountPropagation",
 ]);
 
@@ -47,8 +53,14 @@ const unchecked = new Set([
   "PortStatus.protocol",
 ]);
 
-/** Upstream lets this one be empty, and charts render it so. */
-const MAY_BE_EMPTY = "StorageClass.reclaimPolicy";
+/** By type, where upstream's errors do not sort the values. */
+const orders: Readonly<Record<string, readonly string[]>> = {
+  DNSPolicy: ["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"],
+  PreemptionPolicy: ["PreemptLowerPriority", "Never"],
+  RestartPolicy: ["Always", "OnFailure", "Never"],
+  TaintEffect: ["NoSchedule", "PreferNoSchedule", "NoExecute"],
+  TerminationMessagePolicy: ["File", "FallbackToLogsOnError"],
+};
 
 const cache = new WeakMap<MessageSchema, readonly Place[]>();
 
@@ -67,7 +79,7 @@ function places(schema: MessageSchema): readonly Place[] {
         json: f.json,
         list: f.list === true,
         map: f.map === true,
-        pointer: f.pointer === true && name !== MAY_BE_EMPTY,
+        pointer: f.pointer === true,
         values: undefined,
         below: undefined,
       };
@@ -127,9 +139,10 @@ export function enums(schema: MessageSchema, object: object, errors: Errors, old
   const found: Unlisted[] = [];
   inMessage(places(schema), object, found, old);
   for (const { path, value, type } of found) {
-    const supported = valuesIn(errors.gates.version, type);
+    const ordered = orders[type.name.split(".").at(-1)!];
+    const supported = ordered ?? valuesIn(errors.gates.version, type);
     if (value === "" && type.name.endsWith(".PreemptionPolicy")) errors.required(path.slice(1));
-    else if (!supported.includes(value as string)) errors.notSupported(path.slice(1), value, supported);
+    else if (!supported.includes(value as string)) errors.notSupported(path.slice(1), value, supported, ordered !== undefined);
   }
 }
 

@@ -45,7 +45,7 @@ export class Errors {
     this.#add("FieldValueRequired", field, detail ? `Required value: ${detail}` : "Required value");
   }
   invalid(field: string, value: unknown, detail: string): void {
-    this.#add("FieldValueInvalid", field, `Invalid value: ${shown(value)}: ${detail}`);
+    this.#add("FieldValueInvalid", field, `Invalid value: ${shown(value)}${detail && `: ${detail}`}`);
   }
   /** For a value that is too large or too sensitive to show. */
   invalidOmitted(field: string, detail: string): void {
@@ -66,8 +66,8 @@ export class Errors {
   forbidden(field: string, detail: string): void {
     this.#add("FieldValueForbidden", field, `Forbidden: ${detail}`);
   }
-  notFound(field: string, value: unknown): void {
-    this.#add("FieldValueNotFound", field, `Not found: ${shown(value)}`);
+  notFound(field: string, value: unknown, detail = ""): void {
+    this.#add("FieldValueNotFound", field, `Not found: ${shown(value)}${detail && `: ${detail}`}`);
   }
   tooLong(field: string, bytes: number): void {
     this.#add("FieldValueTooLong", field, `Too long: may not be more than ${bytes} ${bytes === 1 ? "byte" : "bytes"}`);

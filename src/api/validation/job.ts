@@ -43,7 +43,7 @@ export function jobSpec(spec: Spec, field: string, errors: Errors): void {
   const at = `${field}.template.spec.restartPolicy`;
   const policy = spec.template?.spec?.restartPolicy || "Always";
   if (policy === "Always") errors.required(at, 'valid values: "OnFailure", "Never"');
-  else if (policy !== "OnFailure" && policy !== "Never") errors.notSupported(at, policy, ["OnFailure", "Never"]);
+  else if (policy !== "OnFailure" && policy !== "Never") errors.notSupported(at, policy, ["OnFailure", "Never"], true);
   else if (spec.podFailurePolicy && policy !== "Never")
     errors.invalid(at, policy, 'only "Never" is supported when podFailurePolicy is specified');
 }

@@ -39,7 +39,11 @@ function own(spec: core.PersistentVolumeSpec, field: string, errors: Errors): vo
   const capacity = Object.entries(spec.capacity ?? {});
   if (capacity.length === 0) errors.required(`${field}.capacity`);
   if (capacity.length !== 1 || capacity[0]![0] !== "storage") errors.notSupported(`${field}.capacity`, spec.capacity ?? null, ["storage"]);
-  for (const [name, quantity] of capacity) positiveQuantity(quantity, `${field}.capacity[${name}]`, errors);
+  for (const [name, quantity] of capacity) {
+    const at = `${field}.capacity[${name}]`;
+    if (quantity.startsWith("-")) errors.invalid(at, quantity, "must be a valid resource quantity");
+    positiveQuantity(quantity, at, errors);
+  }
   if (spec.nodeAffinity?.required) nodeSelector(spec.nodeAffinity.required, `${field}.nodeAffinity.required`, errors);
   else if (spec.nodeAffinity) errors.required(`${field}.nodeAffinity.required`, "must specify required node constraints");
   if (spec.storageClassName) errors.names(`${field}.storageClassName`, spec.storageClassName, dns1123Subdomain(spec.storageClassName));

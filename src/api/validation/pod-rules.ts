@@ -69,7 +69,9 @@ function usedClaims(list: readonly core.ResourceClaim[] | undefined, declared: R
       else if (!request) for (const other of used) if (other.startsWith(`${name}/`)) errors.duplicate(at, name);
       used.add(key);
     }
-    if (!declared.has(name)) errors.notFound(at, name);
+    if (declared.has(name)) return;
+    const names = declared.size === 0 ? " which is empty" : `: ${[...declared].sort().join(", ")}`;
+    errors.notFound(at, name, `must be one of the names in pod.spec.resourceClaims${names}`);
   });
 }
 

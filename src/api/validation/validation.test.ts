@@ -102,7 +102,7 @@ describe("objects that are refused", () => {
       "v1",
       "Pod",
       pod({ restartPolicy: "Sometimes" }),
-      ['spec.restartPolicy: Unsupported value: "Sometimes": supported values: "Always", "Never", "OnFailure"'],
+      ['spec.restartPolicy: Unsupported value: "Sometimes": supported values: "Always", "OnFailure", "Never"'],
     ],
     [
       "a mount of a volume that isn't there",

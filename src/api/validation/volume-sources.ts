@@ -65,8 +65,8 @@ function scsiName(name: string, field: string, errors: Errors): void {
 }
 
 /** A partition, or a unit of a SCSI target. */
-const unit = (number: number | undefined, field: string, errors: Errors) => {
-  if (number !== undefined && (number < 0 || number > 255)) errors.invalid(field, number, "must be between 0 and 255, inclusive");
+const unit = (number: number | undefined, field: string, errors: Errors, first = 0) => {
+  if (number !== undefined && (number < 0 || number > 255)) errors.invalid(field, number, `must be between ${first} and 255, inclusive`);
 };
 
 export function csiDriverName(name: string, field: string, errors: Errors): void {
@@ -74,7 +74,7 @@ export function csiDriverName(name: string, field: string, errors: Errors): void
   errors.names(field, name, dns1123Subdomain(name.toLowerCase()));
 }
 
-const partition = (s: { partition?: number }, field: string, errors: Errors) => unit(s.partition, `${field}.partition`, errors);
+const partition = (s: { partition?: number }, field: string, errors: Errors) => unit(s.partition, `${field}.partition`, errors, 1);
 
 const noBacksteps: Rule<{ path: string }> = ({ path }, field, errors) => {
   if (path?.split("/").includes("..")) errors.invalid(`${field}.path`, path, "must not contain '..'");

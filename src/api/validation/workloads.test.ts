@@ -47,7 +47,7 @@ describe("a CronJob", () => {
       [{ startingDeadlineSeconds: -1 }, ["spec.startingDeadlineSeconds: Invalid value: -1: must be greater than or equal to 0"]],
       [
         { jobTemplate: { spec: { ...cron({}).spec.jobTemplate.spec!, manualSelector: true } } },
-        ['spec.jobTemplate.spec.manualSelector: Unsupported value: true: supported values: "false", "nil"'],
+        ['spec.jobTemplate.spec.manualSelector: Unsupported value: true: supported values: "nil", "false"'],
       ],
     ];
     for (const [spec, errors] of cases) expect(check(cron(spec))).toEqual(errors);

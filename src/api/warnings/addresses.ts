@@ -1,6 +1,14 @@
 // Addresses and ranges that are understood and better written otherwise
 // (k8s.io/apimachinery/pkg/util/validation, GetWarningsForIP and …CIDR).
+
+import type { FeatureGates } from "../features/gates.ts";
 import { type Family, formatAddress, formatNetwork, isMapped, parseAddress, parseNetwork, unmapped, widthOf } from "../rules/ip.ts";
+
+const SOON_INVALID = "will be considered invalid in a future Kubernetes release";
+
+/** A warning as the cluster's version words it. */
+export const reworded = (warning: string, gates: FeatureGates): string =>
+  gates.has("NonStandardIPInvalid") ? warning.replace(SOON_INVALID, "is invalid") : warning;
 
 export function ipWarnings(field: string, text: string): string[] {
   const standard = parseAddress(text);
@@ -9,9 +17,7 @@ export function ipWarnings(field: string, text: string): string[] {
   if (!address) return [];
   const canonical = formatAddress(unmapped(address));
   if (!standard || isMapped(address))
-    return [
-      `${field}: non-standard IP address ${JSON.stringify(text)} will be considered invalid in a future Kubernetes release: use ${JSON.stringify(canonical)}`,
-    ];
+    return [`${field}: non-standard IP address ${JSON.stringify(text)} ${SOON_INVALID}: use ${JSON.stringify(canonical)}`];
   if (canonical === text) return [];
   return [`${field}: IPv6 address ${JSON.stringify(text)} should be in RFC 5952 canonical format (${JSON.stringify(canonical)})`];
 }
@@ -30,7 +36,7 @@ export function cidrWarnings(field: string, text: string): string[] {
   }
   if (isMapped(address))
     found.push(
-      `${field}: non-standard CIDR value ${value} will be considered invalid in a future Kubernetes release: use ${JSON.stringify(`${formatAddress(unmapped(address))}/${network.prefix - 96}`)}`,
+      `${field}: non-standard CIDR value ${value} ${SOON_INVALID}: use ${JSON.stringify(`${formatAddress(unmapped(address))}/${network.prefix - 96}`)}`,
     );
   if (found.length === 0 && isV6(address.family) && value !== canonical)
     found.push(`${field}: IPv6 CIDR value ${value} should be in RFC 5952 canonical format (${canonical})`);

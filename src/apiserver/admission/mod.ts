@@ -4,10 +4,11 @@
 import type { ApiServerSettings } from "../model/settings.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import { certificateApproval, certificateSigning, certificateSubjectRestriction, clusterTrustBundleAttest } from "./certificates.ts";
+import { Chain } from "./chain.ts";
 import { eventRateLimit } from "./event-rate-limit.ts";
 import { imagePolicyWebhook } from "./image-policy.ts";
 import { limitRanger } from "./limit-ranger.ts";
-import type { AdmissionPlugin, AdmissionSource, MakePlugin } from "./model/admission.ts";
+import type { AdmissionSource, MakePlugin } from "./model/admission.ts";
 import type { PluginConfigurations } from "./model/configuration.ts";
 import { namespaceLifecycle } from "./namespace-lifecycle.ts";
 import { nodeRestriction } from "./node-restriction/mod.ts";
@@ -86,8 +87,8 @@ const offByDefault: readonly string[] = [
 export const admissionPlugins: readonly string[] = Object.keys(table);
 
 export class Admission {
-  readonly #mutating: readonly AdmissionPlugin[];
-  readonly #validating: readonly AdmissionPlugin[];
+  readonly #mutating: Chain;
+  readonly #validating: Chain;
 
   /** Beside the plugins that are on by default, there are those `enabled`, and not those `disabled`. */
   constructor(
@@ -100,33 +101,18 @@ export class Admission {
     }: { enabled?: readonly string[]; disabled?: readonly string[]; configured?: PluginConfigurations } = {},
   ) {
     const isOn = (name: string) => !disabled.includes(name) && (enabled.includes(name) || !offByDefault.includes(name));
-    const on = Object.entries(table).flatMap(([name, make]) => (isOn(name) ? [make(source, settings, configured)] : []));
-    this.#mutating = on.filter((plugin) => plugin.admit);
-    this.#validating = on.filter((plugin) => plugin.validate);
+    const on = Object.entries(table).flatMap(([name, make]) => (isOn(name) ? [[name, make(source, settings, configured)] as const] : []));
+    this.#mutating = new Chain("admit", on, source.metrics);
+    this.#validating = new Chain("validate", on, source.metrics);
   }
 
   /** The mutating phase, which changes `request.object`. Throws a StatusError to refuse. */
   async admit(request: AdmissionRequest): Promise<void> {
-    if (request.context.admitted) return;
-    if (await this.#round(request)) await this.#round(request);
-  }
-
-  /** Resolves with whether a plugin wants another. */
-  async #round(request: AdmissionRequest): Promise<boolean> {
-    let again = false;
-    for (const plugin of this.#mutating) {
-      const said = plugin.admit!(request);
-      if (said && (await said) === "again") again = true;
-    }
-    return again;
+    if (!request.context.admitted) await this.#mutating.run(request);
   }
 
   /** The validating phase: the last word on an object that is well formed and about to be stored. Throws a StatusError to refuse. */
   async validate(request: AdmissionRequest): Promise<void> {
-    if (request.context.admitted) return;
-    for (const plugin of this.#validating) {
-      const wait = plugin.validate!(request);
-      if (wait) await wait;
-    }
+    if (!request.context.admitted) await this.#validating.run(request);
   }
 }

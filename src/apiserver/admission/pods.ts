@@ -108,7 +108,8 @@ export const runtimeClass: MakePlugin = (source) => ({
   async validate(request) {
     if (!isPodCreate(request)) return;
     const pod = request.object as unknown as core.Pod;
-    if (!pod.spec.overhead) return;
+    // As upstream, an empty map counts too.
+    if (!pod.spec.overhead && !(request.options?.sent as Partial<core.Pod> | undefined)?.spec?.overhead) return;
     const found = pod.spec.runtimeClassName ? await classOf(source, pod) : undefined;
     if (!found?.overhead) throw rejected(pod, "Pod Overhead set without corresponding RuntimeClass defined Overhead");
   },

@@ -129,7 +129,7 @@ test("a status is written through its own door", async () => {
   expect([written.code, written.body.spec.colour, written.body.status]).toEqual([200, "blue", { ready: true }]);
   expect(written.body.metadata.generation).toBe(body.metadata.generation);
   const wrong = await s.call("PUT", `${WIDGETS}/a/status`, { ...written.body, status: { ready: 1 } });
-  expect(wrong.body.message).toContain('status.ready: Invalid value: "integer": status.ready in body must be of type boolean: "integer"');
+  expect(wrong.body.message).toContain('status.ready: Invalid value: "integer": ready in body must be of type boolean: "integer"');
 });
 
 test("objects come as JSON, YAML and CBOR, and not in protobuf, which needs a description in proto/", async () => {
@@ -152,7 +152,9 @@ test("a whole number of 64 bits keeps its last digits, whatever is changed besid
     return response.text();
   };
   const size = '"size":9007199254740993';
-  expect(await send(WIDGETS, "POST", `{"metadata":{"name":"n"},"spec":{"colour":"red",${size}}}`)).toContain(size);
+  expect(
+    await send(WIDGETS, "POST", `{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"n"},"spec":{"colour":"red",${size}}}`),
+  ).toContain(size);
   expect(await send(`${WIDGETS}/n`, "PATCH", '{"spec":{"colour":"blue"}}', "application/merge-patch+json")).toContain(size);
   expect(await send(WIDGETS, "GET")).toContain(size);
   // A server that starts now has only what is stored.

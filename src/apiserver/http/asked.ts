@@ -27,7 +27,7 @@ export function ask(incoming: Incoming): Asked {
   const { target: text } = incoming;
   const at = text.indexOf("?");
   const raw = at < 0 ? text : text.slice(0, at);
-  const query = at < 0 ? noQuery : decodeQuery(text.slice(at + 1));
+  const query = at < 0 ? noQuery : decodeQuery(text.slice(at + 1), incoming.method);
   const path = decoded(raw);
   const target = path.startsWith("/api") ? targetOf(path, raw) : undefined;
   const watch = target !== undefined && isRead(incoming.method) && (isOldWatch(path) || (wantsWatch(query) && target.name === undefined));

@@ -2,7 +2,8 @@
 // has encoded once is sent as it is.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { goJson } from "../../api/codec/go-json.ts";
+import { goEscaped, goJson } from "../../api/codec/go-json.ts";
+import { responseJson, withGoKeyOrder } from "../../api/codec/key-order.ts";
 import type { Format, Negotiated } from "../../api/codec/media.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
 import { kinds } from "../../api/kinds/mod.ts";
@@ -10,6 +11,7 @@ import type { Kind } from "../../api/kinds/model/kind.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH } from "../../api/limits.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { type Printer, printerIn } from "../../api/printers/column.ts";
+import { messageSchema } from "../../api/schema.ts";
 import { notAcceptableAs } from "../../api/status.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { isLarge } from "../offload/weight.ts";
@@ -24,7 +26,6 @@ const utf8 = (s: string): Buffer => Buffer.from(s);
 const comma = utf8(",");
 const open = utf8("{");
 const next = utf8(",{");
-const close = utf8("]}");
 const heads: Record<string, Uint8Array> = Object.fromEntries(
   ["ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR"].map((t) => [t, utf8(`{"type":"${t}","object":`)]),
 );
@@ -33,19 +34,26 @@ const tail = utf8("}\n");
 /** Upstream's lists say of what kind they are, and their items only where they are custom resources. */
 const saysKind = (info: Kind): boolean => info.schema.own !== undefined;
 
-function inList(info: Kind, object: KubeObject): object {
+/** Upstream's list of custom resources is a map, and always has `continue`. */
+const listOf = (info: Kind, metadata: object, items: readonly object[]): object =>
+  saysKind(info)
+    ? { apiVersion: apiVersion(info), items, kind: info.listKind, metadata: { continue: "", remainingItemCount: undefined, ...metadata } }
+    : { kind: info.listKind, apiVersion: apiVersion(info), metadata, items };
+
+function inList(info: Kind, entry: Entry): object {
+  const object = withGoKeyOrder(info.schema, entry.object);
   if (saysKind(info)) return object;
   const { kind: _, apiVersion: __, ...rest } = object;
   return rest;
 }
 
 export const jsonEncoder: Encoder = {
-  object: (o) => utf8(JSON.stringify(o)),
-  item: (_info, o) => utf8(JSON.stringify(o)),
+  object: (o) => utf8(goEscaped(JSON.stringify(o))),
+  item: (info, o) => utf8(responseJson(info.schema, o)),
   single: (_info, item) => item,
   list(info, metadata, items) {
-    const head = JSON.stringify({ kind: info.listKind, apiVersion: apiVersion(info), metadata });
-    const parts: Uint8Array[] = [utf8(`${head.slice(0, -1)},"items":[`)];
+    const [head, end] = JSON.stringify(listOf(info, metadata, [])).split('"items":[');
+    const parts: Uint8Array[] = [utf8(`${head}"items":[`)];
     const named = utf8(`{"kind":${JSON.stringify(info.kind)},"apiVersion":${JSON.stringify(apiVersion(info))},`);
     const keeps = saysKind(info);
     items.forEach((item, i) => {
@@ -54,7 +62,7 @@ export const jsonEncoder: Encoder = {
       else if (i > 0) parts.push(comma, item);
       else parts.push(item);
     });
-    parts.push(close);
+    parts.push(utf8(end!));
     return parts;
   },
   event: (type, object) => [heads[type]!, object, tail],
@@ -66,7 +74,7 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
   if (format === "json")
     return {
       ...jsonEncoder,
-      object: (o) => utf8(JSON.stringify(o, null, isDeeperThan(o, MAX_INDENTED_DEPTH) ? 0 : 2)),
+      object: (o) => utf8(goEscaped(JSON.stringify(o, null, isDeeperThan(o, MAX_INDENTED_DEPTH) ? 0 : 2))),
       list: undefined,
     };
   if (format === "protobuf") return (await import("./encode-protobuf.ts")).protobufEncoder;
@@ -110,10 +118,12 @@ export interface Form {
 
 const metaVersion = ({ negotiated }: Form): string => `meta.k8s.io/${negotiated.as!.version}`;
 
+const objectMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta");
+
 const partial = (form: Form, object: KubeObject): KubeObject => ({
   kind: "PartialObjectMetadata",
   apiVersion: metaVersion(form),
-  metadata: object.metadata,
+  metadata: withGoKeyOrder(objectMeta, object.metadata),
 });
 
 interface Row {
@@ -153,7 +163,7 @@ const compared = new Set(kinds.filter(({ schema }) => schema.jsonFields.some((f)
 
 function itemOf(info: Kind, entry: Entry, { negotiated: n, encoder }: Form): Uint8Array {
   if (n.format !== "json") return entry.encoded(n.format, (o) => encoder.item(info, o));
-  return compared.has(info) ? entry.encoded("go-json", (o) => utf8(goJson(o))) : entry.json;
+  return compared.has(info) ? entry.encoded("go-json", (o) => utf8(goJson(withGoKeyOrder(info.schema, o)))) : entry.json(info.schema);
 }
 
 /** One object. */
@@ -166,7 +176,8 @@ export function encodeEntry(info: Kind, entry: Entry, form: Form): Uint8Array {
   if (n.as?.kind === "PartialObjectMetadataList")
     throw notAcceptableAs("you requested PartialObjectMetadataList, but the requested object is not a list");
   if (isPartial(n)) return encoder.object(partial(form, entry.object));
-  if (n.pretty || entry.object.kind !== info.kind) return encoder.object(entry.object);
+  if (entry.object.kind !== info.kind) return encoder.object(entry.object);
+  if (n.pretty) return encoder.object(withGoKeyOrder(info.schema, entry.object));
   return encoder.single(info, itemOf(info, entry, form));
 }
 
@@ -217,7 +228,13 @@ export function encodeList(info: Kind, list: ListResult, form: Form): Uint8Array
       list.entries.map((e) => itemOf(info, e, form)),
     );
   return [
-    encoder.object({ kind: info.listKind, apiVersion: apiVersion(info), metadata, items: list.entries.map((e) => inList(info, e.object)) }),
+    encoder.object(
+      listOf(
+        info,
+        metadata,
+        list.entries.map((e) => inList(info, e)),
+      ),
+    ),
   ];
 }
 

@@ -1,6 +1,6 @@
 // What /metrics tells, under upstream's names.
 import { X509Certificate } from "node:crypto";
-import { exponentialBounds, labelText, MetricSet, type Series } from "../../platform/metrics.ts";
+import { deleteSeries, exponentialBounds, labelText, MetricSet, type Series } from "../../platform/metrics.ts";
 
 const sizes = exponentialBounds(1000, 10, 7);
 const durations = [0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60];
@@ -105,6 +105,12 @@ export class ApiMetrics {
     this.#certificates.observe((expiry - Date.now()) / 1000);
   }
 
+  /** Drops the series of a resource that is no longer served. */
+  forget(labels: Pick<RequestLabels, "group" | "version" | "resource">): void {
+    this.#set.delete(labels);
+    deleteSeries(this.#series, labels);
+  }
+
   handshakeFailed(): void {
     this.#handshakes.inc();
   }
@@ -113,7 +119,10 @@ export class ApiMetrics {
   enter(labels: RequestLabels): () => void {
     const all = { ...labels, component: "apiserver" };
     this.#watches.inc(1, all);
-    return () => this.#watches.inc(-1, all);
+    return () => {
+      // A watch ends after its resource was forgotten.
+      if (this.#watches.get(all) > 0) this.#watches.inc(-1, all);
+    };
   }
 
   text(
@@ -123,6 +132,7 @@ export class ApiMetrics {
   ): string {
     this.#inflight.set(inflight.readOnly, { request_kind: "readOnly" });
     this.#inflight.set(inflight.mutating, { request_kind: "mutating" });
+    this.#objects.delete({});
     for (const [resource, count] of objects) this.#objects.set(count, { resource });
     for (const [id, bytes] of sizes) this.#size.set(bytes, { storage_cluster_id: id });
     return this.#set.text();

@@ -27,9 +27,18 @@ export function decodePath(raw: string): string {
 
 const character = (hex: string) => String.fromCharCode(Number.parseInt(hex.slice(1), 16));
 
-/** The query of a target; what is no ASCII is UTF-8 there, escaped or not. */
-export const decodeQuery = (raw: string): URLSearchParams =>
-  new URLSearchParams(/[\x80-\xff]/.test(raw) ? Buffer.from(raw, "latin1").toString() : raw);
+const MALFORMED = /;|%(?![0-9A-Fa-f]{2})/;
+
+/** Without such a pair, a request would change more than its client meant. */
+const limitsWrite = (pair: string, method: string): boolean =>
+  pair.startsWith("dryRun") || (method === "DELETE" && /^\w+Selector/.test(pair));
+
+/** As Go, ignores pairs with a semicolon or an invalid escape. Bytes beyond ASCII are UTF-8, escaped or not. */
+export function decodeQuery(raw: string, method: string): URLSearchParams {
+  const isKept = (pair: string): boolean => !MALFORMED.test(pair) || limitsWrite(pair, method);
+  const text = MALFORMED.test(raw) ? raw.split("&").filter(isKept).join("&") : raw;
+  return new URLSearchParams(/[\x80-\xff]/.test(text) ? Buffer.from(text, "latin1").toString() : text);
+}
 
 /** Where discovery and documents lie, with a slash behind or without. */
 const WITH_SLASH = /^\/(apis?|version|openid|\.well-known)\/.*/;

@@ -1,17 +1,19 @@
 // The REST API on resources: HTTP in, the verbs of api.ts, HTTP out.
 
-import { mediaTypes, metaTransforms, negotiate, patchMediaTypes, streamTypes } from "../../api/codec/media.ts";
+import { mediaTypes, metaTransforms, negotiate, streamTypes } from "../../api/codec/media.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
 import { allFormats, type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
-import { badRequest, methodNotAllowed, notAcceptable, type Status, StatusError } from "../../api/status.ts";
-import type { PatchType } from "../../client/transport.ts";
+import { badRequest, methodNotAllowed, notAcceptable, notFound, type Status, StatusError } from "../../api/status.ts";
+import type { ListOptions, WatchOptions } from "../../client/transport.ts";
 import type { RequestContext, UserInfo } from "../model/request.ts";
 import { yamlOf } from "../offload/codec.ts";
+import { requireCustomType } from "../registry/body.ts";
 import type { Deleted, DeleteOptions } from "../registry/delete.ts";
 import type { Watcher } from "../registry/watch.ts";
 import type { Entry } from "../storage/entry.ts";
 import { successMeta } from "../subresources/success.ts";
-import type { Api } from "../verbs/api.ts";
+import { type Api, selected, unknownPath } from "../verbs/api.ts";
+import { isRead, resourceVerb } from "./asked.ts";
 import { patchOf, readBody } from "./body.ts";
 import {
   EventEncoder,
@@ -102,17 +104,19 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
     waits: incoming.waits,
     warn: (text) => warnings.add(text),
   };
-  const writing = (...[kind, patch]: [Parameters<typeof writeOptions>[0], PatchType?]): RequestContext => ({
-    ...asking,
-    ...writeOptions(kind, query, incoming.header("user-agent") ?? "", patch),
+  const isWatch = isRead(incoming.method) && (request.oldWatch || (wantsWatch(query) && !named));
+  const verb = resourceVerb(incoming.method, target, isWatch) ?? "";
+  const { form, context, selection, patch } = await parse(api, request, kind, verb, asking).catch(async (error: unknown) => {
+    // Authorization comes first, but is otherwise left to the verbs.
+    await api.authorize(asking, verb, target, selected(target, decodeParameters(query, ["fieldSelector"])));
+    throw error;
   });
   switch (incoming.method) {
     case "GET":
     case "HEAD": {
-      if (request.oldWatch || (wantsWatch(query) && !named)) return startWatch(api, request, asking, warnings);
-      const form = await formOf(api, request, kind);
+      if (isWatch) return startWatch(api, request, asking, form, selection as WatchOptions, warnings);
       if (!named) {
-        const list = await api.list(asking, target, listOptions(query));
+        const list = await api.list(asking, target, selection);
         const info = api.listKind(target);
         await encodeItems(info, list, form, incoming.resumed);
         return answer(request, 200, form, (f) => encodeList(info, list, f), warnings);
@@ -123,8 +127,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
       return answer(request, 200, form, (f) => encodeEntry(api.bodyKind(target), entry, f), warnings);
     }
     case "POST": {
-      const form = await formOf(api, request, kind);
-      const { entry } = await api.create(writing("CreateOptions"), target, () => needBody(request, kind));
+      const { entry } = await api.create(context, target, () => needBody(request, kind));
       return written(
         api,
         request,
@@ -135,20 +138,14 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
       );
     }
     case "PUT": {
-      needName(target);
-      const form = await formOf(api, request, kind);
-      const { entry, created } = await api.update(writing("UpdateOptions"), target as Named, () => needBody(request, kind));
+      const { entry, created } = await api.update(context, target as Named, () => needBody(request, kind));
       return written(api, request, entry, created ? 201 : 200, form, warnings);
     }
     case "PATCH": {
-      needName(target);
-      const form = await formOf(api, request, kind);
-      const { type, read } = patchOf(request, kind ? patchTypesOf(kind) : patchMediaTypes, api.registry.gates, isCustom(kind));
-      const { entry, created } = await api.patch(writing("PatchOptions", type), target as Named, type, read);
+      const { entry, created } = await api.patch(context, target as Named, patch!.type, patch!.read);
       return written(api, request, entry, created ? 201 : 200, form, warnings);
     }
-    case "DELETE": {
-      const form = await formOf(api, request, kind);
+    default: {
       let options: DeleteOptions = {};
       const read = async () => {
         const body = await readBody(request, "DeleteOptions");
@@ -160,18 +157,31 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
         const deleted = await api.delete(asking, target as Named, read);
         return deletion(api, request, deleted, options, form, warnings);
       }
-      const { entries, resourceVersion } = await api.deleteCollection(asking, target, read, listOptions(query));
+      const { entries, resourceVersion } = await api.deleteCollection(asking, target, read, selection);
       return answer(request, 200, form, (f) => encodeList(api.listKind(target), { entries, resourceVersion }, f), warnings);
     }
-    default:
-      throw methodNotAllowed();
   }
 }
 
 type Named = ResourcePath & { name: string };
 
-function needName(target: ResourcePath): void {
-  if (target.name === undefined) throw methodNotAllowed();
+const optionKinds: Readonly<Record<string, Parameters<typeof writeOptions>[0]>> = {
+  create: "CreateOptions",
+  update: "UpdateOptions",
+  patch: "PatchOptions",
+};
+
+/** Checks the method and the path, and reads the headers and the query. @param verb empty for a method that has none */
+async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined, verb: string, context: RequestContext) {
+  const { incoming, target, query } = request;
+  if (!api.serves(target)) throw kind?.definition ? notFound(target, target.name!) : unknownPath();
+  if (!verb || (target.name === undefined && (verb === "update" || verb === "patch"))) throw methodNotAllowed();
+  const isList = verb === "list" || verb === "deletecollection";
+  const selection: ListOptions = verb === "watch" ? watchOptions(query) : isList ? listOptions(query) : {};
+  const patch = verb === "patch" ? patchOf(request, patchTypesOf(kind!), api.registry.gates, isCustom(kind)) : undefined;
+  const form = await formOf(api, request, kind, verb === "watch");
+  const options = optionKinds[verb] && writeOptions(optionKinds[verb], query, incoming.header("user-agent") ?? "", patch?.type);
+  return { form, selection, patch, context: options ? { ...context, ...options } : context };
 }
 
 const isCustom = (kind: Kind | undefined) => kind?.schema.own !== undefined;
@@ -179,6 +189,7 @@ const isCustom = (kind: Kind | undefined) => kind?.schema.own !== undefined;
 async function needBody(request: ResourceRequest, kind: Kind | undefined) {
   const body = await readBody(request, kind?.kind ?? "", isCustom(kind));
   if (!body) throw badRequest("the body of the request is empty");
+  if (kind?.definition && request.target.subresource !== "scale") requireCustomType(kind, body.value);
   return body;
 }
 
@@ -214,10 +225,15 @@ function deletion(
   return answer(request, 200, { ...form, negotiated: { ...form.negotiated, as: undefined } }, (f) => f.encoder.object(status), warnings);
 }
 
-async function startWatch(api: Api, request: ResourceRequest, context: RequestContext, warnings: Warnings): Promise<Reply> {
-  const { target, query } = request;
-  const form = await formOf(api, request, api.kind(target), true);
-  const options = watchOptions(query);
+async function startWatch(
+  api: Api,
+  request: ResourceRequest,
+  context: RequestContext,
+  form: Form,
+  options: WatchOptions,
+  warnings: Warnings,
+): Promise<Reply> {
+  const { target } = request;
   const info = api.bodyKind(target);
   let watcher: Watcher | undefined;
   let failure: Status | undefined;

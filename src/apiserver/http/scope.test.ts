@@ -147,12 +147,13 @@ test("a proxy is asked by the verb that stands for the method, and by no other w
   expect(await status("proxier", path)).toBe(200);
   for (const [method, code] of [
     ["DELETE", 403],
-    ["delete", 405],
-    ["Post", 405],
-    ["constructor", 405],
+    ["delete", 403],
+    ["Post", 403],
+    ["constructor", 403],
     ["OPTIONS", 403],
   ] as const)
     expect([method, await status("proxier", path, { method })]).toEqual([method, code]);
+  expect((await s.call("TRACE", path)).code).toBe(405);
   expect(seen).toEqual(["GET /run"]);
 });
 

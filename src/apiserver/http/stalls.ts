@@ -84,6 +84,10 @@ export class StallMonitor {
     log.warn("Event loop stalled", { milliseconds: Math.round(delay), cpuMilliseconds: Math.round(cpu), ...during });
   }
 
+  forget(labels: Pick<RequestLabels, "group" | "resource">): void {
+    this.#set.delete(labels);
+  }
+
   /** In Prometheus' text format. */
   metrics(): string {
     return this.#set.text();

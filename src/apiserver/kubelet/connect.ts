@@ -156,11 +156,11 @@ export class Connect {
   }
 
   /** A method that no verb stands for, such as one in lower case, which may be taken for another further on, is nobody's to use. */
-  #authorize({ incoming, context, target }: ConnectRequest): Promise<void> | void {
+  async #authorize({ incoming, context, target }: ConnectRequest): Promise<void> {
     // No rule names this one, so that only who may do all may ask for it.
     const verb = incoming.method === "OPTIONS" && target.subresource === "proxy" ? "" : verbs.get(incoming.method);
+    await this.#api.authorize(context, verb ?? "", target);
     if (verb === undefined) throw methodNotAllowed();
-    return this.#api.authorize(context, verb, target);
   }
 
   /** Asks admission about a connection, which changes nothing and may still be refused. */

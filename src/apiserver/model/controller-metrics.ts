@@ -1,9 +1,11 @@
-// The metrics of the controllers that run inside the API server.
+// The metrics of the controllers and admission plugins that run inside the API server.
 import { QueueMeter } from "../../client/queue-metrics.ts";
 import { MetricSet } from "../../platform/metrics.ts";
+import { AdmissionMetrics } from "./admission-metrics.ts";
 
 export class ControllerMetrics {
   readonly #set = new MetricSet();
+  readonly admission = new AdmissionMetrics();
   readonly queues = new QueueMeter();
   readonly unavailableApiServices = this.#set.counter(
     "aggregator_unavailable_apiservice_total",
@@ -11,6 +13,6 @@ export class ControllerMetrics {
   );
 
   text(): string {
-    return this.queues.text() + this.#set.text();
+    return this.queues.text() + this.admission.text() + this.#set.text();
   }
 }

@@ -2,6 +2,7 @@
 // for what does not fit, and defaults.
 
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
+import { isObject } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -28,6 +29,8 @@ export interface Body {
   /** What the parser said of them, where it did. */
   readonly repeated?: string;
   readonly isProtobuf?: boolean;
+  /** The result of a server-side apply, which upstream does not decode again. */
+  readonly isApplied?: boolean;
 }
 
 /** What is told of members that stand twice. */
@@ -60,14 +63,26 @@ export function validateCustomType(info: Kind, body: Partial<Fresh>): void {
   if (errors.list.length > 0) throw invalid({ group: parseApiVersion(given).group, kind }, String(body.metadata?.name ?? ""), errors.list);
 }
 
+const wrongVersion = (info: Kind, given: string): StatusError =>
+  badRequest(`the API version in the data (${given}) does not match the expected API version (${apiVersion(info)})`);
+
+/** Upstream takes the type of a built-in kind from the path, but not that of a custom resource. */
+export function requireCustomType(info: Kind, body: unknown): void {
+  if (!isObject(body)) return;
+  if (!body.kind) {
+    const text = truncated(JSON.stringify(body), MAX_CAUSE_LENGTH);
+    throw badRequest(`the object provided is unrecognized (must be of type ${info.kind}): Object 'Kind' is missing in '${text}'`);
+  }
+  if (!body.apiVersion) throw wrongVersion(info, "");
+}
+
 function checkType(info: Kind, body: object, alike: readonly string[]): void {
   const [given, kind] = typeOf(info, body);
   const isExpected = given === apiVersion(info) || alike.includes(given);
   if (isExpected && kind === info.kind) return;
   if (info.schema.own && isExpected) validateCustomType(info, body);
   const sent = { ...parseApiVersion(given), kind };
-  if (info.schema.own || (kind === info.kind && kindOf(sent)))
-    throw badRequest(`the API version in the data (${given}) does not match the expected API version (${apiVersion(info)})`);
+  if (info.schema.own || (kind === info.kind && kindOf(sent))) throw wrongVersion(info, given);
   const why = kindOf(sent)
     ? `converting (${sent.version}.${kind}) to (${info.group.split(".")[0] || "core"}.${info.kind}): unknown conversion`
     : `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(given)} in scheme "pkg/api/legacyscheme/scheme.go:30"`;
@@ -88,13 +103,13 @@ export function decodeBody({ info, gates, context }: Scope, body: Body, alike: r
   checkType(info, value, alike);
   let decoded: ReturnType<typeof decodeJson>;
   try {
-    decoded = decodeJson(schemaIn(gates.version, info.schema), value);
+    decoded = decodeJson(schemaIn(gates.version, info.schema), value, { keepsNulls: body.isApplied });
   } catch (error) {
     if (error instanceof DecodeError) throw cannot(info, error.message);
     throw error;
   }
   // Protobuf has no strict decoding: what a newer client adds is skipped.
-  if (!body.isProtobuf) report(info, [...decoded.unknown, ...repeatedIn(body)], context);
+  if (!body.isProtobuf && !body.isApplied) report(info, [...decoded.unknown, ...repeatedIn(body)], context);
   const object = decoded.object as Partial<Fresh> as Fresh;
   object.metadata ??= {};
   info.defaults?.(object, gates);

@@ -7,6 +7,7 @@ import { declarative } from "../../api/validation/declarative.ts";
 import { withEmptyFields } from "../../api/validation/empty-fields.ts";
 import { Errors, TooManyErrors } from "../../api/validation/errors.ts";
 import { validate } from "../../api/validation/mod.ts";
+import { reworded } from "../../api/warnings/addresses.ts";
 import { warningsOf } from "../../api/warnings/mod.ts";
 import type { Fresh, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
@@ -42,9 +43,10 @@ export function check(checker: Checker, checked: Checked): Promise<void> | void 
         object.metadata.name ?? "",
         info.definition ? errors : declarative(info.kind, errors, gates),
       );
-    if (subresource === "status" && context.warn) for (const text of info.statusWarnings?.(object) ?? []) context.warn(text);
+    if (subresource === "status" && context.warn)
+      for (const text of info.statusWarnings?.(object) ?? []) context.warn(reworded(text, gates));
     if ((!subresource || subresource === "scale") && context.warn)
-      for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(text);
+      for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(reworded(text, gates));
   };
   let found: ReturnType<typeof problems> | readonly FieldError[];
   try {

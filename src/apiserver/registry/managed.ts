@@ -85,5 +85,5 @@ export function applied(
     force: context.force,
   });
   report(info, repeatedIn(body), context);
-  return decodeBody(scope, { value: result.object });
+  return decodeBody(scope, { value: result.object, isApplied: true });
 }

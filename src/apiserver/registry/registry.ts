@@ -54,7 +54,7 @@ export interface Resources {
   /** Serves a kind no more, and ends its watches. Its objects stay in the store. */
   remove(info: Kind): void;
   /** Hears when kinds have come or gone. Returns what ends it. */
-  onChange(listener: () => void): () => void;
+  onChange(listener: (removed?: Kind) => void): () => void;
 }
 
 export interface Resource {
@@ -141,6 +141,8 @@ export interface AdmissionRequest {
   readonly old?: Stored;
   /** The server made the name up. */
   readonly generated?: boolean;
+  /** Of a write: its body before decoding, which drops empty lists and maps. */
+  readonly options?: { readonly sent?: unknown };
   readonly context: RequestContext;
   readonly gates: FeatureGates;
   /** Tells a plugin that asks how the write ended, and stores more with the object. */

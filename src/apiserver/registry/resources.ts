@@ -30,7 +30,7 @@ export class ResourceTable implements Resources {
   readonly #byPath = new Map<string, Resource>();
   /** The same by plural, made when it is needed: a request looks for a dozen resources, and putting their paths together cost more than finding them. */
   #byPlural: Map<string, Resource[]> | undefined;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Set<(removed?: Kind) => void>();
   readonly off: ReadonlySet<Kind>;
 
   /** @param strategies of the kinds that come with kubun, by name */
@@ -79,7 +79,7 @@ export class ResourceTable implements Resources {
     this.#byPath.delete(pathOf(info));
     this.#byPlural = undefined;
     this.#end(resource);
-    this.#tell();
+    this.#tell(info);
   }
 
   #end(resource: Resource): void {
@@ -92,13 +92,13 @@ export class ResourceTable implements Resources {
     if (![...this.#byPath.values()].some((r) => r.bucket === bucket)) storage.dropBucket(bucket);
   }
 
-  onChange(listener: () => void): () => void {
+  onChange(listener: (removed?: Kind) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  #tell(): void {
-    for (const listener of this.#listeners) listener();
+  #tell(removed?: Kind): void {
+    for (const listener of this.#listeners) listener(removed);
   }
 
   find(group: string, version: string, plural: string): Resource | undefined {

@@ -10,6 +10,7 @@ import { apiVersion, fieldAt, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import type { MessageSchema } from "../../api/schema.ts";
 import { badRequest, conflict, type FieldError, invalid } from "../../api/status.ts";
+import { withEmptyFields } from "../../api/validation/empty-fields.ts";
 import { IMMUTABLE } from "../../api/validation/errors.ts";
 import { existsIn } from "../../api/version.ts";
 import type { Fresh, Stored } from "../model/object.ts";
@@ -175,7 +176,7 @@ export function featureGates({ registry, resource, object, old, context }: Write
 /** Doors through which what generation counts can change; "" is the object's own. */
 const changesSpec = new Set(["", "scale", "ephemeralcontainers", "resize"]);
 
-export function generation({ registry, kind, subresource, object, old }: Write): void {
+export function generation({ registry, kind, subresource, object, old, options }: Write): void {
   const { metadata } = object;
   const isCounted =
     kind.generation &&
@@ -186,7 +187,8 @@ export function generation({ registry, kind, subresource, object, old }: Write):
     return;
   }
   const before = old.metadata.generation;
-  const next = isCounted && changesSpec.has(subresource) && counts(kind, object, old) ? (before ?? 0) + 1 : before;
+  const compared = kind.generationCountsEmpty ? withEmptyFields(kind.schema, object, options.sent, /./) : object;
+  const next = isCounted && changesSpec.has(subresource) && counts(kind, compared, old) ? (before ?? 0) + 1 : before;
   if (next === undefined) delete metadata.generation;
   else metadata.generation = next;
 }

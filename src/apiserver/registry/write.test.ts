@@ -119,3 +119,15 @@ test("a dry run of a Service's update allocates as the update would, and keeps n
 test("watch=1 on one name is a plain GET", async () => {
   expect((await s.call("GET", "/api/v1/namespaces/default?watch=1")).body.kind).toBe("Namespace");
 });
+
+test("a pod with an empty overhead and no RuntimeClass is rejected", async () => {
+  await s.call("POST", `${CORE}/serviceaccounts`, { metadata: { name: "default" } });
+  const spec = { containers: [{ name: "c", image: "i" }], overhead: {} };
+  expect((await s.call("POST", `${CORE}/pods`, { metadata: { name: "a" }, spec })).body.message).toContain("Pod Overhead set without");
+});
+
+test("a malformed selector or dry run deletes nothing", async () => {
+  await s.call("POST", `${CORE}/secrets`, { metadata: { name: "kept" } });
+  for (const query of ["labelSelector=a=b;c", "dryRun=All%"]) await s.call("DELETE", `${CORE}/secrets?${query}`);
+  expect((await s.call("GET", `${CORE}/secrets/kept`)).code).toBe(200);
+});

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { KubeObject } from "../../api/object.ts";
+import { messageSchema } from "../../api/schema.ts";
 import { Bucket, type Part, spanOf } from "./bucket.ts";
 import { type Change, Entry } from "./entry.ts";
 import type { Concern } from "./listeners.ts";
@@ -11,6 +12,8 @@ const pod = (namespace: string, name: string, node: string, rv: number) =>
 const nodeOf = (e: Entry) => (e.object as unknown as { spec: { nodeName: string } }).spec.nodeName;
 const on = (node: string): Trait => ({ name: "spec.nodeName", of: nodeOf, value: node });
 const bucket = () => new Bucket("pods", { "spec.nodeName": nodeOf });
+
+const schema = messageSchema("k8s.io.api.core.v1.ConfigMap");
 
 test("a change is told to those who listen to its namespace, its old and its new node, and nobody else", () => {
   const b = bucket();
@@ -112,20 +115,20 @@ test("past states give up their encoded forms, and the current one keeps them", 
   b.reset([], 0);
   const old = b.apply("a/x", 1, pod("a", "x", "n", 1), 0)!.entry;
   const current = b.apply("a/x", 2, pod("a", "x", "n", 2), 0)!.entry;
-  const [first, second] = [old.json, current.json];
+  const [first, second] = [old.json(schema), current.json(schema)];
   b.slim(74_000);
-  expect(old.json).toBe(first);
+  expect(old.json(schema)).toBe(first);
   b.slim(76_000);
-  expect(old.json).not.toBe(first);
-  expect(old.json).toEqual(first);
-  expect(current.json).toBe(second);
+  expect(old.json(schema)).not.toBe(first);
+  expect(old.json(schema)).toEqual(first);
+  expect(current.json(schema)).toBe(second);
 });
 
 test("a current state keeps its encoded forms only while they are read", () => {
   const b = bucket();
   b.reset([], 0);
   const [read, unread] = ["x", "y"].map((name, i) => b.apply(`a/${name}`, i + 1, pod("a", name, "n", 1), 0)!.entry) as [Entry, Entry];
-  const formsOf = (entry: Entry) => [entry.json, entry.encoded("other", () => new Uint8Array(1))];
+  const formsOf = (entry: Entry) => [entry.json(schema), entry.encoded("other", () => new Uint8Array(1))];
   const [kept, dropped] = [formsOf(read), formsOf(unread)];
   for (const now of [120_000, 240_000]) {
     b.slim(now);

@@ -1,5 +1,6 @@
-import { objectJson } from "../../api/codec/object-json.ts";
+import { responseJson } from "../../api/codec/key-order.ts";
 import type { KubeObject } from "../../api/object.ts";
+import type { MessageSchema } from "../../api/schema.ts";
 
 /**
  * One revision of one object: parsed once, frozen, shared by every reader, and
@@ -25,9 +26,9 @@ export class Entry<T extends KubeObject = KubeObject> {
   }
 
   /** The object as compact JSON in UTF-8, resourceVersion included. */
-  get json(): Uint8Array {
+  json(schema: MessageSchema): Uint8Array {
     this.#wasRead = true;
-    this.#json ??= Buffer.from(objectJson(this.object));
+    this.#json ??= Buffer.from(responseJson(schema, this.object));
     return this.#json;
   }
 

@@ -1,6 +1,6 @@
 // Who manages the number of replicas: an object says it of a field of its own, and its Scale of spec.replicas.
 import { decodeManagers, encodeManagers, type Manager, type Managers, withSharedFields } from "../../api/apply/managers.ts";
-import { difference, type FieldSet, insert, intersects, union } from "../../api/apply/sets.ts";
+import { difference, type FieldSet, insert, intersects } from "../../api/apply/sets.ts";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 
@@ -23,21 +23,23 @@ const owning = (set: FieldSet, entries: Entries) => [...managersOf(entries)].fil
 /** The managers of an object's Scale. */
 export function ofScale(object: KubeObject, path: readonly string[]): ManagedFieldsEntry[] {
   return encodeManagers(
-    new Map(owning(setOf(path), object.metadata.managedFields).map(([id, manager]) => [id, { ...manager, set: inScale }])),
+    new Map(
+      owning(setOf(path), object.metadata.managedFields).map(([id, manager]) => [
+        id,
+        { ...manager, apiVersion: "autoscaling/v1", set: inScale },
+      ]),
+    ),
   );
 }
 
 /** The managers of an object after a write to its Scale. */
 export function afterScale(object: KubeObject, path: readonly string[], scale: Entries): ManagedFieldsEntry[] | undefined {
   const [managers, own] = [managersOf(object.metadata.managedFields), setOf(path)];
-  const now = new Map(owning(inScale, scale));
-  // As upstream, an owner of the replicas stays one while it manages any part of the Scale.
-  const staying = managersOf(scale);
-  for (const [id, manager] of managers) if (!staying.has(id)) managers.set(id, { ...manager, set: difference(manager.set, own) });
-  for (const [id, manager] of now) {
-    const before = managers.get(id);
-    managers.set(id, { ...manager, apiVersion: before?.apiVersion ?? object.apiVersion!, set: before ? union(before.set, own) : own });
-  }
+  const [before, staying] = [new Map(owning(own, object.metadata.managedFields)), managersOf(scale)];
+  // An update's version is part of its manager's identity. So, as upstream, only appliers stay, and the others get a new entry without a time.
+  for (const [id, manager] of before) if (!staying.has(id)) managers.set(id, { ...manager, set: difference(manager.set, own) });
+  for (const [id, manager] of owning(inScale, scale))
+    if (!before.has(id)) managers.set(id, { ...manager, apiVersion: object.apiVersion!, time: managers.get(id)?.time, set: own });
   const entries = encodeManagers(managers);
   return entries.length > 0 ? withSharedFields(entries) : undefined;
 }

@@ -1,9 +1,9 @@
 // Behavior that clients and other projects' tests rely on. The unit tests run this against kubun, and the
 // differential tests against kube-apiserver, which shows that the expected values are upstream's.
-import { describe, expect, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import type { TestApiServer } from "../../testing/api-server.ts";
-import { testPki } from "../../testing/certificates.ts";
 import { until } from "../../testing/until.ts";
+import { startConverter } from "./converter.ts";
 import { send, types } from "./raw-requests.ts";
 
 export type Endpoint = Pick<TestApiServer, "server" | "ca" | "admin">;
@@ -41,9 +41,9 @@ function clientOf(endpoint: () => Endpoint) {
   }
   return {
     call,
-    get(path: string, headers?: Record<string, string>): Promise<Response> {
+    get(path: string, headers?: Record<string, string>, method = "GET"): Promise<Response> {
       const { server, ca, admin } = endpoint();
-      return fetch(server + path, { headers, tls: { ca, ...admin } });
+      return fetch(server + path, { method, headers, tls: { ca, ...admin } });
     },
     async define(crd: ReturnType<typeof definition>): Promise<void> {
       expect((await call("POST", CRDS, crd)).message).toBeUndefined();
@@ -62,34 +62,9 @@ function clientOf(endpoint: () => Endpoint) {
 
 type Client = ReturnType<typeof clientOf>;
 
-/** Renames `size` in v1 to `count` in v2. */
-function startConverter(): { conversion: object } & AsyncDisposable {
-  const pki = testPki();
-  const server = Bun.serve({
-    hostname: "127.0.0.1",
-    port: 0,
-    tls: pki.issue("webhook"),
-    async fetch(message) {
-      const { request, ...review } = await message.json();
-      const [from, to] = request.desiredAPIVersion.endsWith("v2") ? ["size", "count"] : ["count", "size"];
-      const convertedObjects = (request.objects as { spec?: Record<string, unknown> }[]).map(({ spec, ...object }) => ({
-        ...object,
-        apiVersion: request.desiredAPIVersion,
-        spec: spec && { ...spec, [from]: undefined, [to]: spec[from] },
-      }));
-      return Response.json({ ...review, response: { uid: request.uid, convertedObjects, result: { status: "Success" } } });
-    },
-  });
-  const clientConfig = { url: `https://localhost:${server.port}/`, caBundle: btoa(pki.ca) };
-  return {
-    conversion: { strategy: "Webhook", webhook: { clientConfig, conversionReviewVersions: ["v1"] } },
-    [Symbol.asyncDispose]: () => server.stop(true),
-  };
-}
-
 function fieldManagement({ call, define, apply }: Client): void {
   test("managers keep a field that a webhook renames", async () => {
-    await using converter = startConverter();
+    await using converter = startConverter(["size", "count"]);
     const list = { type: "array", items: integer };
     await define(definition("Tile", [objectOf({ size: integer, note: list }), objectOf({ count: integer, note: list })], converter));
     // kubun handles the larger objects in another thread.
@@ -191,6 +166,7 @@ function rules({ call, define, apply }: Client): void {
         "self.wait == duration('48h')",
         "['a'].exists_one(i, v, v == 'a')",
         "type(ip('::1')) == net.IP && type(cidr('::/0')) == net.CIDR",
+        "[1, 2].indexOf(2) == 1",
         "sign(quantity('-1')) == -1",
         "!isURL('https://a^b') && !isURL('https://a#b') && isURL('https://<a>') && url('/?a=1;b').getQuery().size() == 0",
       ),
@@ -203,6 +179,10 @@ function rules({ call, define, apply }: Client): void {
   test.each([
     ["self.a == self.b", "found no matching overload for '_==_' applied to '(selfType"],
     ["quantity('1').sign() == 1", "found no matching overload for 'sign'"],
+    ["'%d'.format([self.namespace]) == ''", "decimal clause can only be used on integers, was given string"],
+    ["int('a') == 1", "program instantiation failed: type conversion error"],
+    ["self.namespace.find('(') == ''", "program instantiation failed: error parsing regexp"],
+    ["1 in [dyn(1), 2]", "expected type 'dyn' but found 'int'"],
     ["jsonpatch.escapeKey('a') == 'a'", "undeclared reference to 'jsonpatch'"],
   ])("%s is rejected", async (rule, message) => {
     expect((await call("POST", CRDS, ruled("Wrong", rule))).message).toContain(message);
@@ -210,6 +190,13 @@ function rules({ call, define, apply }: Client): void {
 }
 
 function decoding({ call }: Client): void {
+  test("an empty list increases a NetworkPolicy's generation", async () => {
+    const path = "/apis/networking.k8s.io/v1/namespaces/kube-public/networkpolicies";
+    const body = { metadata: { name: "a" }, spec: { ingress: [] } };
+    await call("POST", path, body);
+    expect((await call("PUT", `${path}/a`, body)).metadata.generation).toBe(2);
+  });
+
   test("each type of patch treats a wrong kind and a null in its own way", async () => {
     const path = "/apis/apps/v1/namespaces/kube-public/deployments";
     const spec = { selector: { matchLabels: { a: "b" } }, template: { metadata: { labels: { a: "b" } }, spec: podSpec } };
@@ -235,6 +222,36 @@ function decoding({ call }: Client): void {
     ],
   ])("an empty value is not an absent one in %s", async (field, path, body) => {
     expect((await call("POST", path, { metadata: { name: "empty" }, ...body })).details.causes).toMatchObject([{ field }]);
+  });
+}
+
+function customResources({ call, get, define, apply }: Client): void {
+  const path = `/apis/${GROUP}/v1/plates`;
+  beforeAll(
+    () => define(definition("Plate", [objectOf({ b: string, a: integer, list: { type: "array", items: objectOf({ a: string }) } })])),
+    90_000,
+  );
+
+  test("need a kind and an apiVersion", async () => {
+    const metadata = { name: "a" };
+    expect((await call("POST", path, { metadata })).message).toContain("Object 'Kind' is missing in");
+    expect((await call("POST", path, { kind: "Plate", metadata })).message).toStartWith("the API version in the data () does not match");
+  });
+
+  test.each<[spec: object, code: number, message: string]>([
+    [{ list: [{ c: "" }] }, 500, ".spec.list[0].c: field not declared in schema"],
+    [{ a: "1" }, 500, ".spec.a: expected numeric (int or float), got string"],
+    [{ b: 1 }, 500, ".spec.b: expected string, got &value.valueUnstructured{Value:1}"],
+    [{ b: null }, 422, 'spec.b in body must be of type string: "null"'],
+  ])("cannot be applied with %j", async (spec, code, message) => {
+    expect(await apply("Plate", "a", "one", "v1", spec)).toMatchObject({ code, message: expect.stringContaining(message) });
+  });
+
+  test("have sorted keys and Go's escapes, and a malformed parameter is ignored", async () => {
+    await apply("Plate", "b", "one", "v1", { b: "<", a: 1 });
+    expect(await (await get(`${path}?labelSelector=a;b`)).text()).toContain(
+      '"spec":{"a":1,"b":"\\u003c"}}],"kind":"PlateList","metadata":{"continue":"",',
+    );
   });
 }
 
@@ -277,6 +294,11 @@ function responses({ call, get }: Client): void {
     expect(message).toEndWith('supported values: "ServiceAccount", "User", "Group"');
   });
 
+  test("authorization comes before the method and the query", async () => {
+    const headers = { "impersonate-user": "nobody" };
+    for (const method of ["OPTIONS", "GET"]) expect((await get(`${CORE}/secrets?limit=a`, headers, method)).status).toBe(403);
+  });
+
   test("a watch has the plain type of JSON, and warnings", async () => {
     const { headers, body } = await get(`${CORE}/endpoints?watch=True`);
     await body!.cancel();
@@ -290,6 +312,12 @@ function responses({ call, get }: Client): void {
     expect(text).toContain(
       'apiserver_requested_deprecated_apis{group="",removed_release="",resource="endpoints",subresource="",version="v1"} 1',
     );
+    expect(text).toContain(
+      'apiserver_admission_step_admission_duration_seconds_count{operation="CREATE",rejected="false",type="validate"}',
+    );
+    expect(text).toContain(
+      '_controller_admission_duration_seconds_count{name="NamespaceLifecycle",operation="CREATE",rejected="false",type="admit"}',
+    );
     expect(text).toMatch(/^apiserver_request_total\{(?=.*dry_run="All")(?=.*resource="endpoints").*verb="APPLY"/m);
   });
 }
@@ -300,5 +328,6 @@ export function apiContract(endpoint: () => Endpoint): void {
   describe("field management across versions", () => fieldManagement(client));
   describe("CEL", () => rules(client));
   describe("decoding", () => decoding(client));
+  describe("custom resources", () => customResources(client));
   describe("responses", () => responses(client));
 }

@@ -27,6 +27,8 @@ export interface RawResponse {
   readonly code: number;
   readonly text: string;
   readonly warnings: string;
+  /** Its Content-Type, where a test compares that. */
+  readonly type?: string;
 }
 
 export async function send(

@@ -349,7 +349,7 @@ function checkScope({ namespaced, virtual, verbs }: Kind, verb: string, { namesp
 }
 
 /** The target of a list or watch. One that selects a single name needs no more than the right to that name. */
-function selected(target: Target, options: ListOptions): Asked {
+export function selected(target: Target, options: ListOptions): Asked {
   if (!options.fieldSelector) return target;
   const fieldSelector = fieldRequirements(options.fieldSelector);
   const name = target.name ?? fieldSelector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;

@@ -59,11 +59,10 @@ function traversal(v: Value): number {
   return 1;
 }
 
-const walks = (text: boolean): Cost =>
-  cost(
-    (s) => ({ cost: multiply(s.of(0), text ? add(exactly(1), scale(s.elements(0), CHARACTER)) : exactly(1)) }),
-    ([all]) => traversal(all!),
-  );
+const walks: Cost = cost(
+  (s) => ({ cost: multiply(s.of(0), s.type(0).params.some(isText) ? add(exactly(1), scale(s.elements(0), CHARACTER)) : exactly(1)) }),
+  ([all]) => traversal(all!),
+);
 
 /** New expressions can call it from 1.38 on. A value that is no list includes only itself. */
 export const includes: Functions = {
@@ -73,7 +72,7 @@ export const includes: Functions = {
       [dynType, dynType],
       boolType,
       (target: Value, v: Value) => (target instanceof List ? target.items : [target]).some((item) => equal(item, v)),
-      walks(false),
+      walks,
     ),
   ],
 };
@@ -199,11 +198,11 @@ export const collections: Functions = {
       [list(t)],
       boolType,
       ({ items }: List) => items.every((v, i) => i === 0 || (compare(items[i - 1]!, v) ?? 0) <= 0),
-      walks(isText(t)),
+      walks,
     ),
   ),
   sum: [[intType, 0n] as const, [uintType, new Uint(0n)] as const, [doubleType, 0] as const, [durationType, new Duration(0n)] as const].map(
-    ([t, zero]) => method(`list_${t.kind}_sum_${t.kind}`, [list(t)], t, sum(zero), walks(false)),
+    ([t, zero]) => method(`list_${t.kind}_sum_${t.kind}`, [list(t)], t, sum(zero), walks),
   ),
   max: comparable.map((t) =>
     method(
@@ -211,7 +210,7 @@ export const collections: Functions = {
       [list(t)],
       t,
       extreme("max", (r) => r > 0),
-      walks(isText(t)),
+      walks,
     ),
   ),
   min: comparable.map((t) =>
@@ -220,7 +219,7 @@ export const collections: Functions = {
       [list(t)],
       t,
       extreme("min", (r) => r < 0),
-      walks(isText(t)),
+      walks,
     ),
   ),
   indexOf: [
@@ -229,7 +228,7 @@ export const collections: Functions = {
       [list(typeA), typeA],
       intType,
       ({ items }: List, v: Value) => BigInt(items.findIndex((item) => equal(item, v))),
-      walks(true),
+      walks,
     ),
   ],
   lastIndexOf: [
@@ -238,7 +237,7 @@ export const collections: Functions = {
       [list(typeA), typeA],
       intType,
       ({ items }: List, v: Value) => BigInt(items.findLastIndex((item) => equal(item, v))),
-      walks(true),
+      walks,
     ),
   ],
   join: [

@@ -1,4 +1,6 @@
 // "%s is %d".format([name, number]): Go's verbs, in the dress of CEL.
+
+import type { Type } from "../model/types.ts";
 import {
   CelError,
   type Duration,
@@ -23,6 +25,28 @@ export function formatDouble(value: number): string {
   if (power >= -4 && power < 6) return String(value);
   return `${digits}e${power < 0 ? "-" : "+"}${String(Math.abs(power)).padStart(2, "0")}`;
 }
+
+const hexadecimal = ["only integers, byte buffers, and strings can be formatted as hex", "int uint string bytes"] as const;
+
+/** By verb, the error for a wrong argument, and the kinds of types that it takes. */
+const verbs: Readonly<Record<string, readonly [error: string, kinds: string]>> = {
+  s: [
+    "string clause can only be used on strings, bools, bytes, ints, doubles, maps, lists, types, durations, and timestamps",
+    "string bool bytes int uint double map list type duration timestamp null",
+  ],
+  d: ["decimal clause can only be used on integers", "int uint"],
+  f: ["fixed-point clause can only be used on doubles", "double string"],
+  e: ["scientific clause can only be used on doubles", "double string"],
+  b: ["only integers and bools can be formatted as binary", "int uint bool"],
+  o: ["octal clause can only be used on integers", "int uint"],
+  x: hexadecimal,
+  X: hexadecimal,
+};
+
+export const takesArgument = (verb: string, { kind }: Type): boolean => kind === "dyn" || verbs[verb]![1].split(" ").includes(kind);
+
+export const wrongArgument = (verb: string, { name }: Type): CelError =>
+  new CelError(`error during formatting: ${verbs[verb]![0]}, was given ${name}`);
 
 const FIXED_DIGITS = 6;
 
@@ -60,9 +84,7 @@ export function formatString(v: Value): string {
       return `{${entries.map(([key, value]) => `${key}:${value}`).join(", ")}}`;
     }
   }
-  throw new CelError(
-    `error during formatting: string clause can only be used on strings, bools, bytes, ints, doubles, maps, lists, types, durations, and timestamps, was given ${runtimeType(v).name}`,
-  );
+  throw wrongArgument("s", runtimeType(v));
 }
 
 /** A value inside a list or a map is written as an expression would have it. */
@@ -78,11 +100,11 @@ function formatPart(v: Value): string {
 const wholeOf = (v: Value): bigint | undefined =>
   typeof v === "bigint" ? v : runtimeType(v).kind === "uint" ? (v as Uint).value : undefined;
 
-function doubleOf(v: Value, clause: string): number {
+function doubleOf(v: Value, verb: string): number {
   const named = { NaN: Number.NaN, Infinity: Number.POSITIVE_INFINITY, "-Infinity": Number.NEGATIVE_INFINITY };
   if (typeof v === "number") return v;
   if (typeof v === "string" && v in named) return named[v as keyof typeof named];
-  throw new CelError(`error during formatting: ${clause} clause can only be used on doubles, was given ${runtimeType(v).name}`);
+  throw wrongArgument(verb, runtimeType(v));
 }
 
 const fixed = (value: number, digits: number): string =>
@@ -107,53 +129,42 @@ function scientific(value: number, digits: number): string {
 const unbounded = (value: number): string | undefined =>
   Number.isFinite(value) ? undefined : Number.isNaN(value) ? "NaN" : value > 0 ? "∞" : "-∞";
 
-function clause(verb: string, precision: number | undefined, v: Value): string {
-  const given = runtimeType(v).name;
+function clause(v: Value, verb: string, precision = FIXED_DIGITS): string {
+  if (!takesArgument(verb, runtimeType(v))) throw wrongArgument(verb, runtimeType(v));
   const whole = wholeOf(v);
-  const wrong = (what: string) => new CelError(`error during formatting: ${what}, was given ${given}`);
   switch (verb) {
     case "s":
-      return formatString(v);
     case "d":
-      if (whole === undefined) throw wrong("decimal clause can only be used on integers");
-      return String(whole);
+      return formatString(v);
     case "f": {
-      const value = doubleOf(v, "fixed-point");
-      return unbounded(value) ?? fixed(value, precision ?? FIXED_DIGITS);
+      const value = doubleOf(v, verb);
+      return unbounded(value) ?? fixed(value, precision);
     }
     case "e": {
-      const value = doubleOf(v, "scientific");
-      return unbounded(value)?.padStart(precision ?? FIXED_DIGITS) ?? scientific(value, precision ?? FIXED_DIGITS);
+      const value = doubleOf(v, verb);
+      return unbounded(value)?.padStart(precision) ?? scientific(value, precision);
     }
     case "b":
-      if (typeof v === "boolean") return v ? "1" : "0";
-      if (whole === undefined) throw wrong("only integers and bools can be formatted as binary");
-      return whole.toString(2);
+      return (whole ?? Number(v)).toString(2);
     case "o":
-      if (whole === undefined) throw wrong("octal clause can only be used on integers");
-      return whole.toString(8);
-    case "x":
-    case "X": {
-      const hex =
-        typeof v === "string"
-          ? Buffer.from(v).toString("hex")
-          : v instanceof Uint8Array
-            ? Buffer.from(v).toString("hex")
-            : whole?.toString(16);
-      if (hex === undefined) throw wrong("only integers, byte buffers, and strings can be formatted as hex");
+      return whole!.toString(8);
+    default: {
+      const hex = whole?.toString(16) ?? Buffer.from(v as string).toString("hex");
       return verb === "X" ? hex.toUpperCase() : hex;
     }
-    default:
-      throw new CelError(`could not parse formatting clause: unrecognized formatting clause "${verb}"`);
   }
 }
 
-export function format(template: string, args: readonly Value[]): string {
+/** Replaces each clause by what `write` makes of its argument. */
+export function interpolate<T>(template: string, args: readonly T[], write: (arg: T, verb: string, precision?: number) => string): string {
   let next = 0;
   return template.replace(/%(?:%|(?:\.(\d+))?([\s\S]?))/g, (whole, precision: string | undefined, verb: string | undefined) => {
     if (whole === "%%") return "%";
     if (!verb) throw new CelError("unexpected end of string");
     if (next >= args.length) throw new CelError(`index ${next} out of range`);
-    return clause(verb, precision === undefined ? undefined : Number(precision), args[next++]!);
+    if (!verbs[verb]) throw new CelError(`could not parse formatting clause: unrecognized formatting clause "${verb}"`);
+    return write(args[next++]!, verb, precision === undefined ? undefined : Number(precision));
   });
 }
+
+export const format = (template: string, args: readonly Value[]): string => interpolate(template, args, clause);

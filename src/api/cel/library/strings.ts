@@ -91,7 +91,7 @@ const splitCost = cost((s) => {
   const most = s.constant(2);
   return {
     cost: scale(s.of(0), 2 * CHARACTER),
-    size: { min: 0, max: typeof most === "bigint" && most >= 0n ? Number(most) : s.of(0).max },
+    size: { min: 0, max: typeof most === "bigint" ? Number(BigInt.asUintN(64, most)) : s.of(0).max },
   };
 });
 

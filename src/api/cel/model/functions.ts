@@ -2,7 +2,7 @@
 // cost. Costs are upstream's to the unit, since they decide which rules a
 // definition may have.
 import type { Type } from "./types.ts";
-import { sizeOf, type Value } from "./values.ts";
+import { runtimeType, sizeOf, type Value } from "./values.ts";
 
 /** From the least to the most; Infinity where nothing is known. */
 export interface Range {
@@ -30,6 +30,7 @@ export interface Sizes {
   of(index: number): Range;
   /** size() of an argument's elements. */
   elements(index: number): Range;
+  type(index: number): Type;
   /** An argument that is a constant. */
   constant(index: number): Value | undefined;
   readonly count: number;
@@ -57,6 +58,7 @@ export function cost(estimate: (sizes: Sizes) => Estimate, spent?: Cost["spent"]
         estimate({
           of: (i) => exactly(sizeOf(args[i]!)),
           elements: () => unknown,
+          type: (i) => runtimeType(args[i]!),
           constant: (i) => args[i],
           count: args.length,
         }).cost.max),

@@ -5,6 +5,7 @@ import { webhookDefaults, webhookTable } from "./webhook.ts";
 export const mutatingWebhookConfiguration: Rules<admission.MutatingWebhookConfiguration> = {
   unconditionalUpdate: false,
   anyFinalizer: true,
+  generationCountsEmpty: true,
   generation: ["webhooks"],
   defaults(c) {
     for (const w of c.webhooks ?? []) {

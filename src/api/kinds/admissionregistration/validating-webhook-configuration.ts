@@ -5,6 +5,7 @@ import { webhookDefaults, webhookTable } from "./webhook.ts";
 export const validatingWebhookConfiguration: Rules<admission.ValidatingWebhookConfiguration> = {
   unconditionalUpdate: false,
   anyFinalizer: true,
+  generationCountsEmpty: true,
   generation: ["webhooks"],
   defaults: (c) => c.webhooks?.forEach(webhookDefaults),
   table: webhookTable,

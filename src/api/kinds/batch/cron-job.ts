@@ -69,7 +69,7 @@ export const cronJob: Rules<batch.CronJob> = {
     const field = "spec.jobTemplate.spec";
     jobSpec(template, field, errors);
     if (template.selector) errors.invalid(`${field}.selector`, template.selector, "`selector` will be auto-generated");
-    if (template.manualSelector) errors.notSupported(`${field}.manualSelector`, true, ["nil", "false"]);
+    if (template.manualSelector) errors.notSupported(`${field}.manualSelector`, true, ["nil", "false"], true);
   },
   warnings: (c, old) => [
     ...(old ? [] : nameWarnings(c)),

@@ -1,7 +1,7 @@
 import type * as core from "../../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../../names.ts";
 import { age, ageColumn, few, name, nameColumn, text } from "../../printers/column.ts";
-import { endpointAddress } from "../../validation/addresses.ts";
+import { endpointAddress, isAddress, withoutLeadingZeros } from "../../validation/addresses.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -35,6 +35,7 @@ export const endpoints: Rules<core.Endpoints> = {
           if (a.hostname) errors.names(`${each}.hostname`, a.hostname, dns1123Label(a.hostname));
           if (a.nodeName !== undefined) errors.names(`${each}.nodeName`, a.nodeName, dns1123Subdomain(a.nodeName));
           endpointAddress(a.ip, `${each}.ip`, errors);
+          if (!isAddress(withoutLeadingZeros(a.ip))) errors.invalid(`${each}.ip`, a.ip, "must be a valid IP address");
         });
       (s.ports ?? []).forEach((p, j) => errors.port(`${at}.ports[${j}].port`, p.port));
     });

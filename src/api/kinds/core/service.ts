@@ -64,7 +64,7 @@ function sourceRanges({ metadata, spec }: core.Service, errors: Errors): void {
   else if (annotation) for (const cidr of annotation.split(",")) range(cidr.trim(), field, errors);
 }
 
-const distributions = ["PreferClose", "PreferSameNode", "PreferSameZone"];
+const distributions = ["PreferClose", "PreferSameZone", "PreferSameNode"];
 
 function externalIp(s: core.Service): string {
   const ips = s.spec.externalIPs ?? [];
@@ -158,7 +158,7 @@ export const service: Rules<core.Service> = {
     } else serviceAddresses(spec, errors);
     (spec.externalIPs ?? []).forEach((ip, i) => endpointAddress(ip, `spec.externalIPs[${i}]`, errors));
     if (spec.trafficDistribution !== undefined && !distributions.includes(spec.trafficDistribution))
-      errors.notSupported("spec.trafficDistribution", spec.trafficDistribution, distributions);
+      errors.notSupported("spec.trafficDistribution", spec.trafficDistribution, distributions, true);
     const balanced = spec.type === "LoadBalancer";
     if (!balanced && spec.loadBalancerClass !== undefined)
       errors.forbidden("spec.loadBalancerClass", "may only be used when `type` is 'LoadBalancer'");

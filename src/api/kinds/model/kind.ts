@@ -66,6 +66,8 @@ export interface Traits {
   readonly countsFromCreation: boolean;
   /** metadata.generation is counted only while this is on. */
   readonly generationGate?: Asked;
+  /** An empty list or map in an update counts as a change, although it is not stored. */
+  readonly generationCountsEmpty?: true;
   /** metadata.generation is counted only from this version on. */
   readonly generationSince?: KubernetesVersion;
   /** By subresource, "" for the object itself: the fields that a write does not come to manage, unless those are the spec or the status. */

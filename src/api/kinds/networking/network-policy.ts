@@ -40,7 +40,7 @@ function ipBlock({ cidr, except = [] }: networking.IPBlock, field: string, known
 
 function port({ protocol, port, endPort }: networking.NetworkPolicyPort, field: string, errors: Errors): void {
   if (protocol !== undefined && !["TCP", "UDP", "SCTP"].includes(protocol))
-    errors.notSupported(`${field}.protocol`, protocol, ["SCTP", "TCP", "UDP"]);
+    errors.notSupported(`${field}.protocol`, protocol, ["TCP", "UDP", "SCTP"], true);
   if (port === undefined) {
     if (endPort !== undefined) errors.invalid(`${field}.endPort`, endPort, "may not be specified when `port` is not specified");
     return;
@@ -54,6 +54,7 @@ function port({ protocol, port, endPort }: networking.NetworkPolicyPort, field: 
 }
 
 export const networkPolicy: Rules<networking.NetworkPolicy> = {
+  generationCountsEmpty: true,
   generation: ["spec"],
   defaults(p) {
     const spec = p.spec;
@@ -78,7 +79,7 @@ export const networkPolicy: Rules<networking.NetworkPolicy> = {
     const types = spec.policyTypes ?? [];
     if (types.length > 2) return errors.invalid("spec.policyTypes", types, "may not specify more than two policyTypes");
     types.forEach((type, i) => {
-      if (!["Ingress", "Egress"].includes(type)) errors.notSupported(`spec.policyTypes[${i}]`, type, ["Egress", "Ingress"]);
+      if (!["Ingress", "Egress"].includes(type)) errors.notSupported(`spec.policyTypes[${i}]`, type, ["Ingress", "Egress"], true);
     });
   },
   warnings: ({ spec }) =>

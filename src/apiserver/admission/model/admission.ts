@@ -2,6 +2,7 @@
 
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import type { AdmissionMetrics } from "../../model/admission-metrics.ts";
 import type { Allowed } from "../../model/request.ts";
 import type { ApiServerSettings } from "../../model/settings.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
@@ -13,6 +14,7 @@ import type { PluginConfigurations } from "./configuration.ts";
 export interface AdmissionSource {
   /** Which features are on. */
   readonly gates: FeatureGates;
+  readonly metrics: AdmissionMetrics;
   /** The stored object, as fresh as a GET is. */
   get(group: string, resource: string, namespace: string | undefined, name: string): Promise<KubeObject | undefined>;
   /** All objects of a resource, or of a namespace's part of it, from the cache. */

@@ -135,7 +135,7 @@ export function compile(
     gates: scope.gates,
     ...(scope.hasPatchTypes && patching),
   });
-  if ("error" in compiled) return { source, compiled: { error: `compilation failed: ${compiled.error}` } };
+  if ("error" in compiled) return { source, compiled };
   const name = compiled.type.kind === "null" ? "null_type" : types.formatType(compiled.type);
   const fits = result === "" || result === name || (result === "string or null" && ["string", "null_type"].includes(name));
   if (fits) return { source, compiled };

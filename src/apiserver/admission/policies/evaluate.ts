@@ -20,6 +20,8 @@ interface Failure {
   /** Which of the policy's validations it is. */
   readonly index: number;
   readonly reason?: string;
+  /** Set if the expression had no result. */
+  readonly errorType?: "invalid_error" | "out_of_budget";
 }
 
 const codes: Readonly<Record<string, number>> = { Forbidden: 403, Unauthorized: 401, RequestEntityTooLarge: 413 };
@@ -59,8 +61,14 @@ async function refusalsOf(
     const { validationActions: actions = [] } = binding.spec;
     const bound = binding.metadata.name;
     const variables = variablesOf(asked, request.context.user, decisions.allowed, { params: param, namespace });
+    const started = performance.now();
     const result = await decisions.evaluate(() => judged(policy, variables));
-    for (const { message, reason, index } of result.failures) {
+    for (const { message, reason, index, errorType } of result.failures) {
+      const isIgnored = errorType && policy.spec.failurePolicy === "Ignore";
+      const labels = { error_type: errorType ?? "no_error", policy: name, policy_binding: bound! };
+      for (const action of isIgnored ? ["allow"] : actions)
+        source.metrics.policyCheck(started, { enforcement_action: action.toLowerCase(), ...labels });
+      if (isIgnored) continue;
       if (actions.includes("Deny")) deny(message, binding, reason);
       if (actions.includes("Audit")) {
         const failure = { message, policy: name, binding: bound, expressionIndex: index, validationActions: actions };
@@ -88,7 +96,8 @@ interface Judged {
 function judged(policy: Policy, request: Variables): Judged {
   const { conditions, spec } = policy;
   const met = areMet(conditions, request, spec.failurePolicy);
-  if (met !== true) return { failures: met === false ? [] : [{ message: met.error, index: 0 }], annotations: [], broken: [] };
+  if (met !== true)
+    return { failures: met === false ? [] : [{ message: met.error, index: 0, errorType: "invalid_error" }], annotations: [], broken: [] };
   return { failures: failures(policy, request), ...annotationsOf(policy, request) };
 }
 
@@ -115,16 +124,14 @@ const shortened = (text: string) => Buffer.from(text).subarray(0, LONGEST_ANNOTA
 
 /** What a request fails of a policy. */
 function failures(policy: Policy, request: Variables): Failure[] {
-  const { validations, spec } = policy;
-  const mayFail = spec.failurePolicy === "Ignore";
   const budget = new Budget(POLICY_BUDGET);
   const variables = withComposed(policy, request, budget);
   const found: Failure[] = [];
   try {
-    for (const [index, { validation, holds, message }] of validations.entries()) {
+    for (const [index, { validation, holds, message }] of policy.validations.entries()) {
       const result = budget.evaluate(holds, variables);
       if ("error" in result) {
-        if (!mayFail) found.push({ message: result.error, index });
+        found.push({ message: result.error, index, errorType: "invalid_error" });
       } else if (result.value !== true) {
         const said = message && budget.evaluate(message, variables);
         const text = said && "value" in said && typeof said.value === "string" ? said.value.trim() : "";
@@ -135,7 +142,7 @@ function failures(policy: Policy, request: Variables): Failure[] {
     }
   } catch (error) {
     if (!(error instanceof OutOfBudget)) throw error;
-    return mayFail ? [] : [{ message: error.message, index: 0 }];
+    return [{ message: error.message, index: 0, errorType: "out_of_budget" }];
   }
   return found;
 }

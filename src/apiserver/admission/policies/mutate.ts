@@ -58,19 +58,21 @@ export async function mutate(request: AdmissionRequest, sets: readonly PolicySet
   for (const invocation of invocations) {
     const { policy, binding, param } = invocation;
     const key = [policy.name, binding.metadata.name, param?.metadata.namespace, param?.metadata.name].join("/");
-    if (before && !round.isWanted(key)) continue;
-    const { isMet, changed, errors } = await invoke(invocation, request, source);
+    const { isMet, isApplied, changed, errors } = await invoke(invocation, request, source, !before || round.isWanted(key));
     if (policy.spec.failurePolicy !== "Ignore") failures.push(...errors.map((why) => failure(policy, binding, why, "Invalid")));
     if (changed) round.changed();
-    again ||= changed;
+    again ||= isApplied;
     if (isMet) round.asked(key, policy.spec.reinvocationPolicy);
   }
+  // Unlike a webhook, a policy is also reinvoked for its own mutation, even one that changed nothing.
+  if (again) round.changed();
   round.leave(request.object);
   if (failures.length > 0) throw refusal(request, failures);
   return again ? "again" : undefined;
 }
 
-async function invoke({ policy, as, param }: Invocation, request: AdmissionRequest, source: AdmissionSource) {
+/** @param isDue otherwise only its match conditions are evaluated */
+async function invoke({ policy, as, param }: Invocation, request: AdmissionRequest, source: AdmissionSource, isDue: boolean) {
   const namespace = await namespaceOf(request, source);
   const decisions = new Decisions(source.allowed);
   const look = async () => {
@@ -79,8 +81,8 @@ async function invoke({ policy, as, param }: Invocation, request: AdmissionReque
   };
   let seen = await look();
   const met = await decisions.evaluate(() => areMet(policy.conditions, seen.variables, policy.spec.failurePolicy));
-  const outcome = { isMet: met === true, changed: false, errors: typeof met === "object" ? [met.error] : [] };
-  for (const { type, patch } of met === true && seen.object ? policy.mutations : []) {
+  const outcome = { isMet: met === true && isDue, isApplied: false, changed: false, errors: typeof met === "object" ? [met.error] : [] };
+  for (const { type, patch } of outcome.isMet && seen.object ? policy.mutations : []) {
     try {
       const result = await decisions.evaluate(() => {
         const budget = new Budget(POLICY_BUDGET);
@@ -88,6 +90,7 @@ async function invoke({ policy, as, param }: Invocation, request: AdmissionReque
       });
       if ("error" in result) throw new MutationError(result.error);
       const next = (type === "JSONPatch" ? patched : applied)(shownKind(request, as), seen.object!, result.value);
+      outcome.isApplied = true;
       if (!(await replaceObject(request, as, seen.object, next))) continue;
       outcome.changed = true;
       seen = await look();

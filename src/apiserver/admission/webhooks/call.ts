@@ -19,6 +19,7 @@ export async function call(
   const { name, sideEffects = "", failurePolicy, timeoutSeconds = 10, clientConfig, admissionReviewVersions } = webhook;
   if (context.dryRun && !["None", "NoneOnDryRun"].includes(sideEffects))
     throw badRequest(`admission webhook ${JSON.stringify(name)} does not support dry run`);
+  const measured = { name, type: isMutating ? "admit" : "validating", operation: question.operation, started: performance.now() } as const;
   let response: AdmissionResponse;
   try {
     const apiVersion = reviewVersion(admissionReviewVersions ?? []);
@@ -29,12 +30,15 @@ export async function call(
     response = checkAnswer(answer, apiVersion, question.uid, isMutating);
   } catch (error) {
     const why = `failed calling webhook ${JSON.stringify(name)}: ${(error as Error).message}`;
+    source.metrics.webhook(measured, failurePolicy === "Ignore" ? "ignored" : "failed", 503);
     if (failurePolicy !== "Ignore") throw internalError(why);
     log.warn("Failed calling webhook, failing open", { webhook: name, err: why });
     return undefined;
   }
   for (const [key, value] of Object.entries(response.auditAnnotations ?? {})) context.audit?.annotate(`${name}/${key}`, value);
   for (const text of response.warnings ?? []) context.warn?.(text);
-  if (!response.allowed) throw denied(name, response.status);
+  const denial = response.allowed ? undefined : denied(name, response.status);
+  source.metrics.webhook(measured, denial ? "denied" : "allowed", denial?.code ?? 200);
+  if (denial) throw denial;
   return response;
 }

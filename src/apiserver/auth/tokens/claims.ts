@@ -62,7 +62,7 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
   const compile = (source: string | undefined, field: string, over: "claims" | "user", isRule = false): Compiled | undefined => {
     if (!source) return undefined;
     const compiled = compileExpression(source, { variables: variables[over] });
-    if ("error" in compiled) errors.invalid(`${at}.${field}`, source, `compilation failed: ${compiled.error}`);
+    if ("error" in compiled) errors.invalid(`${at}.${field}`, source, compiled.error);
     else if (isRule && compiled.type.name !== "bool") errors.invalid(`${at}.${field}`, source, "must evaluate to bool");
     else return compiled;
     return undefined;

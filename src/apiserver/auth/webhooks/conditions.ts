@@ -38,7 +38,7 @@ export function matcher(conditions: readonly { readonly expression: string }[], 
   const compiled = conditions.map(({ expression }, i): Compiled => {
     const found = compileExpression(expression, options);
     const field = `${at}.matchConditions[${i}].expression: Invalid value: ${JSON.stringify(expression)}`;
-    if ("error" in found) throw new Error(`${field}: compilation failed: ${found.error}`);
+    if ("error" in found) throw new Error(`${field}: ${found.error}`);
     if (found.type.name !== "bool") throw new Error(`${field}: must evaluate to bool`);
     return found;
   });

@@ -149,7 +149,7 @@ export class Scope {
     const variables = { self: type, oldSelf: rule.optionalOldSelf ? types.optional(type) : type };
     const environment = lenient ? { variables } : { variables, isNew: true, gates: this.#gates };
     const holds = compileExpression(rule.rule, environment);
-    let error = "error" in holds ? `compilation failed: ${holds.error}` : undefined;
+    let error = "error" in holds ? holds.error : undefined;
     if (!("error" in holds) && holds.type.kind !== "bool") error = "cel expression must evaluate to a bool";
     const charge = (name: string, what: string, cost: number) => {
       if (!lenient && cost > RULE_LIMIT) errors.forbidden(`${at}.${name}`, exceeds(`estimated ${what} cost`, cost, RULE_LIMIT));
@@ -160,7 +160,7 @@ export class Scope {
     else if (rule.messageExpression) {
       const message = compileExpression(rule.messageExpression, environment);
       if ("error" in message)
-        errors.invalid(`${at}.messageExpression`, asGo(rule), `messageExpression compilation failed: ${message.error}`);
+        errors.invalid(`${at}.messageExpression`, asGo(rule), `messageExpression ${message.error.replace(/^program /, "")}`);
       else if (message.type.kind !== "string")
         errors.invalid(`${at}.messageExpression`, asGo(rule), "messageExpression must evaluate to a string");
       else charge("messageExpression", "messageExpression", message.mostCost);

@@ -1,13 +1,13 @@
 // The shape of custom objects: what decoding, apply and OpenAPI go by, out of
 // the schema of one version of their definition.
 
-import { atomicOf, mergeTypeOf } from "../../../api/apply/types.ts";
+import { mergeTypeOf } from "../../../api/apply/types.ts";
 import { DecodeError, decodeJson } from "../../../api/codec/json.ts";
 import type { Decoded, DecodeOptions } from "../../../api/decoded.ts";
 import { copy, isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { MAX_STRICT_ERRORS } from "../../../api/limits.ts";
-import { type MergeType, type StructType, untyped } from "../../../api/merge-type.ts";
+import { type MergeType, type Scalar, type StructType, untyped } from "../../../api/merge-type.ts";
 import { type FieldSchema, MessageSchema, messageSchema } from "../../../api/schema.ts";
 import { someSchema } from "../definition/walk.ts";
 import { dropNulls, itemsOf, type Json, prune, schemaOf } from "../schema/fields.ts";
@@ -41,20 +41,25 @@ export function shapeOf(
         embeds ??= schema !== undefined && someSchema(schema, (part) => part["x-kubernetes-embedded-resource"] === true);
         return decode(value, schema, embeds, options);
       },
-      merge: structOf(schema ?? {}, true, !schema || preservesUnknown(schema)),
+      merge: structOf(schema ?? { "x-kubernetes-preserve-unknown-fields": true }, true),
       document: (dialect: 2 | 3) => documentOf(published(), dialect, selectable),
     },
   }));
 }
 
 /** @param embeds the schema has an embedded resource somewhere */
-function decode(value: unknown, schema: JSONSchemaProps | undefined, embeds: boolean, { duplicates = [] }: DecodeOptions): Decoded {
+function decode(
+  value: unknown,
+  schema: JSONSchemaProps | undefined,
+  embeds: boolean,
+  { duplicates = [], keepsNulls }: DecodeOptions,
+): Decoded {
   const object = copy(value) as Object;
   refuseInexact(object, schema, "");
   const unknown = [...decodeMeta(object, "")];
   if (schema) {
     unknown.push(...prune(object, schema).map(unknownField));
-    dropNulls(object, schema);
+    if (!keepsNulls) dropNulls(object, schema);
     if (embeds) unknown.push(...decodeEmbedded(object, schema, "").slice(0, MAX_STRICT_ERRORS));
   }
   return { object, unknown, duplicates: duplicates.map((p) => `duplicate field "${p}"`) };
@@ -100,17 +105,17 @@ function decodeEmbedded(value: Json, schema: JSONSchemaProps | undefined, at: st
 
 const leaf = { kind: "leaf" } as const;
 
-const preservesUnknown = (schema: JSONSchemaProps): boolean => schema["x-kubernetes-preserve-unknown-fields"] === true;
+const scalars: Readonly<Record<string, Scalar>> = { string: "string", integer: "numeric", number: "numeric", boolean: "boolean" };
 
 /**
- * How an object merges with a configuration that is applied (kube-openapi's schemaconv).
- * @param isOpen this schema or one above it preserves unknown fields, so an apply accepts them even where they are then pruned
+ * How an object merges with a configuration that is applied.
+ * @param isWithinOpen a schema around it preserves unknown fields. An apply can then have them here too, and they are pruned later.
  */
-function structOf(schema: JSONSchemaProps, isResource: boolean, isOpen: boolean): StructType {
+function structOf(schema: JSONSchemaProps, isResource: boolean, isWithinOpen = false): StructType {
   const fields = new Map<string, MergeType | undefined>();
   if (isResource) fields.set("apiVersion", leaf).set("kind", leaf).set("metadata", mergeTypeOf(objectMeta));
-  const hasFields = isResource || Object.keys(schema.properties ?? {}).length > 0;
-  const unknown = isOpen || !hasFields ? untyped : undefined;
+  const isOpen = isWithinOpen || schema["x-kubernetes-preserve-unknown-fields"] === true;
+  const unknown = isOpen || !(schema.properties || isResource) ? untyped : undefined;
   return {
     kind: "struct",
     field(name) {
@@ -125,26 +130,23 @@ function structOf(schema: JSONSchemaProps, isResource: boolean, isOpen: boolean)
   };
 }
 
-function typeOf(schema: JSONSchemaProps, isParentOpen: boolean): MergeType {
+function typeOf(schema: JSONSchemaProps, isWithinOpen: boolean): MergeType {
   const { type, additionalProperties } = schema;
-  const isOpen = isParentOpen || preservesUnknown(schema);
+  const isOpen = isWithinOpen || schema["x-kubernetes-preserve-unknown-fields"] === true;
   if (schema["x-kubernetes-int-or-string"]) return leaf;
-  if (type === "object") {
-    const granular: MergeType = additionalProperties
-      ? { kind: "map", element: typeof additionalProperties === "object" ? typeOf(additionalProperties, isOpen) : untyped }
-      : structOf(schema, schema["x-kubernetes-embedded-resource"] === true, isOpen);
-    return schema["x-kubernetes-map-type"] === "atomic" ? atomicOf(granular) : granular;
-  }
   if (type === "array") return listOf(schema, isOpen);
-  return type ? leaf : untyped;
+  if (type !== "object") return type ? { kind: "leaf", scalar: scalars[type] } : untyped;
+  const inside: MergeType = additionalProperties
+    ? { kind: "map", element: typeof additionalProperties === "object" ? typeOf(additionalProperties, isOpen) : untyped }
+    : structOf(schema, schema["x-kubernetes-embedded-resource"] === true, isOpen);
+  return schema["x-kubernetes-map-type"] === "atomic" ? { kind: "leaf", inside } : inside;
 }
 
 function listOf(schema: JSONSchemaProps, isOpen: boolean): MergeType {
   const items = itemsOf(schema);
-  if (schema["x-kubernetes-list-type"] === "set") return { kind: "set" };
-  if (!items) return leaf;
-  const element = typeOf(items, isOpen);
-  if (schema["x-kubernetes-list-type"] !== "map") return atomicOf({ kind: "map", element });
+  const element = items ? typeOf(items, isOpen) : untyped;
+  if (schema["x-kubernetes-list-type"] === "set") return { kind: "set", element };
+  if (schema["x-kubernetes-list-type"] !== "map" || !items) return { kind: "leaf", element };
   const keys = [...(schema["x-kubernetes-list-map-keys"] ?? [])].sort();
   const defaults = Object.fromEntries(
     keys.flatMap((key) => {

@@ -47,8 +47,8 @@ export function checkObject(checks: Checks, object: KubeObject, old: KubeObject 
       checkSchema(value.status, status, errors, before?.status === undefined ? undefined : { value: before.status }, "status");
   } else if (suspect) checkSchema(value, suspect, errors, before && { value: before });
   if (scale) checkScale(scale, object, errors, door);
-  if (suspect && door !== "status") checkEmbedded(value, suspect, errors, "");
-  if (suspect && !(before && hasListErrors(before, suspect))) checkLists(value, suspect, errors);
+  if (suspect && door !== "status" && !(before && fails(checkEmbedded, before, suspect))) checkEmbedded(value, suspect, errors, "");
+  if (suspect && !(before && fails(checkLists, before, suspect))) checkLists(value, suspect, errors);
   const { rules } = checks;
   if (!rules) return { errors: errors.list, warnings: [] };
   if (errors.list.some(({ reason }) => blocking.has(reason))) {
@@ -60,9 +60,10 @@ export function checkObject(checks: Checks, object: KubeObject, old: KubeObject 
   return { errors: [...errors.list, ...outcome.errors], warnings: outcome.warnings };
 }
 
-function hasListErrors(value: Json, schema: JSONSchemaProps): boolean {
+/** A stored object that fails one of these checks must still take updates. */
+function fails(check: typeof checkEmbedded, value: Json, schema: JSONSchemaProps): boolean {
   const errors = new Errors();
-  checkLists(value, schema, errors);
+  check(value, schema, errors, "");
   return errors.list.length > 0;
 }
 

@@ -40,7 +40,7 @@ class Result {
   }
   /** Of a place as a whole, which upstream names in the message alone. */
   addWhole(message: string): void {
-    this.add("", message, (errors) => errors.invalid("<nil>", "", message));
+    this.add("", message, (errors, at) => errors.invalid(at || "<nil>", "", message));
   }
   merge({ found, matches }: Result): void {
     for (const f of found) this.#keep(f);
@@ -51,8 +51,10 @@ class Result {
   }
 }
 
+/** @param at the path of the value. As upstream, messages leave it out. */
 export function checkSchema(value: Json, schema: JSONSchemaProps, errors: Errors, before?: Before, at = ""): void {
-  for (const { path, tell } of new Checker(errors.gates).check(value, schema, at, before).found) tell(errors, path.replace(/^\./, ""));
+  for (const { path, tell } of new Checker(errors.gates).check(value, schema, "", before).found)
+    tell(errors, [at, path.replace(/^\./, "")].filter(Boolean).join("."));
 }
 
 /** Whole numbers that a double would round are BigInts. */

@@ -1,9 +1,11 @@
 // Objects within custom objects.
+
+import { isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import { dns1035Label } from "../../../api/names.ts";
+import { dns1035Label, pathSegment } from "../../../api/names.ts";
 import { parseApiVersion } from "../../../api/object.ts";
-import type { Errors } from "../../../api/validation/errors.ts";
-import { labels } from "../../../api/validation/meta.ts";
+import { Errors } from "../../../api/validation/errors.ts";
+import { objectMeta } from "../../../api/validation/meta.ts";
 import { itemsOf, type Json, schemaOf } from "./fields.ts";
 
 /** Objects within an object have a kind and metadata like all others. */
@@ -44,6 +46,9 @@ function checkResource(value: { [name: string]: Json }, errors: Errors, at: stri
       if (wrong.length > 0) errors.invalid(`${at}.kind`, kind, `may have mixed case, but should otherwise match: ${wrong.join(",")}`);
     }
   }
-  if (typeof metadata === "object" && metadata !== null && !Array.isArray(metadata))
-    labels(metadata.labels as Record<string, string> | undefined, `${at}.metadata.labels`, errors);
+  if (!isObject(metadata)) return;
+  const own = new Errors(errors.gates);
+  const rules = { namespaced: !!metadata.namespace, anyFinalizer: true, nameErrors: pathSegment };
+  objectMeta(rules, { ...metadata, name: (metadata.name as string) || "unnamed" }, own);
+  for (const error of own.list) errors.list.push({ ...error, field: `${at}.${error.field}` });
 }

@@ -21,6 +21,7 @@ import { isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
+import { celMetrics, secondsSince } from "../../model/admission-metrics.ts";
 import { type Before, earlierItems, isUnchanged } from "./check.ts";
 import { findField } from "./field-path.ts";
 import { itemsOf, type Json } from "./fields.ts";
@@ -61,8 +62,10 @@ export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false
 
 export function compileRule(rule: ValidationRule, self: types.Type): Rule {
   const variables = { self, oldSelf: rule.optionalOldSelf ? types.optional(self) : self };
+  const started = performance.now();
   const holds = compileExpression(rule.rule, { variables });
   const message = rule.messageExpression ? compileExpression(rule.messageExpression, { variables }) : undefined;
+  celMetrics.compilation.observe(secondsSince(started));
   return { rule, holds, ...(message && !("error" in message) && { message }) };
 }
 
@@ -76,12 +79,13 @@ export interface Outcome {
 }
 
 export function checkRules(object: Json, rules: Rules | undefined, old?: Json): Outcome {
-  const run = new Run();
+  const [run, started] = [new Run(), performance.now()];
   try {
     if (rules) run.check(object, rules, "", old === undefined ? undefined : { value: old }, false);
   } catch (e) {
     if (!(e instanceof Exhausted)) throw e;
   }
+  celMetrics.evaluation.observe(secondsSince(started));
   return { errors: run.errors.list, warnings: run.warnings };
 }
 
@@ -119,7 +123,7 @@ class Run {
     const oldSelf = before && before.value !== null ? lazy(() => fromJson(before.value, described)) : undefined;
     for (const { rule, holds, message } of own) {
       if ("error" in holds) {
-        this.errors.invalid(field, type, `rule compile error: compilation failed: ${holds.error}`);
+        this.errors.invalid(field, type, `rule compile error: ${holds.error}`);
         continue;
       }
       const isTransition = holds.uses.has("oldSelf");

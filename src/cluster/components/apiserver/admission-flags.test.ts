@@ -3,6 +3,7 @@ import { withDefaults } from "../../../api/options/settings.ts";
 import { Admission } from "../../../apiserver/admission/mod.ts";
 import type { AdmissionSource } from "../../../apiserver/admission/model/admission.ts";
 import { admissionPlugins } from "../../../apiserver/mod.ts";
+import { AdmissionMetrics } from "../../../apiserver/model/admission-metrics.ts";
 import { apiServerOptions } from "../../../apiserver/model/settings.ts";
 import type { AdmissionRequest } from "../../../apiserver/registry/registry.ts";
 import { admissionFlags, openAdmission, pluginNames } from "./admission-flags.ts";
@@ -10,7 +11,7 @@ import { admissionFlags, openAdmission, pluginNames } from "./admission-flags.ts
 test("a plugin that is switched off changes and refuses nothing", async () => {
   const object = { apiVersion: "v1", kind: "Pod", metadata: { name: "a", namespace: "n" }, spec: { containers: [] } };
   const request = { operation: "create", kind: { group: "", kind: "Pod" }, object, context: {} } as unknown as AdmissionRequest;
-  const source = { get: async () => undefined } as unknown as AdmissionSource;
+  const source = { get: async () => undefined, metrics: new AdmissionMetrics() } as unknown as AdmissionSource;
   const settings = withDefaults(apiServerOptions, {});
   const others = admissionPlugins.filter((name) => name !== "ServiceAccount");
   await expect(new Admission(source, settings, { disabled: others }).admit(request)).rejects.toThrow('serviceaccount "default" not found');

@@ -1,0 +1,79 @@
+// What an applied configuration has to fulfil before its paths mean something (structured-merge-diff, typed/validate.go).
+import { isObject } from "../equal.ts";
+import type { ListType, MergeType, Scalar, SetType } from "../merge-type.ts";
+import { goText } from "../patch/errors.ts";
+import { formatPath } from "./sets.ts";
+import { keyOf } from "./types.ts";
+
+/** A configuration that its type does not allow. */
+export class TypedError extends Error {
+  override name = "TypedError";
+}
+
+const scalarOf = (value: unknown): string => (typeof value === "number" || typeof value === "bigint" ? "numeric" : typeof value);
+
+function goType(value: unknown): string {
+  if (typeof value !== "object") return typeof value === "boolean" ? "bool" : typeof value;
+  return Array.isArray(value) ? "[]interface {}" : "map[string]interface {}";
+}
+
+function mismatch(expected: Scalar | "map" | "list", value: unknown): string {
+  if (expected === "numeric") return `expected numeric (int or float), got ${goType(value)}`;
+  if (expected !== "string") return `expected ${expected}, got &{${goText(value)}}`;
+  const literal = typeof value === "object" ? `${goType(value)}{${JSON.stringify(value).slice(1, -1)}}` : value;
+  return `expected string, got &value.valueUnstructured{Value:${literal}}`;
+}
+
+/** Why an element cannot be told from the others. */
+function keyProblem(type: ListType | SetType, element: unknown): string {
+  if (type.kind === "set") {
+    if (Array.isArray(element)) return "not supported: associative list with lists as elements";
+    return `associative list without keys has an element that's ${element === null ? "an explicit null" : "a map type"}`;
+  }
+  if (!isObject(element)) return `associative list with keys may not have ${element === null ? "a null element" : "non-map elements"}`;
+  const keys = type.keys.map((key) => JSON.stringify(key)).join(" ");
+  return `associative list with keys has an element that omits all key fields [${keys}] (and doesn't have default values for any key fields)`;
+}
+
+class Validator {
+  readonly #path: string[] = [];
+
+  value(type: MergeType | undefined, value: unknown): void {
+    if (type === undefined) this.#fail("field not declared in schema");
+    if (value === null || type.kind === "untyped") return;
+    if (type.kind === "struct" || type.kind === "map") {
+      if (!isObject(value)) this.#fail(mismatch("map", value));
+      for (const key in value) this.#below(`f:${key}`, type.kind === "map" ? type.element : type.field(key), value[key]);
+    } else if (type.kind !== "leaf" || type.element) {
+      if (!Array.isArray(value)) this.#fail(mismatch("list", value));
+      const keys = type.kind === "leaf" ? value.map((_, i) => `i:${i}`) : this.#keys(type, value);
+      if (type.element) for (const [i, key] of keys.entries()) this.#below(key, type.element, value[i]);
+    } else if (type.inside) this.value(type.inside, value);
+    else if (type.scalar && type.scalar !== scalarOf(value)) this.#fail(mismatch(type.scalar, value));
+  }
+
+  #below(element: string, type: MergeType | undefined, value: unknown): void {
+    if (value === undefined) return;
+    this.#path.push(element);
+    this.value(type, value);
+    this.#path.pop();
+  }
+
+  #keys(type: ListType | SetType, list: readonly unknown[]): string[] {
+    const keys = new Set<string>();
+    for (const [i, element] of list.entries()) {
+      const key = (type.kind === "set" ? typeof element !== "object" : isObject(element)) ? keyOf(type, element) : undefined;
+      if (key === undefined) this.#fail(`element ${i}: ${keyProblem(type, element)}`);
+      if (keys.has(key)) this.#fail(`duplicate entries for key ${formatPath([key])}`);
+      keys.add(key);
+    }
+    return [...keys];
+  }
+
+  #fail(why: string): never {
+    throw new TypedError(`${formatPath(this.#path)}: ${why}`);
+  }
+}
+
+/** @throws {TypedError} for the first value that does not fit */
+export const validateTyped = (type: MergeType, object: unknown): void => new Validator().value(type, object);

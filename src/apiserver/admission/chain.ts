@@ -1,0 +1,40 @@
+// Calls the plugins of one phase of admission in their order, and measures them.
+import { type AdmissionMetrics, type Observer, type Phase, secondsSince } from "../model/admission-metrics.ts";
+import type { AdmissionRequest } from "../registry/registry.ts";
+import type { AdmissionPlugin } from "./model/admission.ts";
+
+export class Chain {
+  readonly #phase: Phase;
+  readonly #links: readonly { plugin: AdmissionPlugin; observe: Observer }[];
+  readonly #observe: Observer;
+
+  constructor(phase: Phase, plugins: readonly (readonly [name: string, AdmissionPlugin])[], metrics: AdmissionMetrics) {
+    this.#phase = phase;
+    this.#links = plugins
+      .filter(([, plugin]) => plugin[phase])
+      .map(([name, plugin]) => ({ plugin, observe: metrics.observer(phase, name) }));
+    this.#observe = metrics.observer(phase);
+  }
+
+  /** Calls all plugins a second time if one asks for reinvocation. */
+  async run(request: AdmissionRequest): Promise<void> {
+    const { operation } = request;
+    const started = performance.now();
+    let last = started;
+    for (let round = 0, rounds = 1; round < rounds; round++)
+      for (const { plugin, observe } of this.#links) {
+        try {
+          const result = plugin[this.#phase]!(request);
+          if (result && (await result) === "again") rounds = 2;
+        } catch (error) {
+          observe(secondsSince(last), operation, true);
+          this.#observe(secondsSince(started), operation, true);
+          throw error;
+        }
+        const now = performance.now();
+        observe((now - last) / 1000, operation, false);
+        last = now;
+      }
+    this.#observe((last - started) / 1000, operation, false);
+  }
+}
