@@ -15,6 +15,7 @@ import type { AggregationProxy } from "./aggregation/proxy.ts";
 import type { Audit, AuditRecord } from "./audit/mod.ts";
 import type { Authenticator } from "./auth/authenticator.ts";
 import { allows, Impersonation } from "./auth/impersonation.ts";
+import type { NodeRevocation } from "./auth/node-revocation.ts";
 import type { Fairness, Leave } from "./fairness/fairness.ts";
 import { oneSeat, workOf } from "./fairness/work.ts";
 import type { FaultInjector } from "./faults/injector.ts";
@@ -45,6 +46,7 @@ const log = logger("kube-apiserver");
 export interface AppOptions {
   api: Api;
   authenticator: Authenticator;
+  revocation: NodeRevocation;
   frontProxy?: FrontProxy | undefined;
   /** Requests without credentials are served as system:anonymous. */
   anonymous: (path: string) => boolean;
@@ -111,6 +113,11 @@ export class App {
     const refuseWith = ({ code, fields, payload }: Reply) =>
       refuse(upgrade, code, String(payload), { "Content-Type": String(fields["content-type"]) });
     const reply = (await this.#serve(incoming, true)) as Reply;
+    if (incoming.followRevocation && !socket.destroyed)
+      socket.once(
+        "close",
+        incoming.followRevocation(() => socket.destroy()),
+      );
     try {
       if (reply instanceof Switch) await reply.session(upgrade);
       else if (socket.writable) refuseWith(reply);
@@ -264,7 +271,7 @@ export class App {
 
   async #identify(incoming: Incoming, asked: Asked): Promise<UserInfo> {
     const { audit } = this.#options;
-    const known = await this.#authenticated(incoming, asked.path).catch((error: unknown) => {
+    const known = await this.#authenticated(incoming, asked).catch((error: unknown) => {
       // There is nothing more to tell of it than this.
       if (audit) incoming.audit = this.#received(audit, incoming, asked, undefined);
       throw error;
@@ -286,7 +293,7 @@ export class App {
     return user;
   }
 
-  async #authenticated(incoming: Incoming, path: string): Promise<UserInfo> {
+  async #authenticated(incoming: Incoming, { path, target }: Asked): Promise<UserInfo> {
     const vouched = this.#options.frontProxy?.take(incoming);
     if (vouched) return vouched;
     const known = await this.#options.authenticator.authenticate({
@@ -294,7 +301,11 @@ export class App {
       certificateError: incoming.certificateError,
       authorization: incoming.header("authorization"),
     });
-    if (incoming.certificate) this.metrics.authenticated(incoming.certificate);
+    if (incoming.certificate) {
+      this.metrics.authenticated(incoming.certificate);
+      const reads = isRead(incoming.method) ? target?.resource : undefined;
+      incoming.followRevocation = this.#options.revocation.check(known, incoming.certificate, reads);
+    }
     if (known === anonymous && !this.#options.anonymous(path)) throw unauthorized();
     return known;
   }

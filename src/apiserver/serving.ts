@@ -66,12 +66,13 @@ export class Serving {
 
   app(): Promise<App> {
     this.#app ??= import("./sockets.ts").then(
-      async ({ AggregationProxy, App, Connect, Fairness, FrontProxy, InFlight, KubeletClient }) =>
+      async ({ AggregationProxy, App, Connect, Fairness, FrontProxy, InFlight, KubeletClient, NodeRevocation }) =>
         new App({
           api: this.#parts.api,
           audit: await this.#openAudit(),
           configured: [this.#options.encryption, this.#options.authentication, this.#options.authorization],
           authenticator: this.#parts.authenticator,
+          revocation: new NodeRevocation(this.#parts.registry.resources.need("", "v1", "configmaps").bucket, this.#options.tls.clientCa),
           frontProxy:
             this.requestHeaders && new FrontProxy(this.requestHeaders, this.#parts.registry.now, () => this.requestHeaders!.clientCa),
           anonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,

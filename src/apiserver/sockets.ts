@@ -1,6 +1,7 @@
 // What stands between sockets and the API; loaded only where there are sockets.
 export { AggregationProxy } from "./aggregation/proxy.ts";
 export { App } from "./app.ts";
+export { NodeRevocation } from "./auth/node-revocation.ts";
 export { Fairness } from "./fairness/fairness.ts";
 export { withConsole } from "./http/console.ts";
 export { FrontProxy } from "./http/front-proxy.ts";

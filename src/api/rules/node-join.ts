@@ -30,9 +30,14 @@ export const settingsConfigMap = { namespace: "kube-system", name: "kubun-cluste
 export const SETTINGS_KEY = "settings";
 /** In the same ConfigMap: the names and addresses of the API server's certificate, separated by commas. */
 export const API_NAMES_KEY = "apiServerNames";
+/** In the same ConfigMap: the request of `kubun rotate`, and the time at which an unfinished one began to change keys. */
+export const ROTATION_KEY = "rotation";
+export const ROTATION_BEGUN_KEY = "rotationBegun";
 
 /** The ConfigMap whose keys are the nodes that have left. They can't register again without a token. */
 export const departedConfigMap = { namespace: "kube-system", name: "kubun-departed-nodes" } as const;
+/** In the same ConfigMap, for a name that has joined again: a time. Its certificates that were valid before then are revoked. */
+export const revokedBeforeKey = (nodeName: string): string => `revoked-before_${nodeName}`;
 
 /** A label of the Nodes that have MACHINE_ADDRESS. */
 export const MACHINE_LABEL = "kubun.dev/machine";

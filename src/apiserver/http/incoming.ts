@@ -6,6 +6,7 @@ import type { StatusError } from "../../api/status.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { AuditRecord } from "../audit/mod.ts";
+import type { FollowRevocation } from "../auth/node-revocation.ts";
 import { Waits } from "../model/waits.ts";
 import { BodyReader } from "./body-reader.ts";
 
@@ -33,6 +34,8 @@ export class Incoming {
   resumed: (() => void) | undefined;
   /** On a test cluster, lets injected faults end this watch. Returns what undoes that. */
   followFaults: ((end: (error: StatusError | undefined) => void) => () => void) | undefined;
+  /** Set for the request of a node. */
+  followRevocation: FollowRevocation | undefined;
   readonly waits = new Waits();
   /** Bytes of the answer's body so far. */
   sent = 0;

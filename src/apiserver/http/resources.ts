@@ -239,8 +239,8 @@ async function startWatch(
   let failure: Status | undefined;
   try {
     const opened = await api.watch(context, target, options);
-    const forget = request.incoming.followFaults?.((error) => opened.abort(error?.status));
-    if (forget) opened.onEnd(forget);
+    for (const follow of [request.incoming.followFaults, request.incoming.followRevocation])
+      if (follow) opened.onEnd(follow((error) => opened.abort(error?.status)));
     watcher = opened;
   } catch (error) {
     // A version that is gone is told as an event of the watch, as upstream's cache does.

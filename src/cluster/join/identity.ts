@@ -2,6 +2,7 @@
 // and all renewals, with that one.
 
 import { X509Certificate } from "node:crypto";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { AGENT_GROUP, AGENT_PREFIX, NODE_REQUEST_LABEL } from "../../api/rules/node-join.ts";
@@ -13,7 +14,7 @@ import { CertificateRefused, type CertificateRequest, kubeletRequest, requestCer
 import { Backoff } from "../../platform/backoff.ts";
 import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
-import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { certificatesIn, issuerIn, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { orStored } from "../model/offline.ts";
@@ -40,13 +41,14 @@ class RequestedCertificate implements RenewedCertificate {
   #isForOtherAddress: boolean;
   #state: { pair: KeyPair; from: number; due: number; expiry: number } | undefined;
 
-  constructor(path: string, request: CertificateRequest) {
+  /** @param ca a stored certificate of another CA, as after a rotation, counts as missing */
+  constructor(path: string, request: CertificateRequest, ca: string) {
     this.path = path;
     this.#request = { ...request, labels: { [NODE_REQUEST_LABEL]: "true" } };
     const key = readText(path) ?? "";
     const [cert] = certificatesIn(key);
     const address = request.hosts?.[1];
-    if (cert) this.#use({ cert, key });
+    if (cert && issuerIn(ca, cert)) this.#use({ cert, key });
     this.#isForOtherAddress = cert !== undefined && address !== undefined && !new X509Certificate(cert).checkIP(address);
   }
 
@@ -123,11 +125,12 @@ export class NodeIdentity implements NodeCredentials, Component {
     this.nodeName = nodeName;
     this.ca = connection.ca;
     this.#clock = clock;
-    const file = (name: string) => join(dir, "pki", `${name}.pem`);
+    const stored = (name: string, request: CertificateRequest) =>
+      new RequestedCertificate(join(dir, "pki", `${name}.pem`), request, this.ca);
     const subject = { commonName: AGENT_PREFIX + nodeName, organizations: [AGENT_GROUP] };
-    this.kubeletCertificate = new RequestedCertificate(file("kubelet-client"), kubeletRequest(nodeName));
-    this.agentCertificate = new RequestedCertificate(file("agent-client"), { subject, signerName: "kubernetes.io/kube-apiserver-client" });
-    this.serving = new RequestedCertificate(file("kubelet-server"), kubeletRequest(nodeName, [nodeName, address]));
+    this.kubeletCertificate = stored("kubelet-client", kubeletRequest(nodeName));
+    this.agentCertificate = stored("agent-client", { subject, signerName: "kubernetes.io/kube-apiserver-client" });
+    this.serving = stored("kubelet-server", kubeletRequest(nodeName, [nodeName, address]));
     const transportWith = (certificate: RequestedCertificate) => {
       const transport = connection.transport(certificate.current);
       certificate.onRenewed((pair) => transport.useCertificate(pair));
@@ -149,9 +152,16 @@ export class NodeIdentity implements NodeCredentials, Component {
     this.#renewing = this.#keepRenewing();
   }
 
-  /** Replaces the kubelet's certificate with the token, as a node that was removed from the cluster has to. */
-  bootstrap(): Promise<void> {
-    return this.kubeletCertificate.renew(this.#withToken(), this.#end.signal);
+  /** Replaces the client certificates with the token, as a node that was removed from the cluster has to. */
+  async bootstrap(): Promise<void> {
+    // It is about to be revoked. After a kill, the next start requests another.
+    rmSync(this.agentCertificate.path, { force: true });
+    await this.kubeletCertificate.renew(this.#withToken(), this.#end.signal);
+    await this.agentCertificate.renew(this.kubelet, this.#end.signal);
+  }
+
+  renewAll(): Promise<void> {
+    return this.#renew(() => true);
   }
 
   notReady(): string | undefined {

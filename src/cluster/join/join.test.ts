@@ -1,4 +1,5 @@
 // Discovery, TLS bootstrap and the permissions of a joined node, against a real API server and controllers.
+
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,14 +8,16 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { LEAVING, NODE_REQUEST_LABEL } from "../../api/rules/node-join.ts";
 import { ServerPool } from "../../client/failover.ts";
 import { HttpTransport } from "../../client/http.ts";
-import { nodes, persistentVolumeClaims, persistentVolumes, pods, resource, secrets } from "../../client/resources.ts";
+import { nodes, persistentVolumeClaims, persistentVolumes, pods, resource, secrets, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { ControllerManager } from "../../controllers/mod.ts";
+import { removeNode } from "../../controllers/nodejoin/removal.ts";
 import { kubeletRequest, requestCertificate } from "../../kubelet/certificates/request.ts";
 import { realClock } from "../../platform/clock.ts";
 import { volumeFor } from "../../provisioner/core.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
+import { certificateSpecs } from "../node/credentials.ts";
 import { registerNode } from "../node/registration.ts";
 import { publishClusterInfo, publishSettings } from "../tokens/published.ts";
 import { createToken, type TokenOptions } from "../tokens/secrets.ts";
@@ -173,6 +176,28 @@ test("a node that has left can't register again without a token", async () => {
   expect(await outcome(register(identity))).toContain("has left the cluster");
   await identity.bootstrap();
   expect(await register(identity)).toHaveLength(1);
+});
+
+test("the certificates of a removed node are refused at once, and also after its name has joined again", async () => {
+  const removed = await bootstrap("reused", "192.0.2.18");
+  await register(removed);
+  const watch = removed.agent.watch(nodes, {}, new AbortController().signal)[Symbol.asyncIterator]();
+  await watch.next();
+  await removeNode(admin, "reused");
+  expect(await outcome(Array.fromAsync({ [Symbol.asyncIterator]: () => watch }))).toContain("has left the cluster");
+  for (const api of [removed.kubelet, removed.agent]) {
+    expect(await outcome(api.list(services))).toContain("has left the cluster");
+    for (const of of [nodes, pods]) expect(await outcome(api.list(of))).toContain("forbidden");
+  }
+  const ownPods = (api: ApiTransport) => outcome(api.list(pods, { fieldSelector: "spec.nodeName=reused" }));
+  expect(await ownPods(removed.kubelet)).toBe("done");
+
+  const second = Math.ceil(Date.now() / 1000) * 1000;
+  await until("the next second, since certificates have no finer time", () => Date.now() > second);
+  const successor = await bootstrap("reused", "192.0.2.18");
+  for (const api of [removed.kubelet, removed.agent]) expect(await ownPods(api)).toContain("Unauthorized");
+  const ofControlPlane = connection.transport(s.pki.leaf(certificateSpecs("reused", "").kubelet));
+  for (const api of [successor.kubelet, successor.agent, ofControlPlane]) expect(await ownPods(api)).toBe("done");
 });
 
 describe("permissions", () => {

@@ -10,7 +10,7 @@ const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 
 /** Certificates are backdated to tolerate clock skew. */
-const BACKDATE = 5 * MINUTE;
+export const BACKDATE = 5 * MINUTE;
 const MIN_DURATION = 10 * MINUTE;
 /** Backdating does not count against the lifetime of a certificate shorter than this. */
 const SHORT_DURATION = 8 * HOUR;

@@ -49,7 +49,7 @@ export function nodeJoinController(ctx: ControllerContext, { clusterCidr }: Mana
     if (!purpose) return;
     const facts = await factsAbout(purpose.node);
     const denial = denialReason(purpose, request.spec, csr, facts);
-    if (denial === undefined && facts.departed.includes(purpose.node)) await readmitNode(transport, purpose.node);
+    if (denial === undefined && facts.departed.includes(purpose.node)) await readmitNode(transport, purpose.node, ctx.clock.now());
     const condition = denial
       ? { type: "Denied", reason: "KubunNodeDenied", message: denial }
       : { type: "Approved", reason: "KubunNodeApproved", message: `Auto approving the ${purpose.kind} certificate of ${purpose.node}.` };

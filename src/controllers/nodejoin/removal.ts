@@ -1,15 +1,17 @@
 // Takes a node out of the API, so that its certificates can't bring it back.
+
 import type * as core from "../../api/gen/core/v1.ts";
-import { departedConfigMap } from "../../api/rules/node-join.ts";
+import { departedConfigMap, revokedBeforeKey } from "../../api/rules/node-join.ts";
 import { isNotFound } from "../../api/status.ts";
 import { configMaps, nodes, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { BACKDATE } from "../certificates/core.ts";
 
 export function ignoreMissing(error: unknown): undefined {
   if (!isNotFound(error)) throw error;
 }
 
-/** Deletes the Node and its pods. The node can't register or renew its certificates until it joins with a token. Idempotent. */
+/** Deletes the Node and its pods. The API server refuses the node's certificates from then on. Idempotent. */
 export async function removeNode(api: ApiTransport, name: string): Promise<void> {
   const data = { [name]: new Date().toISOString() };
   const inSystem = resource(api, configMaps, departedConfigMap.namespace);
@@ -24,9 +26,11 @@ export async function removeNode(api: ApiTransport, name: string): Promise<void>
   );
 }
 
-/** Lets a node of this name register again. */
-export async function readmitNode(api: ApiTransport, name: string): Promise<void> {
+/** Lets a node of this name register again, but not with a certificate that was issued until now. */
+export async function readmitNode(api: ApiTransport, name: string, now: number = Date.now()): Promise<void> {
+  // Certificates have whole seconds.
+  const cutoff = new Date(now - BACKDATE).toISOString().replace(/\.\d+/, "");
   await resource(api, configMaps, departedConfigMap.namespace)
-    .patch(departedConfigMap.name, "merge", { data: { [name]: null } })
+    .patch(departedConfigMap.name, "merge", { data: { [name]: null, [revokedBeforeKey(name)]: cutoff } })
     .catch(ignoreMissing);
 }

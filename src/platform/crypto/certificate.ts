@@ -1,5 +1,5 @@
 // Generates keys and issues X.509 certificates.
-import { createPrivateKey, generateKeyPairSync, type KeyObject } from "node:crypto";
+import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from "node:crypto";
 import { extensions, issuerOf, keyIdentifier, signCertificate, spkiOf } from "./x509/certificate.ts";
 import { hostNames } from "./x509/names.ts";
 import { encodeSubject } from "./x509/subject.ts";
@@ -43,6 +43,10 @@ export const publicPem = (key: KeyObject) => String(key.export({ type: "spki", f
 /** Each certificate of a bundle, in PEM. */
 export const certificatesIn = (bundle: string): string[] =>
   bundle.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+
+/** The first CA of a bundle that has signed any of the certificates. */
+export const issuerIn = (bundle: string, ...certificates: string[]): string | undefined =>
+  certificatesIn(bundle).find((ca) => certificates.some((cert) => new X509Certificate(cert).verify(new X509Certificate(ca).publicKey)));
 
 /** Generates a key and a certificate. Without an issuer, it is self-signed. */
 export function issue(spec: CertificateSpec, issuer?: KeyPair, keys = newKeys()): KeyPair {

@@ -1,0 +1,62 @@
+// Refuses the certificates of nodes that were removed from a kubun cluster. Kubernetes itself revokes none.
+import { X509Certificate } from "node:crypto";
+import type * as core from "../../api/gen/core/v1.ts";
+import { departedConfigMap, revokedBeforeKey } from "../../api/rules/node-join.ts";
+import { forbidden, type StatusError, unauthorized } from "../../api/status.ts";
+import { certificatesIn } from "../../platform/crypto/certificate.ts";
+import type { UserInfo } from "../model/request.ts";
+import type { Bucket } from "../storage/bucket.ts";
+import { agentOf, nodeOf } from "./node-identity.ts";
+
+const departedKey = `${departedConfigMap.namespace}/${departedConfigMap.name}`;
+
+/** Calls `end` if the certificate of a long-running request is revoked. Returns what undoes that. */
+export type FollowRevocation = (end: (error: StatusError) => void) => () => void;
+
+const notBefore = (certificate: string | Uint8Array): number => new X509Certificate(certificate).validFromDate.getTime();
+
+export class NodeRevocation {
+  readonly #configMaps: Bucket;
+  readonly #clientCa: string;
+
+  constructor(configMaps: Bucket, clientCa = "") {
+    this.#configMaps = configMaps;
+    this.#clientCa = clientCa;
+  }
+
+  /**
+   * Throws a StatusError for a revoked certificate. Returns undefined for a user who is no node.
+   * @param reads the resource of a request that only reads
+   */
+  check(user: UserInfo, certificate: Uint8Array, reads: string | undefined): FollowRevocation | undefined {
+    const node = nodeOf(user) ?? agentOf(user);
+    if (!node) return undefined;
+    // A removed kubelet has to see that its Node and its pods are gone. The Node authorizer shows it no others.
+    const isExempt = nodeOf(user) !== undefined && (reads === "nodes" || reads === "pods");
+    const refusal = this.#refusal(node, certificate, isExempt);
+    if (refusal) throw refusal;
+    return (end) =>
+      this.#configMaps.listen(
+        ({ entry }) => {
+          const error = entry.key === departedKey && this.#refusal(node, certificate, isExempt);
+          if (error) end(error);
+        },
+        { namespace: departedConfigMap.namespace },
+      );
+  }
+
+  #refusal(node: string, certificate: Uint8Array, isExempt: boolean): StatusError | undefined {
+    const { data } = (this.#configMaps.get(departedKey)?.object ?? {}) as Partial<core.ConfigMap>;
+    if (!data) return undefined;
+    const cutoff = data[revokedBeforeKey(node)];
+    if (cutoff && this.#isOlder(certificate, Date.parse(cutoff))) return unauthorized();
+    if (isExempt || !Object.hasOwn(data, node)) return undefined;
+    return forbidden({ resource: "nodes" }, node, "the node has left the cluster, and needs a token to join again");
+  }
+
+  /** A control plane machine dates its certificates as the CA's own. It has the CA key, so only a rotation revokes those. */
+  #isOlder(certificate: Uint8Array, cutoff: number): boolean {
+    const time = notBefore(certificate);
+    return time < cutoff && !certificatesIn(this.#clientCa).some((ca) => notBefore(ca) === time);
+  }
+}
