@@ -10,7 +10,7 @@ import { rewriteSecrets } from "./spec/encryption.ts";
 import { saveStorageSettings } from "./spec/save.ts";
 import { clusterStatus, type StatusSources } from "./status.ts";
 import { addonContext, startAddons } from "./steps/addons.ts";
-import { admitPeers, startPlane } from "./steps/control-plane.ts";
+import { admitPeers, followRotations, startPlane } from "./steps/control-plane.ts";
 import { publishPorts } from "./steps/host-ports.ts";
 import { prepareMachine } from "./steps/machine.ts";
 import { prepareNodes, runtimeEndpointOf, startFirstNode, startWorkerNodes } from "./steps/nodes.ts";
@@ -54,6 +54,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
     hostCidr: machine.hosts?.cidr ?? start.cluster.hostCidr,
   });
   await admitPeers(start, plane);
+  await followRotations(start, plane);
   return {
     dir: start.dir,
     cluster: start.cluster,

@@ -16,6 +16,7 @@ import { nodeHomes } from "./model/node-layout.ts";
 import { type Problem, problem } from "./model/problems.ts";
 import { type ClusterStatus, type ComponentStatus, componentRows, type MemberStatus, type NodeStatus } from "./processes/status-socket.ts";
 import { restartProblems } from "./processes/supervisor.ts";
+import { rotationProblems } from "./tokens/published.ts";
 
 export interface StatusSources {
   dir: DataDir;
@@ -46,7 +47,7 @@ async function examineNodes(api: ApiTransport): Promise<{ nodes: NodeStatus[]; p
   ]);
   const failed = { ...fromCache, fieldSelector: "reason=FailedCreatePodSandBox" };
   const events = pods.some(lacksSandbox) ? (await api.list<core.Event>(coreV1("events"), failed)).items : [];
-  return { nodes: nodeRows(nodes, pods), problems: nodeProblems(nodes, pods, events) };
+  return { nodes: nodeRows(nodes, pods), problems: [...nodeProblems(nodes, pods, events), ...(await rotationProblems(api))] };
 }
 
 function fileProblems({ dir, cluster, server, certificates }: StatusSources): Problem[] {

@@ -66,6 +66,12 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./restore.ts")).default,
       },
       {
+        name: "rotate",
+        needsBun: true,
+        summary: "Replaces a cluster's CAs, service account key and encryption key on all its machines",
+        load: async () => (await import("./rotate.ts")).default,
+      },
+      {
         name: "clone",
         needsBun: true,
         summary: "Starts an independent copy of a running or stopped cluster, with its images and volumes",

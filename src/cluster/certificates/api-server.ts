@@ -42,6 +42,7 @@ export function issueApiServerCertificates(
   const proxy = frontProxyPki(dir);
   return {
     ca: pki.ca,
+    trusted: pki.trusted,
     serviceAccountKeys: pki.serviceAccountKeys(),
     serving: renewal.issue(pki, servingSpec(cluster, addresses)),
     kubeletClient: renewal.issue(pki, {
@@ -49,7 +50,7 @@ export function issueApiServerCertificates(
       commonName: "kube-apiserver-kubelet-client",
       organizations: [ADMIN],
     }),
-    frontProxy: { ca: proxy.ca.cert, client: renewal.issue(proxy, { name: "client", commonName: PROXY_NAME }) },
+    frontProxy: { ca: proxy.trusted, client: renewal.issue(proxy, { name: "client", commonName: PROXY_NAME }) },
   };
 }
 
@@ -58,9 +59,10 @@ export function followApiServerCertificates(renewal: Renewal, pki: Pki, dir: Dat
   const proxy = frontProxyPki(dir);
   return {
     ca: pki.ca,
+    trusted: pki.trusted,
     serviceAccountKeys: pki.serviceAccountKeys(),
     serving: renewal.follow(pki, "apiserver"),
     kubeletClient: renewal.follow(pki, "apiserver-kubelet-client"),
-    frontProxy: { ca: proxy.ca.cert, client: renewal.follow(proxy, "client") },
+    frontProxy: { ca: proxy.trusted, client: renewal.follow(proxy, "client") },
   };
 }

@@ -1,11 +1,20 @@
 // The cluster's certificates and keys, laid out as kubeadm does (pki/ca.crt,
 // pki/apiserver.crt, …), made on the first start and renewed before they end.
-import { createPrivateKey, generateKeyPair, generateKeyPairSync, X509Certificate } from "node:crypto";
+import { createPrivateKey, generateKeyPair, generateKeyPairSync, hash, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { type CertificateSpec, issue, type KeyPair, newKeys, privatePem, publicPem } from "../../platform/crypto/certificate.ts";
+import {
+  type CertificateSpec,
+  certificatesIn,
+  issue,
+  issuerIn,
+  type KeyPair,
+  newKeys,
+  privatePem,
+  publicPem,
+} from "../../platform/crypto/certificate.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 
 const DAY = 86_400_000;
@@ -31,6 +40,12 @@ type Keys = ReturnType<typeof newKeys>;
 
 const PRIVATE = 0o600;
 
+/**
+ * The CA as certified by the one that it replaced, and so on. Servers send this chain, for the clients in running
+ * pods, which load their CA only once. It gives the old CAs no authority over anyone who has the new one.
+ */
+export const CROSS_SIGNED_FILE = "cross-signed.pem";
+
 /** Milliseconds before its expiry at which a certificate is renewed. */
 export const RENEW_BEFORE = 30 * DAY;
 
@@ -43,7 +58,7 @@ const lifetime = (days: number) => ({ notBefore: new Date(Date.now() - DAY), not
 /** Linux allows any bytes in a hostname, and Go clients reject a whole certificate for one name that is not valid. */
 export const isCertificateHost = (host: string): boolean => isIP(host) !== 0 || /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/.test(host);
 
-const authority = (commonName: string): CertificateSpec => ({ commonName, authority: true, hosts: [commonName], ...lifetime(3650) });
+export const caSpec = (commonName: string): CertificateSpec => ({ commonName, authority: true, hosts: [commonName], ...lifetime(3650) });
 
 /** Whether they are whole and belong together. */
 export function isPair({ cert, key }: KeyPair): boolean {
@@ -56,14 +71,28 @@ export function isPair({ cert, key }: KeyPair): boolean {
   }
 }
 
+/** The certificate of a key, in a ca.crt that has several during a rotation. */
+export function pairIn(bundle: string, key: string): KeyPair | undefined {
+  return certificatesIn(bundle)
+    .map((cert) => ({ cert: `${cert}\n`, key }))
+    .find(isPair);
+}
+
+/** Changes with each stage of a rotation. */
+export const caFingerprint = (dir: string): string => hash("sha256", ["ca.crt", "ca.key"].map((name) => readText(join(dir, name))).join());
+
 /** The certificate authority and every certificate that it signed, in one folder. */
 export class Pki {
   readonly #dir: string;
+  /** The CA that signs. */
   readonly ca: KeyPair;
+  /** PEM of all CAs whose certificates are accepted. */
+  readonly trusted: string;
 
   private constructor(dir: string, ca: KeyPair) {
     this.#dir = dir;
-    this.ca = ca;
+    this.ca = pairIn(ca.cert, ca.key) ?? ca;
+    this.trusted = ca.cert;
   }
 
   /** Opens the folder, or fills it with a new authority. Throws when only half of it is there. */
@@ -75,7 +104,7 @@ export class Pki {
     }
     if (existsSync(certFile))
       throw new Error(`${keyFile} is missing, but ${certFile} exists: restore the key, or delete the pki directory to create a new CA`);
-    const pair = issue(authority("kubernetes"));
+    const pair = issue(caSpec("kubernetes"));
     writeDurable(keyFile, pair.key, PRIVATE);
     writeDurable(certFile, pair.cert);
     return new Pki(dir, pair);
@@ -89,11 +118,18 @@ export class Pki {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const [certFile, keyFile] = [join(dir, "ca.crt"), join(dir, "ca.key")];
     const stored = { cert: readText(certFile) ?? "", key: readText(keyFile) ?? "" };
-    if (isPair(stored)) return new Pki(dir, stored);
-    const pair = issue(authority(commonName));
+    if (pairIn(stored.cert, stored.key)) return new Pki(dir, stored);
+    const pair = issue(caSpec(commonName));
     writeAtomic(keyFile, pair.key, PRIVATE);
     writeAtomic(certFile, pair.cert);
     return new Pki(dir, pair);
+  }
+
+  /** See CROSS_SIGNED_FILE. Empty before the first rotation. */
+  crossSigned(): string {
+    const chain = readText(join(this.#dir, CROSS_SIGNED_FILE)) ?? "";
+    const own = pairIn(chain, this.ca.key);
+    return own ? chain.slice(chain.indexOf(own.cert)) : "";
   }
 
   certFile(name: string): string {
@@ -140,7 +176,7 @@ export class Pki {
     if (!isPair(pair)) return false;
     const cert = new X509Certificate(pair.cert);
     if (Date.parse(cert.validTo) - Date.now() < RENEW_BEFORE) return false;
-    if (!cert.verify(new X509Certificate(this.ca.cert).publicKey)) return false;
+    if (!issuerIn(this.ca.cert, pair.cert)) return false;
     const names = new Set((cert.subjectAltName ?? "").split(", ").map((n) => n.replace(/^(DNS|IP Address):/, "")));
     // Earlier releases put in any hostname.
     if (cert.subjectAltName && !names.values().every(isCertificateHost)) return false;
@@ -151,10 +187,11 @@ export class Pki {
     const usages = peer ? (["serverAuth", "clientAuth"] as const) : ([hosts ? "serverAuth" : "clientAuth"] as const);
     // As kubeadm does. A certificate that was renewed while the clock was ahead stays valid once the clock is corrected.
     const notBefore = new Date(new X509Certificate(this.ca.cert).validFrom);
-    return issue({ commonName, organizations, hosts, usages, ...lifetime(365), notBefore }, this.ca, keys);
+    const { cert, key } = issue({ commonName, organizations, hosts, usages, ...lifetime(365), notBefore }, this.ca, keys);
+    return { cert: hosts ? cert + this.crossSigned() : cert, key };
   }
 
-  /** The key pair that signs service account tokens. */
+  /** The key pair that signs service account tokens. During a rotation, `publicKey` has several keys. */
   serviceAccountKeys(): { privateKey: string; publicKey: string } {
     const [keyFile, pubFile] = [join(this.#dir, "sa.key"), join(this.#dir, "sa.pub")];
     if (!existsSync(keyFile) || !existsSync(pubFile)) {

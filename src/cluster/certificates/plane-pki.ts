@@ -11,6 +11,8 @@ export interface RenewedPair {
 
 export interface PlanePki {
   ca: KeyPair;
+  /** PEM of the CAs that are accepted; by default `ca`. */
+  trusted?: string;
   /** PEM. They sign and verify service account tokens. */
   serviceAccountKeys: { privateKey: string; publicKey: string };
   /** Absent for an API server without sockets. */

@@ -7,7 +7,7 @@ import { isOfControlPlanes, pathOf, type StoredObject } from "../backup/state.ts
 /** The clone's components write these again, with its own CA and address. Join tokens and the keys behind them are gone for good. */
 const ofSource: readonly RegExp[] = [
   /^configmaps\/[^/]+\/kube-root-ca\.crt$/,
-  /^configmaps\/(kube-system\/extension-apiserver-authentication|kube-public\/cluster-info)$/,
+  /^configmaps\/(kube-system\/(extension-apiserver-authentication|kubun-cluster)|kube-public\/cluster-info)$/,
   /^secrets\/kube-system\/(bootstrap-token|kubun-control-plane)-[a-z0-9]{6}$/,
   /^(services\/endpoints|endpointslices)\/default\/kubernetes$/,
   /^leases\/kube-system\/apiserver-[a-z0-9]{26}$/,

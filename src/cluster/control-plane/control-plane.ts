@@ -100,7 +100,7 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
 export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: StoreClient, place: Placement): Promise<ApiServer> {
   // Not a static import: a cluster's start would wait for the whole API server before it makes its first key.
   const { ApiServer, proxiedHeaders } = await import("../../apiserver/mod.ts");
-  const { serving, kubeletClient, frontProxy, serviceAccountKeys: keys } = pki;
+  const { serving, kubeletClient, frontProxy, serviceAccountKeys: keys, trusted = pki.ca.cert } = pki;
   const { listen, advertiseAddress, clock } = place;
   const base: ApiServerOptions = {
     store,
@@ -108,15 +108,15 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     ...featuresOf(spec),
     listen,
     advertiseAddress,
-    tls: { cert: "", key: "", ...serving?.current, clientCa: pki.ca.cert },
-    kubeletClient: kubeletClient && { ...kubeletClient.current, ca: pki.ca.cert },
+    tls: { cert: "", key: "", ...serving?.current, clientCa: trusted },
+    kubeletClient: kubeletClient && { ...kubeletClient.current, ca: trusted },
     proxyClient: frontProxy?.client.current,
-    peers: frontProxy && { ca: pki.ca.cert },
+    peers: frontProxy && { ca: trusted },
     requestHeaders: frontProxy && { ...proxiedHeaders, clientCa: frontProxy.ca, allowedNames: [PROXY_NAME] },
     serviceAccount: {
       issuer: place.issuer ?? `https://kubernetes.default.svc.${spec.clusterDomain}`,
       signingKeyPem: keys.privateKey,
-      publicKeysPem: [keys.publicKey],
+      publicKeysPem: keys.publicKey.split(/(?=-----BEGIN)/),
     },
     serviceCidr: rangesOf(spec, "serviceCidr").join(),
     bootstrapTokens: true,
@@ -147,7 +147,7 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
   return () =>
     new ControllerManager({
       transport: transport("system:kube-controller-manager"),
-      rootCaPem: pki.ca.cert,
+      rootCaPem: pki.trusted ?? pki.ca.cert,
       tokenKeyPem: pki.serviceAccountKeys.privateKey,
       authorityOf: () => pki.ca,
       admitsNodes: true,

@@ -52,7 +52,7 @@ export class Monitoring {
    */
   async ports(
     spec: ClusterSpec,
-    { serving, ca }: PlanePki,
+    { serving, ca, trusted = ca.cert }: PlanePki,
     place: Place,
     members: readonly Component[],
     transport: (user: string) => ApiTransport,
@@ -74,7 +74,7 @@ export class Monitoring {
         port: metricsPorts[name],
         serving,
         settings: settings?.[name],
-        clientCa: ca.cert,
+        clientCa: trusted,
         transport: transport(`system:${name}`),
       });
     });

@@ -51,7 +51,7 @@ async function openMember(
   const name = planeName(plane.index);
   const host = plane.hosts[plane.index]!;
   const certificate = renewal.follow(pki, name);
-  const tls = () => ({ ...certificate.current, clientCa: pki.ca.cert, requireClientCert: true });
+  const tls = () => ({ ...certificate.current, clientCa: pki.trusted, requireClientCert: true });
   const local = (port: number) => [
     { host, port },
     { host: "127.0.0.1", port },
@@ -73,7 +73,7 @@ async function openMember(
       initialCluster: hosts.map((h, i) => `${planeName(i)}=${memberUrl(h)}`).join(","),
       initialClusterToken: cluster.id,
       ...(joins ? { initialClusterState: "existing" as const } : {}),
-      peer: { listen: [{ host, port: PEERS }], tls: tls(), clientTls: { ...certificate.current, ca: pki.ca.cert } },
+      peer: { listen: [{ host, port: PEERS }], tls: tls(), clientTls: { ...certificate.current, ca: pki.trusted } },
     });
   const end = new AbortController();
   void ended.then(() => end.abort());

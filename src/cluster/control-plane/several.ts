@@ -170,9 +170,9 @@ export async function startControlPlanes(
       ),
     ]);
     const server = front.address;
-    await keepKubeconfigs(dir, kubeconfig, { server, caPem: pki.ca.cert }, admin);
+    await keepKubeconfigs(dir, kubeconfig, { server, caPem: pki.trusted }, admin);
     // Nodes and add-ons have certificates of their own, so this process only ever is the administrator.
-    const api = transportWith(admin, server, pki.ca.cert);
+    const api = transportWith(admin, server, pki.trusted);
     return { pki, server, components, transport: () => api };
   } catch (e) {
     for (const c of components.reverse()) await c.stop();

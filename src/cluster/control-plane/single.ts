@@ -120,7 +120,7 @@ export async function startControlPlane(
       advertiseAddress: ips[0],
       monitored: true,
       candidate: membership && electionIdentity(place.name, membership),
-      serving: async (api) => keepKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.ca.cert }, await admin),
+      serving: async (api) => keepKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.trusted }, await admin),
     }).catch((e: unknown) => {
       throw inUse(e, cluster.port);
     });
@@ -129,7 +129,7 @@ export async function startControlPlane(
       hasJoined: roleOf(cluster) === "control-plane",
       port: Number(new URL(api.address!).port),
       endpoint: ips[0] ?? address,
-      ca: pki.ca.cert,
+      ca: pki.trusted,
       api: transport("system:kubun", ADMIN),
       client,
       store,

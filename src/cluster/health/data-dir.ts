@@ -3,7 +3,7 @@ import { createPublicKey } from "node:crypto";
 import { existsSync, readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
-import { expiryOf, isPair, RENEW_BEFORE } from "../certificates/pki.ts";
+import { expiryOf, pairIn, RENEW_BEFORE } from "../certificates/pki.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isPlaneDir } from "../model/layout.ts";
@@ -37,8 +37,9 @@ function caProblems(dir: string, isRunning: boolean, now: number): Problem[] {
   const [cert, key] = [readText(join(dir, "ca.crt")), readText(join(dir, "ca.key"))];
   // A start creates it; the key is written first.
   if (cert === undefined && !isRunning) return [];
-  if (!cert || !key || !isPair({ cert, key })) return [problem("CADamaged", dir)];
-  const expiry = expiryOf(cert);
+  const ca = pairIn(cert ?? "", key ?? "");
+  if (!ca) return [problem("CADamaged", dir)];
+  const expiry = expiryOf(ca.cert);
   return expiry - now > warnBefore.ca ? [] : [problem(expiry < now ? "CAExpired" : "CAExpiring", join(dir, "ca.crt"), date(expiry))];
 }
 

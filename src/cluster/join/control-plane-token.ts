@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { CROSS_SIGNED_FILE } from "../certificates/pki.ts";
 import { COPIES } from "../components/model/paths.ts";
 import type { Bundle } from "../control-plane/machines/bundle.ts";
 import { newMembership, readMembership, writeMembership } from "../control-plane/machines/membership.ts";
@@ -23,7 +24,17 @@ const READY_TIMEOUT = 60_000;
 const POLL = 100;
 
 /** Leaf certificates stay: each machine issues its own. */
-const sharedKeys = ["ca.crt", "ca.key", "sa.key", "sa.pub", "front-proxy/ca.crt", "front-proxy/ca.key", "etcd/ca.crt", "etcd/ca.key"];
+const sharedKeys = [
+  "ca.crt",
+  "ca.key",
+  CROSS_SIGNED_FILE,
+  "sa.key",
+  "sa.pub",
+  "front-proxy/ca.crt",
+  "front-proxy/ca.key",
+  "etcd/ca.crt",
+  "etcd/ca.key",
+];
 
 const isLocalUrl = (url: string): boolean => /^unixs?:|^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:|\/|$)/.test(url);
 

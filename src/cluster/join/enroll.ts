@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type Family, familyOf, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
-import { isAlreadyExists } from "../../api/status.ts";
+import { isAlreadyExists, StatusError } from "../../api/status.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
 import { type Claim, machineClaims } from "../machine/claims.ts";
@@ -18,7 +18,7 @@ import { orStored } from "../model/offline.ts";
 import { remedy, stopRemedy } from "../model/remedy.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { createNode } from "../node/registration.ts";
-import { bearerOf, caHashOf, type JoinToken } from "../tokens/text.ts";
+import { bearerOf, isOwnCa, type JoinToken } from "../tokens/text.ts";
 import { type Discovered, discover } from "./discovery.ts";
 import { nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
 
@@ -81,8 +81,8 @@ export async function enroll(
 }
 
 /** Throws a UsageError for the token of another cluster. */
-export function checkSameCluster({ worker, server }: WorkerFile, token: JoinToken): void {
-  if (token.caHash !== caHashOf(worker.ca))
+export function checkSameCluster({ worker, server, formerCas }: WorkerFile, token: JoinToken): void {
+  if (!isOwnCa(token.caHash, worker.ca, formerCas))
     throw new UsageError(`this machine is a node of a cluster with another CA, at ${server}: run ${remedy("leave")} first`);
 }
 
@@ -103,7 +103,11 @@ export async function enrollAgain(dir: DataDir, cluster: WorkerFile, token: Join
       .catch(ignoreMissing)
       .then((node) => node === undefined),
     false,
-  );
+  ).catch((error: unknown) => {
+    // Its certificate was revoked.
+    if (error instanceof StatusError && error.code === 401) return true;
+    throw error;
+  });
   // A Node that was only deleted registers again without a token.
   if (isRemoved && (await discover(cluster.server, token).catch(() => undefined))) await identity.bootstrap();
 }

@@ -33,6 +33,7 @@ import { requestRestart } from "../processes/restart.ts";
 import { type ClusterStatus, componentRows } from "../processes/status-socket.ts";
 import { restartProblems } from "../processes/supervisor.ts";
 import { Progress, type StepEvent } from "../progress/progress.ts";
+import { RotationParticipant, workerRole } from "../rotation/participant.ts";
 import { beginRun, saveSpec } from "../spec/save.ts";
 import { ApiMonitor } from "./api-monitor.ts";
 import { fetchNodeSettings } from "./discovery.ts";
@@ -124,7 +125,7 @@ async function statusOf(dir: DataDir, cluster: WorkerFile, identity: NodeIdentit
 /** Waits until the node is Ready, and reports what a firewall or NAT keeps from working. The node runs pods all the same. */
 async function checkNode(node: RunningNode, { agent, kubelet: api }: NodeIdentity, progress: Progress): Promise<void> {
   const untilReady = () => waitFor(api, nodes, node.name, isReady, { timeout: READY_TIMEOUT });
-  const isRetriable = (error: unknown): boolean => !(error instanceof StatusError);
+  const isRetriable = (error: unknown): boolean => !(error instanceof StatusError && error.code < 500);
   await progress.run(`node ${node.name}`, () => retry(untilReady, { interval: 1000, timeout: READY_TIMEOUT, isRetriable }));
   const [name, started] = ["pod network", performance.now()];
   progress.step({ name, state: "starting", note: "", took: 0 });
@@ -144,10 +145,12 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
   const group = new ComponentGroup(progress);
   const end = new AbortController();
   const unwatch = followAddress(cluster);
+  let rotation: RotationParticipant | undefined;
   let node: RunningNode | undefined;
   const stop = async (): Promise<void> => {
     end.abort();
     await unwatch();
+    await rotation?.stop();
     await node?.stop();
     await group.stop();
     await session[Symbol.asyncDispose]();
@@ -160,6 +163,8 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     cluster = { ...cluster, runtimeEndpoint: node.runtimeEndpoint };
     // The port in a worker's URL is another machine's.
     await saveSpec(dir, cluster, { worker: cluster.worker, runtimeEndpoint: node.runtimeEndpoint, port: undefined });
+    rotation = new RotationParticipant(dir, workerRole(dir, identity));
+    await rotation.start();
   };
   try {
     await group.start(identity);

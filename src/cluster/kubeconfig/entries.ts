@@ -1,8 +1,10 @@
 // The entries of a kubeconfig that somebody wrote already, changed in place: its
 // comments, other clusters and settings stay.
+
 import { X509Certificate } from "node:crypto";
 import type { Document, YAMLMap, YAMLSeq } from "../../api/config/syntax-tree.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { caHashesOf, isOwnCa } from "../tokens/text.ts";
 
 /** One cluster as one user reaches it. */
 export interface ClusterAccess {
@@ -10,13 +12,15 @@ export interface ClusterAccess {
   name: string;
   server: string;
   caPem: string;
+  /** See `ClusterConfig.formerCas`. */
+  formerCas?: readonly string[] | undefined;
   /** The ID of a restored cluster, which tells its entries from those of the original with the same CA. */
   copyId?: string | undefined;
   certPem: string;
   keyPem: string;
 }
 
-type Identity = Pick<ClusterAccess, "caPem" | "copyId">;
+type Identity = Pick<ClusterAccess, "caPem" | "formerCas" | "copyId">;
 export type Credentials = Identity & Pick<ClusterAccess, "certPem" | "keyPem">;
 
 const COPY_EXTENSION = "kubun.dev/restored";
@@ -55,11 +59,13 @@ export class Entries {
     this.renew(access);
   }
 
-  /** Replaces earlier certificates of this user, and nothing else. Returns whether the file has any. */
+  /** Replaces earlier certificates of this user and of the CA, and nothing else. Returns whether the file has any. */
   renew(access: Credentials): boolean {
     const users = this.#usersOf(access);
     for (const user of users) this.#credentials(user, access);
-    return users.length > 0;
+    const clusters = access.formerCas ? this.#clustersOf(access) : [];
+    for (const cluster of clusters) cluster.setIn(["cluster", "certificate-authority-data"], base64(access.caPem));
+    return users.length + clusters.length > 0;
   }
 
   /** The name of the context that `add` wrote, which the user may have changed. */
@@ -136,9 +142,9 @@ export class Entries {
     return this.#list("context").filter((c) => c.getIn(["context", "cluster"]) === name && c.getIn(["context", "user"]) === name);
   }
 
-  #clustersOf({ caPem, copyId }: Identity): YAMLMap[] {
-    const hasCa = (c: YAMLMap) => c.getIn(["cluster", "certificate-authority-data"]) === base64(caPem);
-    return this.#list("cluster").filter((c) => hasCa(c) && this.#copyIdOf(c) === copyId);
+  #clustersOf(identity: Identity): YAMLMap[] {
+    const hasCa = (c: YAMLMap) => isCaOf(identity, String(c.getIn(["cluster", "certificate-authority-data"])));
+    return this.#list("cluster").filter((c) => hasCa(c) && this.#copyIdOf(c) === identity.copyId);
   }
 
   #copyIdOf(cluster: YAMLMap): unknown {
@@ -162,6 +168,18 @@ export class Entries {
   #credentials(user: YAMLMap, { certPem, keyPem }: Credentials): void {
     user.setIn(["user", "client-certificate-data"], base64(certPem));
     user.setIn(["user", "client-key-data"], base64(keyPem));
+  }
+}
+
+/** Whether a `certificate-authority-data` has this cluster's CAs, and no others. */
+function isCaOf({ caPem, formerCas }: Identity, data: string): boolean {
+  if (!formerCas) return data === base64(caPem);
+  try {
+    const hashes = caHashesOf(atob(data));
+    return hashes.length > 0 && hashes.every((hash) => isOwnCa(hash, caPem, formerCas));
+  } catch {
+    // Damaged: it stays as it is.
+    return false;
   }
 }
 

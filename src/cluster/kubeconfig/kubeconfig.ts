@@ -76,7 +76,10 @@ export function writeKubeconfig(file: string, access: ClusterAccess, owner?: Own
 /** Puts a renewed certificate into a file that has an earlier one. All else stays as the user left it, and so does a file that was deleted. */
 export function renewKubeconfig(file: string, credentials: Credentials): Promise<void> {
   return editShared(file, async (before) => {
-    if (!before.includes(base64(credentials.caPem)) || before.includes(base64(credentials.certPem))) return before;
+    // Whole values: the text of one CA can be part of that of a bundle.
+    const values = new Set(before.split(/[^\w+/=]+/));
+    const has = (pem: string) => values.has(base64(pem));
+    if (has(credentials.caPem) ? has(credentials.certPem) : !credentials.formerCas) return before;
     const entries = await Entries.read(file, before);
     return entries.renew(credentials) ? entries.text() : before;
   });
@@ -90,7 +93,13 @@ export async function keepKubeconfigs(
   admin: Certificate,
 ): Promise<void> {
   const cluster = dir.readActive();
-  const credentials = ({ cert, key }: KeyPair): Credentials => ({ caPem, copyId: copyIdOf(cluster), certPem: cert, keyPem: key });
+  const credentials = ({ cert, key }: KeyPair): Credentials => ({
+    caPem,
+    formerCas: cluster?.formerCas,
+    copyId: copyIdOf(cluster),
+    certPem: cert,
+    keyPem: key,
+  });
   const renew = async (pair: KeyPair) => {
     const failures: unknown[] = [];
     // One at a time: two paths may lead to one file.

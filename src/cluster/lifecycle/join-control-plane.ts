@@ -18,7 +18,7 @@ import { remedy, startRemedy } from "../model/remedy.ts";
 import { impatient } from "../node/end-programs.ts";
 import { Checklist } from "../progress/checklist.ts";
 import { takeDown } from "../take-down.ts";
-import { caHashOf } from "../tokens/text.ts";
+import { isOwnCa } from "../tokens/text.ts";
 import type { Join } from "./join-worker.ts";
 import { resolveOnMachine } from "./launch.ts";
 import { checkNodeArguments } from "./node-arguments.ts";
@@ -45,7 +45,7 @@ async function checkListed(dir: DataDir, stored: ClusterFile, server: string): P
  */
 async function followArguments({ dir, server, token, choices }: Join, stored: ClusterFile): Promise<void> {
   const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
-  if (token && token.caHash !== caHashOf(ca))
+  if (token && !isOwnCa(token.caHash, ca, stored.formerCas))
     throw new UsageError(`this machine is a control plane of a cluster with another CA: run ${remedy("leave")} first`);
   if (!server) return;
   const own = stored.generation ?? 0;

@@ -16,6 +16,8 @@ export interface ClusterConfig extends ClusterSpec {
   id: string;
   /** Set if it was restored or cloned: the ID of the original, which may still exist, and after a restore has the same CA. */
   restoredFrom?: string;
+  /** Hashes of the CAs that this machine had before rotations. Kubeconfigs, and the token of its `join` line, may still have them. */
+  formerCas?: string[];
   /** Who can use the cluster without root, if root runs it for somebody. */
   owner?: Owner;
   /** Set if an ordinary user runs its node. The fields are those of its namespaces, until `down`. */

@@ -12,7 +12,6 @@ interface ProblemKind {
 }
 
 const freeSpace = (): string => `delete files on that file system, or pods and images that you do not need (${remedy("image list")})`;
-const NEW_CLUSTER = "create a new cluster: the CA can't be renewed";
 const renewalFailed = (): string =>
   `${remedy("logs")} shows why it was not renewed; fix that, or run ${remedy("down")} and ${startRemedy()}`;
 const repairNetwork = (): string => "fix that cause; the node notices it within seconds";
@@ -95,13 +94,18 @@ export const problemKinds = {
   CAExpiring: {
     severity: "warning",
     message: (file, date) => `the CA ${file} expires on ${date}`,
-    remedy: () => `before then, ${NEW_CLUSTER}`,
+    remedy: () => `before then, run ${remedy("rotate")}`,
   },
   CAExpired: {
     severity: "error",
     preventsStart: true,
     message: (file, date) => `the CA ${file} expired on ${date}`,
-    remedy: () => `set the machine's clock if it is wrong; otherwise ${NEW_CLUSTER}`,
+    remedy: () => "set the machine's clock if it is wrong; otherwise create a new cluster",
+  },
+  RotationUnfinished: {
+    severity: "warning",
+    message: (time) => `the key rotation that began at ${time} has not finished, and old keys may still be valid`,
+    remedy: () => `unless it is still running, run ${remedy("rotate")}`,
   },
   CADamaged: {
     severity: "error",

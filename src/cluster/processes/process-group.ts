@@ -1,5 +1,6 @@
 // Processes of a cluster beside the main one: each is started again when it
 // ends, and found after a crash by its command line.
+
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
@@ -9,6 +10,7 @@ import { logger } from "../../platform/log.ts";
 import { alive, identify, type ProcessId } from "../../platform/process.ts";
 import { codeOnDisk } from "../../platform/program-files.ts";
 import { isSamePath } from "../../platform/real-path.ts";
+import { caFingerprint } from "../certificates/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";
 import { CRASH_LOOP, restartDelay, SETTLED } from "./back-off.ts";
@@ -116,11 +118,11 @@ export class ProcessGroup {
     return processesOf(dir, command).flatMap((p) => (p.index === index ? [p.process] : []));
   }
 
-  /** What the process of an index is told now, and the code that it would run. */
+  /** What the process of an index is told now, and the code and keys that it would run with. */
   #settings(index: number): { file: string; text: string } {
-    const { settings, code = codeOnDisk } = this.#options;
+    const { dir, settings, code = codeOnDisk } = this.#options;
     const { file, content } = settings(index);
-    return { file, text: JSON.stringify({ ...content, code: code() }) };
+    return { file, text: JSON.stringify({ ...content, code: code(), keys: caFingerprint(dir.file("pki")) }) };
   }
 
   /**

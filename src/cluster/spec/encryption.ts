@@ -1,4 +1,4 @@
-// --secrets-encryption. The key is made once and never deleted: with encryption off, it only reads.
+// --secrets-encryption. No key is ever deleted: after a rotation, or with encryption off, it still reads the history.
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -12,22 +12,45 @@ import { SpecError } from "../model/spec-error.ts";
 /** Exists while Secrets may still be stored the way they were before the last change. */
 const PENDING = "pki/encryption.pending";
 
-interface Key {
+export interface EncryptionKey {
   name: string;
   secret: string;
 }
 
 interface Configuration {
-  resources?: { providers?: { secretbox?: { keys: Key[] } }[] }[];
+  resources?: { providers?: { secretbox?: { keys: EncryptionKey[] } }[] }[];
 }
 
-function readConfiguration(dir: DataDir): { key: Key | undefined; encrypts: boolean } {
+function readConfiguration(dir: DataDir): { keys: EncryptionKey[]; encrypts: boolean } {
   const providers = readJson<Configuration>(dir.file(ENCRYPTION_FILE))?.resources?.[0]?.providers ?? [];
-  return { key: providers.flatMap(({ secretbox }) => secretbox?.keys ?? [])[0], encrypts: providers[0]?.secretbox !== undefined };
+  return { keys: providers.flatMap(({ secretbox }) => secretbox?.keys ?? []), encrypts: providers[0]?.secretbox !== undefined };
+}
+
+/** The first key of the first provider writes; all of them read. */
+function writeConfiguration(dir: DataDir, keys: readonly EncryptionKey[], encrypts: boolean): void {
+  const providers = [{ secretbox: { keys } }, { identity: {} }];
+  const resources = [{ resources: ["secrets"], providers: encrypts ? providers : providers.toReversed() }];
+  const configuration = { apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration", resources };
+  writeDurable(dir.file(ENCRYPTION_FILE), `${JSON.stringify(configuration, null, 2)}\n`, 0o600);
+}
+
+export const newEncryptionKey = (): EncryptionKey => ({
+  name: `key-${randomBytes(4).toString("hex")}`,
+  secret: randomBytes(32).toString("base64"),
+});
+
+/** Does nothing in a cluster that has never encrypted. Idempotent. */
+export function addEncryptionKey(dir: DataDir, key: EncryptionKey, writes: boolean): void {
+  const { keys, encrypts } = readConfiguration(dir);
+  const others = keys.filter(({ name }) => name !== key.name);
+  if (keys.length > 0) writeConfiguration(dir, writes ? [key, ...others] : [...others, key], encrypts);
 }
 
 function hasKey(dir: DataDir, name: string): boolean {
-  return readText(dir.file(ENCRYPTION_FILE))?.includes(JSON.stringify(name)) === true && readConfiguration(dir).key?.name === name;
+  return (
+    readText(dir.file(ENCRYPTION_FILE))?.includes(JSON.stringify(name)) === true &&
+    readConfiguration(dir).keys.some((key) => key.name === name)
+  );
 }
 
 /** Throws a UsageError for a start after which stored Secrets could not be read. */
@@ -54,15 +77,11 @@ export function checkEncryption(spec: Partial<ClusterSpec>, stored: ClusterSpec 
 export function prepareEncryption({ secretsEncryption = false, encryptionKey }: ClusterSpec, dir: DataDir): string | undefined {
   if (!secretsEncryption && !encryptionKey) return undefined;
   const current = readConfiguration(dir);
-  const key = current.key ?? { name: `key-${randomBytes(4).toString("hex")}`, secret: randomBytes(32).toString("base64") };
-  if (current.key && current.encrypts === secretsEncryption) return key.name;
-  // The first provider writes; all of them read.
-  const providers = [{ secretbox: { keys: [key] } }, { identity: {} }];
-  const resources = [{ resources: ["secrets"], providers: secretsEncryption ? providers : providers.toReversed() }];
-  const configuration = { apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration", resources };
+  const [key = newEncryptionKey(), ...others] = current.keys;
+  if (current.keys.length > 0 && current.encrypts === secretsEncryption) return key.name;
   mkdirSync(dir.file("pki"), { recursive: true, mode: 0o700 });
   writeDurable(dir.file(PENDING), "");
-  writeDurable(dir.file(ENCRYPTION_FILE), `${JSON.stringify(configuration, null, 2)}\n`, 0o600);
+  writeConfiguration(dir, [key, ...others], secretsEncryption);
   return key.name;
 }
 
@@ -76,9 +95,15 @@ export function encryptFromTheStart(spec: ClusterSpec, dir: DataDir): string | u
 /** Secrets that are rewritten at the same time. */
 const BATCH = 64;
 
-/** After encryption was switched on or off, stores every Secret the new way. An update without a change does that. */
+/** After encryption was switched on or off, stores every Secret the new way. */
 export async function rewriteSecrets(api: ApiTransport, dir: DataDir): Promise<void> {
   if (!existsSync(dir.file(PENDING))) return;
+  await updateSecrets(api);
+  rmSync(dir.file(PENDING));
+}
+
+/** An update without a change stores a Secret with the current key. */
+export async function updateSecrets(api: ApiTransport): Promise<void> {
   const secrets = { group: "", version: "v1", resource: "secrets" };
   const { items } = await api.list(secrets);
   for (let i = 0; i < items.length; i += BATCH) {
@@ -90,5 +115,4 @@ export async function rewriteSecrets(api: ApiTransport, dir: DataDir): Promise<v
     );
     await Promise.all(updates);
   }
-  rmSync(dir.file(PENDING));
 }

@@ -10,6 +10,7 @@ import { nodeAddress } from "../machine/address.ts";
 import { boundAddress, isWildcard, LOCAL, listenHosts } from "../model/bind-address.ts";
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
+import { controlPlaneRole, RotationParticipant } from "../rotation/participant.ts";
 import type { Machine } from "./machine.ts";
 import type { Start } from "./start.ts";
 
@@ -49,4 +50,11 @@ export async function admitPeers({ cluster, group, progress }: Start, { machine 
   // Once more, so that its DNS server is withdrawn before anything stops.
   group.adopt(machine);
   await (roleOf(cluster) === "control-plane" ? progress.run("control plane membership", () => machine.start()) : machine.start());
+}
+
+export async function followRotations({ dir, cluster, group }: Start, plane: ControlPlane): Promise<void> {
+  const api = plane.transport("system:kubun", "system:masters");
+  const participant = new RotationParticipant(dir, controlPlaneRole(dir, nodeName(cluster, 0), api, plane.pki));
+  group.adopt(participant);
+  await participant.start();
 }

@@ -5,12 +5,13 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { API_NAMES_KEY, SETTINGS_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
+import { API_NAMES_KEY, ROTATION_BEGUN_KEY, SETTINGS_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
 import { builtin, type Collection, configMaps, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { orStored } from "../model/offline.ts";
+import { type Problem, problem } from "../model/problems.ts";
 
 /** Raised when a node of the version before could not use the settings. */
 const FORMAT = 2;
@@ -67,6 +68,14 @@ export function readSettings({ data }: core.ConfigMap): ClusterSettings {
 export const fetchSettings = async (api: ApiTransport): Promise<ClusterSettings> =>
   readSettings(await resource(api, configMaps, settingsConfigMap.namespace).get(settingsConfigMap.name));
 
+/** From the API server's cache, so that it needs no quorum. */
+export async function rotationProblems(api: ApiTransport): Promise<Problem[]> {
+  const { namespace, name } = settingsConfigMap;
+  const { items } = await resource(api, configMaps, namespace).list({ fieldSelector: `metadata.name=${name}`, resourceVersion: "0" });
+  const since = items[0]?.data?.[ROTATION_BEGUN_KEY];
+  return since ? [problem("RotationUnfinished", since)] : [];
+}
+
 /** For a node that starts again, also while the API server is down. */
 export const currentSettings = (api: ApiTransport, stored: ClusterSettings): Promise<ClusterSettings> =>
   orStored(fetchSettings(api), stored);
@@ -91,7 +100,8 @@ export function readClusterInfo(configMap: unknown): { server: string; ca: strin
   try {
     const { kubeconfig } = (configMap as { data: { kubeconfig: string } }).data;
     const { cluster } = (JSON.parse(kubeconfig) as { clusters: [{ cluster: Record<string, string> }] }).clusters[0];
-    return { server: cluster.server!, ca: atob(cluster["certificate-authority-data"]!) };
+    // Only the first certificate: a token pins no other.
+    return { server: cluster.server!, ca: new X509Certificate(atob(cluster["certificate-authority-data"]!)).toString() };
   } catch {
     // Whatever answers at a mistyped address may send anything.
     return undefined;

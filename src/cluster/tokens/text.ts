@@ -1,6 +1,8 @@
 // The text of a join token: a bootstrap token of Kubernetes, the hash of the cluster's CA, and the expiry.
+
 import { createHash, X509Certificate } from "node:crypto";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { certificatesIn } from "../../platform/crypto/certificate.ts";
 
 export interface JoinToken {
   id: string;
@@ -33,3 +35,9 @@ export const caHashOf = (pem: string): string =>
   createHash("sha256")
     .update(new X509Certificate(pem).publicKey.export({ type: "spki", format: "der" }))
     .digest("hex");
+
+export const caHashesOf = (bundle: string): string[] => certificatesIn(bundle).map(caHashOf);
+
+/** Whether a hash is that of a CA in the bundle, or of one that a rotation has replaced. */
+export const isOwnCa = (hash: string, bundle: string, formerCas: readonly string[] = []): boolean =>
+  formerCas.includes(hash) || caHashesOf(bundle).includes(hash);

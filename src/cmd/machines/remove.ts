@@ -74,6 +74,8 @@ export default command({
         `The data of the PersistentVolumes ${volumes.join(", ")} stays on it, and their pods wait until it joins again.\n`,
       );
     if (member)
-      process.stdout.write("Its disk has the cluster's CA keys and Secrets: erase it, or run 'kubun leave' there if it comes back.\n");
+      process.stdout.write(
+        `Its disk has the cluster's CA keys and Secrets: erase it, or run 'kubun leave' there if it comes back. If it is lost or stolen, run ${remedy("rotate")}.\n`,
+      );
   },
 });

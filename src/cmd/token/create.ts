@@ -18,7 +18,7 @@ import { machinesProblem } from "../../cluster/model/cluster-settings.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
-import { clusterInfo, fetchSettings, publishClusterInfo, readClusterInfo } from "../../cluster/tokens/published.ts";
+import { clusterInfo, fetchSettings, publishClusterInfo, readClusterInfo, rotationProblems } from "../../cluster/tokens/published.ts";
 import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
 import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
@@ -108,6 +108,8 @@ export default command({
       checkMayChange(cluster);
       checkGrowable(cluster);
     }
+    const [rotation] = await rotationProblems(api);
+    if (rotation) throw new UsageError(`${rotation.message}: ${rotation.remedy}`);
     const problem = machinesProblem(await fetchSettings(api));
     if (problem) throw new UsageError(problem);
     const published = await resource(api, configMaps, clusterInfo.namespace).get(clusterInfo.name).then(readClusterInfo, ignoreMissing);

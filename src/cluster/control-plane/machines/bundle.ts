@@ -1,21 +1,19 @@
 // What a joining control plane machine needs and a worker must never get: the CA keys, and the spec with the files it names.
 // As with kubeadm's upload-certs it travels in a Secret, encrypted with a key that is only in the token and never reaches the cluster.
 
-import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { BOOTSTRAP_PREFIX } from "../../../api/rules/bootstrap-tokens.ts";
 import { isForbidden, isNotFound } from "../../../api/status.ts";
 import { builtin, secrets } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
+import { seal, unseal } from "../../../platform/crypto/seal.ts";
 import type { ClusterSpec } from "../../model/spec.ts";
 import { needsVersionedFormat } from "../../model/upgrade.ts";
 
 const NAMESPACE = "kube-system";
-const CIPHER = "aes-256-gcm";
 const KEY_BYTES = 32;
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
 const RBAC = "rbac.authorization.k8s.io";
 
 /** Marks the tokens that have a bundle, for `kubun token list`. It has no permissions. */
@@ -38,18 +36,6 @@ const keyOf = ({ spec }: Bundle): string => (needsVersionedFormat(spec) ? "bundl
 
 const nameOf = (tokenId: string): string => `kubun-control-plane-${tokenId}`;
 
-function seal(bundle: Bundle, key: string): Buffer {
-  const nonce = randomBytes(NONCE_BYTES);
-  const cipher = createCipheriv(CIPHER, Buffer.from(key, "hex"), nonce);
-  return Buffer.concat([nonce, cipher.update(JSON.stringify(bundle)), cipher.final(), cipher.getAuthTag()]);
-}
-
-function unseal(sealed: Buffer, key: string): Bundle {
-  const decipher = createDecipheriv(CIPHER, Buffer.from(key, "hex"), sealed.subarray(0, NONCE_BYTES), { authTagLength: TAG_BYTES });
-  decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
-  return JSON.parse(Buffer.concat([decipher.update(sealed.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()]).toString()) as Bundle;
-}
-
 /** Stores it for the holder of one bootstrap token. The garbage collector deletes it with that token. */
 export async function uploadBundle(api: ApiTransport, tokenId: string, bundle: Bundle, key: string): Promise<void> {
   const token = await api.get<core.Secret>({ ...secrets, namespace: NAMESPACE, name: BOOTSTRAP_PREFIX + tokenId });
@@ -61,7 +47,7 @@ export async function uploadBundle(api: ApiTransport, tokenId: string, bundle: B
   };
   await api.create(
     { ...secrets, namespace: NAMESPACE },
-    { apiVersion: "v1", kind: "Secret", metadata, data: { [keyOf(bundle)]: seal(bundle, key).toString("base64") } },
+    { apiVersion: "v1", kind: "Secret", metadata, data: { [keyOf(bundle)]: seal(bundle, Buffer.from(key, "hex")) } },
   );
   await api.create(
     { ...builtin(`${RBAC}/v1/Role`), namespace: NAMESPACE },
@@ -92,7 +78,7 @@ export async function downloadBundle(api: ApiTransport, tokenId: string, key: st
     throw isForbidden(error) || isNotFound(error) ? new UsageError(WORKER_TOKEN) : error;
   });
   try {
-    return unseal(Buffer.from(secret.data?.["bundle-v2"] ?? secret.data?.bundle ?? "", "base64"), key);
+    return unseal(secret.data?.["bundle-v2"] ?? secret.data?.bundle ?? "", Buffer.from(key, "hex"));
   } catch {
     throw new UsageError("the last part of the token does not decrypt the cluster's keys; copy the whole token again");
   }

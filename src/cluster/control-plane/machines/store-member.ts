@@ -52,7 +52,7 @@ const clientSpec = { name: "client", commonName: "root" };
 /** For commands on a control plane machine. */
 export function etcdClientTls(dir: DataDir): TlsClientOptions {
   const pki = Pki.open(dir.file("pki/etcd"));
-  return { ...pki.leaf(clientSpec), ca: pki.ca.cert };
+  return { ...pki.leaf(clientSpec), ca: pki.trusted };
 }
 
 /** etcd's own ports, unless another program has them. Chosen once. */
@@ -134,7 +134,7 @@ export class StoreMember implements Component {
       this.#certificate = renewal.issue(pki, { name: "member", commonName: name, hosts: [address, "localhost", "127.0.0.1"], peer: true });
     }
     const { current } = this.#certificate;
-    const tls = { ...current, clientCa: pki.ca.cert, requireClientCert: true };
+    const tls = { ...current, clientCa: pki.trusted, requireClientCert: true };
     const peerUrls = [httpsUrl(address, ports.peer)];
     return {
       name,
@@ -142,7 +142,7 @@ export class StoreMember implements Component {
       tls,
       advertiseClientUrls: [httpsUrl(address, ports.client)],
       peerUrls,
-      peer: { listen: [{ host: address, port: ports.peer }], currentUrls: peerUrls, tls, clientTls: { ...current, ca: pki.ca.cert } },
+      peer: { listen: [{ host: address, port: ports.peer }], currentUrls: peerUrls, tls, clientTls: { ...current, ca: pki.trusted } },
     };
   }
 

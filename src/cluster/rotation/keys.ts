@@ -1,0 +1,67 @@
+// The new keys of a rotation, and what each stage writes to a data directory.
+import { randomBytes } from "node:crypto";
+import { certificatesIn, issue, type KeyPair, newKeys, privatePem, publicPem } from "../../platform/crypto/certificate.ts";
+import { readText, writeDurable } from "../../platform/files.ts";
+import { CROSS_SIGNED_FILE, caSpec, type Pki } from "../certificates/pki.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { addEncryptionKey, type EncryptionKey, newEncryptionKey } from "../spec/encryption.ts";
+import { caHashesOf } from "../tokens/text.ts";
+import { type Stage, trustedAfter } from "./plan.ts";
+
+/** Rotations through which a client can keep the CA that it has loaded. Each adds a certificate to every handshake. */
+const MAX_CROSS_SIGNED = 4;
+
+/** What is accepted, and what signs. The cluster's CA comes last: a machine's state is read from it. */
+const files = [
+  ["etcd", "etcd/ca.crt", "etcd/ca.key"],
+  ["frontProxy", "front-proxy/ca.crt", "front-proxy/ca.key"],
+  ["serviceAccount", "sa.pub", "sa.key"],
+  ["ca", "ca.crt", "ca.key"],
+] as const;
+
+/** The `cert` of `serviceAccount` is a public key. */
+export interface ClusterKeys extends Record<(typeof files)[number][0], KeyPair> {
+  /** The content of CROSS_SIGNED_FILE. */
+  crossSigned: string;
+  encryption: EncryptionKey;
+}
+
+export function generateKeys(current: Pki): ClusterKeys {
+  // Some TLS libraries try only the first CA that has an issuer's name.
+  const suffix = randomBytes(4).toString("hex");
+  const [spec, caKeys, account] = [caSpec(`kubernetes-${suffix}`), newKeys(), newKeys()];
+  const chain = certificatesIn(issue(spec, current.ca, caKeys).cert + current.crossSigned());
+  return {
+    ca: issue(spec, undefined, caKeys),
+    crossSigned: `${chain.slice(0, MAX_CROSS_SIGNED).join("\n")}\n`,
+    etcd: issue(caSpec(`etcd-ca-${suffix}`)),
+    frontProxy: issue(caSpec(`front-proxy-ca-${suffix}`)),
+    serviceAccount: { cert: publicPem(account.publicKey), key: privatePem(account.privateKey) },
+    encryption: newEncryptionKey(),
+  };
+}
+
+function rememberCas(dir: DataDir, trusted: string): void {
+  const cluster = dir.read()!;
+  dir.write({ ...cluster, formerCas: [...new Set([...(cluster.formerCas ?? []), ...caHashesOf(trusted)])] });
+}
+
+/** A stage changes one file of each pair, so the machine can start after any write. Idempotent. */
+export function writeControlPlaneKeys(dir: DataDir, stage: Stage, keys: ClusterKeys): void {
+  if (stage === "trust") rememberCas(dir, readText(dir.file("pki/ca.crt"))!);
+  if (stage === "switch") writeDurable(dir.file("pki", CROSS_SIGNED_FILE), keys.crossSigned);
+  addEncryptionKey(dir, keys.encryption, stage !== "trust");
+  for (const [name, trustFile, keyFile] of files) {
+    const trusted = readText(dir.file("pki", trustFile));
+    // An etcd without peers has no CA.
+    if (trusted === undefined) continue;
+    if (stage === "switch") writeDurable(dir.file("pki", keyFile), keys[name].key, 0o600);
+    else writeDurable(dir.file("pki", trustFile), trustedAfter(stage, trusted, keys[name].cert));
+  }
+}
+
+export function writeWorkerCa(dir: DataDir, stage: Stage, ca: string): void {
+  const worker = dir.read()!.worker!;
+  if (stage === "trust") rememberCas(dir, worker.ca);
+  dir.write({ ...dir.read()!, worker: { ...worker, ca: trustedAfter(stage, worker.ca, ca) } });
+}

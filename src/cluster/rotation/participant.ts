@@ -1,0 +1,149 @@
+// A machine's part in a rotation: it reports the keys that it runs with, writes those of an order, and restarts.
+
+import type * as core from "../../api/gen/core/v1.ts";
+import { ROTATION_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
+import { Informer } from "../../client/informer.ts";
+import { configMaps, nodes } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { issuerIn, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { logger } from "../../platform/log.ts";
+import { pollUntil, retry } from "../../platform/wait.ts";
+import type { Pki } from "../certificates/pki.ts";
+import { diskProblems, stateProblems } from "../health/data-dir.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { nodeHomes, nodeName } from "../model/node-layout.ts";
+import { requestRestart } from "../processes/restart.ts";
+import { caHashesOf, caHashOf } from "../tokens/text.ts";
+import { writeControlPlaneKeys, writeWorkerCa } from "./keys.ts";
+import type { Order, Report, RotationRequest } from "./messages.ts";
+import { KeyExchange, parseMessage, REPORT_ANNOTATION, reportKey, signMessage, verifyMessage } from "./messages.ts";
+
+const log = logger("kubun");
+
+/** Milliseconds between two checks of the request, while there is one. */
+const INTERVAL = 200;
+/** The control planes have just restarted, and may be electing a leader. */
+const renewalRetries = { interval: 5000, timeout: 120_000 };
+
+interface Role {
+  name: string;
+  api: ApiTransport;
+  /** PEM of the CAs that this process started with, and of the one that has issued its certificates. */
+  trusted: string;
+  issuer: string;
+  publish(report: Report): Promise<unknown>;
+  apply(order: Order, exchange: KeyExchange): Promise<void>;
+}
+
+export const controlPlaneRole = (dir: DataDir, name: string, api: ApiTransport, { ca, trusted }: Pki): Role => ({
+  name,
+  api,
+  trusted,
+  issuer: ca.cert,
+  publish: (report) =>
+    api.patch({ ...configMaps, ...settingsConfigMap }, "merge", { data: { [reportKey(name)]: signMessage(report, ca.key) } }),
+  apply: async ({ stage, keys }, exchange) => writeControlPlaneKeys(dir, stage, exchange.unseal(keys!)),
+});
+
+interface WorkerIdentity {
+  nodeName: string;
+  ca: string;
+  kubelet: ApiTransport;
+  agent: ApiTransport;
+  certificates: readonly { current: KeyPair }[];
+  renewAll(): Promise<void>;
+}
+
+export function workerRole(dir: DataDir, identity: WorkerIdentity): Role {
+  const { nodeName: name, ca: trusted, certificates } = identity;
+  return {
+    name,
+    api: identity.agent,
+    trusted,
+    // The oldest, after a renewal that was interrupted.
+    issuer: issuerIn(trusted, ...certificates.map(({ current }) => current.cert)) ?? trusted,
+    publish: (report) =>
+      identity.kubelet.patch({ ...nodes, name }, "merge", { metadata: { annotations: { [REPORT_ANNOTATION]: JSON.stringify(report) } } }),
+    async apply({ stage, ca }) {
+      if (stage !== "switch") return writeWorkerCa(dir, stage, ca);
+      await retry(() => identity.renewAll(), renewalRetries);
+      if (!certificates.every(({ current }) => issuerIn(ca, current.cert))) throw new Error("its new certificates are not from the new CA");
+    },
+  };
+}
+
+/** To be started once the machine is ready, which its report implies. */
+export class RotationParticipant {
+  readonly name = "rotation";
+  readonly #dir: DataDir;
+  readonly #role: Role;
+  readonly #informer: Informer<core.ConfigMap>;
+  readonly #end = new AbortController();
+  #exchange: KeyExchange | undefined;
+  #following: Promise<unknown> | undefined;
+  #report: Report | undefined;
+  #published: Report | undefined;
+  #lastError: string | undefined;
+
+  constructor(dir: DataDir, role: Role) {
+    const { namespace, name } = settingsConfigMap;
+    this.#dir = dir;
+    this.#role = role;
+    this.#informer = new Informer(role.api, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
+  }
+
+  async start(): Promise<void> {
+    const follow = (): void => {
+      this.#following ??= pollUntil(() => this.#sync(), { interval: INTERVAL, signal: this.#end.signal }).finally(() => {
+        this.#following = undefined;
+      });
+    };
+    this.#informer.on({ add: follow, update: follow });
+    this.#informer.start();
+  }
+
+  notReady(): undefined {}
+
+  async stop(): Promise<void> {
+    this.#end.abort();
+    await this.#informer.stop();
+  }
+
+  /** Returns true when there is no request. */
+  async #sync(): Promise<boolean> {
+    const request = parseMessage<RotationRequest>(this.#informer.lister.list()[0]?.data?.[ROTATION_KEY]);
+    if (!request || this.#end.signal.aborted) return true;
+    await this.#answer(request).catch(({ message }: Error) => {
+      if (message !== this.#lastError) log.warn("Failed to answer a rotation request; will retry", { err: message });
+      this.#lastError = message;
+    });
+    return false;
+  }
+
+  async #answer({ id, orders }: RotationRequest): Promise<void> {
+    const role = this.#role;
+    this.#exchange ??= new KeyExchange();
+    if (this.#report?.id !== id) this.#report = this.#describe(id, this.#exchange);
+    if (this.#published !== this.#report) await role.publish(this.#report);
+    this.#published = this.#report;
+    const order = verifyMessage<Order>(orders[role.name], role.trusted);
+    if (this.#report.failure || order?.recipient !== this.#exchange.publicKey) return;
+    try {
+      await role.apply(order, this.#exchange);
+      this.#end.abort();
+      requestRestart(`the stage "${order.stage}" of a key rotation`);
+    } catch (error) {
+      this.#report = { ...this.#report, failure: (error as Error).message };
+    }
+  }
+
+  #describe(id: string, { publicKey }: KeyExchange): Report {
+    const { name, trusted, issuer } = this.#role;
+    const cluster = this.#dir.read()!;
+    const nodes = nodeHomes(this.#dir, cluster).map(({ index }) => nodeName(cluster, index));
+    // With one of these, the process would not start again.
+    const problems = [...diskProblems(this.#dir), ...stateProblems(this.#dir, cluster, true, Date.now())];
+    const failure = problems.find(({ severity }) => severity === "error")?.message;
+    return { id, name, nodes, publicKey, trusted: caHashesOf(trusted), issuer: caHashOf(issuer), failure };
+  }
+}
