@@ -1,5 +1,5 @@
 // What can be known about a start beforehand. None of these checks changes the cluster, which may still be running.
-import { checkFewerNodes } from "../deletion.ts";
+
 import { existsSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { resolve } from "node:path";
@@ -10,7 +10,8 @@ import { readText } from "../../platform/files.ts";
 import { isDeno } from "../../platform/runtime/name.ts";
 import { isLinux } from "../../platform/system.ts";
 import { gateWarnings } from "../components/model/gate-warnings.ts";
-import { checkMemberSpec } from "../control-plane/machines/membership.ts";
+import { checkMemberSpec, readMembership } from "../control-plane/machines/membership.ts";
+import { checkFewerNodes } from "../deletion.ts";
 import { preflight } from "../doctor/preflight.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
 import { faultsFile } from "../hosts/faults.ts";
@@ -110,11 +111,15 @@ function refuse(found: Problem | undefined, state = ""): void {
   if (found) throw new UsageError(`${found.message} (${found.code}): ${found.remedy}${state}`);
 }
 
+/** An etcd member that joins would wait forever for space to store what the leader sends. */
+export const checkDiskSpace = (dir: DataDir): void => refuse(diskProblems(dir).find(isError));
+
 /** Checks the clock, the keys and etcd. Returns notes; throws a UsageError. */
 export async function checkData(dir: DataDir, stored: ClusterFile | undefined, { etcd }: ResolvedSpec): Promise<string[]> {
   const wrongClock = clockProblem(Date.now(), validitiesOf(dir.file("pki")));
   if (wrongClock) throw new UsageError(wrongClock);
   refuse(stored && stateProblems(dir, stored, false, Date.now()).find(preventsStart));
+  if (stored && readMembership(dir)?.joining) checkDiskSpace(dir);
   if (etcd) await (await import("../control-plane/external-etcd.ts")).lookAt(etcd);
   const faults =
     stored &&

@@ -19,6 +19,7 @@ import { impatient } from "../node/end-programs.ts";
 import { Checklist } from "../progress/checklist.ts";
 import { takeDown } from "../take-down.ts";
 import { isOwnCa } from "../tokens/text.ts";
+import { checkDiskSpace } from "./checks.ts";
 import type { Join } from "./join-worker.ts";
 import { resolveOnMachine } from "./launch.ts";
 import { checkNodeArguments } from "./node-arguments.ts";
@@ -64,6 +65,7 @@ async function followArguments({ dir, server, token, choices }: Join, stored: Cl
   const found = await discover(server, token);
   await checkNodeArguments(choices, found.settings);
   resolveOnMachine(dir, stored, choices);
+  checkDiskSpace(dir);
   await moveControlPlane(dir, stored, { server, token, found }, () => takeDown(dir, impatient()));
   process.stdout.write(`moving to the cluster at ${server}; this machine's earlier etcd data is in ${dir.file(BEFORE_RECOVERY)}\n`);
 }

@@ -1,6 +1,7 @@
 // Brings a cluster into the requested state: resolve, check, start.
 
 import { UsageError } from "../../api/options/usage-error.ts";
+import { readMembership } from "../control-plane/machines/membership.ts";
 import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import type { Preloaded } from "../main-process.ts";
@@ -61,6 +62,7 @@ export async function up(
 ): Promise<number> {
   checkMayChange(dir.read());
   const stored = await readAfterStart(dir);
+  if (stored && readMembership(dir)) await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);
   // Whether a rootless cluster runs shows only in its namespaces, where this function is called again.
   const isOutside = !isRoot() && stored?.rootless?.cgroup !== undefined;
   const upgrade = stored && (await upgradeOf(dir, stored, request.kubernetesVersion));

@@ -48,6 +48,26 @@ export async function findSuccessor(dir: DataDir, cluster: ClusterFile): Promise
   return newer.find((server) => records?.values().some((record) => record.server === server) ?? true);
 }
 
+/** So that this machine stays fenced while its successor is down. */
+async function recordSuccessor(dir: DataDir, cluster: ClusterFile): Promise<string | undefined> {
+  let supersededBy: string | undefined;
+  try {
+    supersededBy = await findSuccessor(dir, cluster);
+    if (supersededBy) writeMembership(dir, { ...readMembership(dir)!, supersededBy });
+  } catch (error) {
+    log.warn("Failed to check or record the cluster's generation", { err: error });
+  }
+  return supersededBy;
+}
+
+/** Throws UsageError, with the ways to go on. */
+export async function checkNotSuperseded(dir: DataDir, cluster: ClusterFile): Promise<void> {
+  const successor = await recordSuccessor(dir, cluster);
+  if (!successor) return;
+  const { message, remedy } = problem("Superseded", successor);
+  throw new UsageError(`${message}: ${remedy}`);
+}
+
 export class Fence implements Component {
   readonly name = "fence";
   readonly #dir: DataDir;
@@ -63,11 +83,7 @@ export class Fence implements Component {
   /** Throws UsageError if this machine is superseded, and ends its process if that happens later. Idempotent. */
   async start(): Promise<void> {
     if (this.#watching) return;
-    const successor = await this.#check();
-    if (successor) {
-      const { message, remedy } = problem("Superseded", successor);
-      throw new UsageError(`${message}: ${remedy}`);
-    }
+    await checkNotSuperseded(this.#dir, this.#cluster);
     this.#watching = this.#watch();
   }
 
@@ -82,21 +98,10 @@ export class Fence implements Component {
   }
 
   async #watch(): Promise<void> {
-    const successor = await pollUntil(() => this.#check(), { interval: INTERVAL, signal: this.#end.signal });
+    const successor = await pollUntil(() => recordSuccessor(this.#dir, this.#cluster), { interval: INTERVAL, signal: this.#end.signal });
     if (!successor) return;
     log.warn("A newer generation of the cluster has replaced this one; stopping", { server: successor });
     // As for an upgrade: nothing restarts the process, and containers keep running.
     process.kill(process.pid, "SIGTERM");
-  }
-
-  async #check(): Promise<string | undefined> {
-    let supersededBy: string | undefined;
-    try {
-      supersededBy = await findSuccessor(this.#dir, this.#cluster);
-      if (supersededBy) writeMembership(this.#dir, { ...readMembership(this.#dir)!, supersededBy });
-    } catch (error) {
-      log.warn("Failed to check or record the cluster's generation", { err: error });
-    }
-    return supersededBy;
   }
 }

@@ -29,7 +29,8 @@ let listener: { stop(closeConnections: boolean): void } | undefined;
 
 const calls = {
   async sh(line: string, cwd: string, kill?: Kill): Promise<Result> {
-    const child = Bun.spawn(["sh", "-ec", kill ? `exec ${line}` : line], { cwd, stderr: "pipe", timeout: COMMAND_TIMEOUT });
+    // Signals have to reach the command, and not its shell.
+    const child = Bun.spawn(["sh", "-ec", /[;&\n]/.test(line) ? line : `exec ${line}`], { cwd, stderr: "pipe", timeout: COMMAND_TIMEOUT });
     const timer = kill ? setInterval(killIfDue, SAMPLE_INTERVAL, child.pid, kill) : undefined;
     const exited = child.exited.finally(() => clearInterval(timer));
     const [stdout, stderr, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), exited]);

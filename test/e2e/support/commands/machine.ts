@@ -1,4 +1,5 @@
 // A test host that records what is done on it as lines of a shell script, which continues prelude.sh.
+import { constants } from "node:os";
 import { dirname, join } from "node:path";
 import { readText } from "../../../../src/platform/files.ts";
 import { shellWord } from "../../../../src/platform/shell-word.ts";
@@ -60,6 +61,7 @@ export class Machine {
     const seconds = ((performance.now() - started) / 1000).toFixed(2);
     this.record(kill && result.code > 128 ? `timeout -s KILL ${seconds} ${line}` : line, cwd);
     if (result.code !== 0) this.#script.push(`#   exit code ${result.code}: ${result.stderr.trim().replaceAll("\n", " ")}`);
+    if (result.code === 128 + constants.signals.SIGTERM) throw new Error(`${line} hangs on ${this.name}`);
     return result;
   }
 
