@@ -416,7 +416,9 @@ class Generator {
     const devices = this.#devices(metadata.name, spec);
     const fault = this.#fault(spec, storage.volume !== undefined, devices !== undefined);
     const exit: Change = { type: "exit", container: "app0", code: this.#pick(0, 1) };
-    const outage = this.#pick<Change>(exit, { type: "power cut" }, { type: "power cut" }, { type: "deletion" }, { type: "nothing" });
+    // Upstream's runtime keeps the init containers that it purges (see keepsSandboxes), so it would skip the second.
+    const cut: Change = { type: spec.initContainers!.length > 1 ? "nothing" : "power cut" };
+    const outage = this.#pick<Change>(exit, cut, cut, { type: "deletion" }, { type: "nothing" });
     // Before 1.37, the API server rejects the resize of a pod with claims.
     const skipsChange =
       fault?.method === "StartContainer" || (spec.resourceClaims && change?.type === "patch" && change.subresource === "resize");

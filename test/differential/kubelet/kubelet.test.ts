@@ -5,12 +5,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../../../src/api/gen/core/v1.ts";
+import type * as storage from "../../../src/api/gen/storage/v1.ts";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { HttpTransport } from "../../../src/client/http.ts";
 import { loadKubeconfig } from "../../../src/client/kubeconfig.ts";
 import {
   configMaps,
   csiDrivers,
+  csiNodes,
   namespaces,
   nodes,
   runtimeClasses,
@@ -63,9 +65,10 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
     await prepareNamespace(api, theirs, "10.96.1.2", versions.upstream);
     const overhead = { podFixed: { cpu: "4m", memory: "8Mi" } };
     await api.create(runtimeClasses, { metadata: { name: RUNTIME_HANDLER }, handler: RUNTIME_HANDLER, overhead });
+    const withUpstreamLog = (cause: unknown): Promise<never> => Promise.reject(new Error(theirs.log().slice(-4000), { cause }));
     const isReady = ({ status }: core.Node) => status?.conditions?.some((c) => c.type === "Ready" && c.status === "True");
     await until("both nodes are ready", async () => (await api.list<core.Node>(nodes)).items.filter(isReady).length === 2, 120_000).catch(
-      (error: unknown) => Promise.reject(new Error(theirs.log().slice(-4000), { cause: error })),
+      withUpstreamLog,
     );
 
     const spec = { attachRequired: false, podInfoOnMount: true, volumeLifecycleModes: ["Persistent", "Ephemeral"] };
@@ -74,6 +77,10 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
       cleanUp.use(await drivers.serveCsi());
       cleanUp.use(await drivers.serveDra());
     }
+    // Upstream backs off for minutes from a mount that came before the registration.
+    const hasDriver = (node: storage.CSINode): boolean => Boolean(node.spec.drivers?.length);
+    const isRegistered = async (): Promise<boolean> => (await api.list<storage.CSINode>(csiNodes)).items.filter(hasDriver).length === 2;
+    await until("both nodes have the CSI driver", isRegistered, 300_000).catch(withUpstreamLog);
 
     const comparison = cleanUp.use(new Comparison(api, [ours, theirs], versions.upstream));
     const findings = new Findings();

@@ -86,7 +86,8 @@ function containerRecord({ config, status, stopTimeout }: Container): Json {
 /** Calls for different containers race, so each container's are compared with those of the whole pod. */
 function flattenCalls(calls: readonly Call[], into: Map<string, string>): void {
   const starts = calls.filter(({ method }) => method === "StartContainer").map(({ container }) => container);
-  into.set("startOrder", [...new Set(starts)].join());
+  // The repair can come in the middle of a sync.
+  if (!calls.some(({ method }) => method === "CreateContainer (failed)")) into.set("startOrder", [...new Set(starts)].join());
   for (const name of new Set([undefined, ...calls.map(({ container }) => container)])) {
     const methods = calls.filter(({ container }) => !container || container === name).map(({ method }) => method);
     into.set(`calls[${name ?? "pod"}]`, methods.join(", "));
