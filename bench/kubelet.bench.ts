@@ -67,7 +67,7 @@ export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
   await node.run("first");
   await node.delete("first");
   if (theirs) await theirs.remove(await theirs.start());
-  const alone = "a pod, from its creation until it is Ready";
+  const singlePodMetric = "a pod, from its creation until it is Ready";
   const spent = "CPU time to start";
   for (let i = 0; i < (quick ? 5 : 20); i++) {
     const name = `alone-${i}`;
@@ -82,7 +82,7 @@ export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
       "ahead",
       false,
     );
-    lines.add(true, took, alone, "ms", "80", false);
+    lines.add(true, took, singlePodMetric, "ms", "80", false);
     await node.delete(name);
     if (!theirs) continue;
     let pod: CriPod;
@@ -98,7 +98,7 @@ export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
       "ahead",
       false,
     );
-    lines.add(false, took, alone, "ms", "80", false);
+    lines.add(false, took, singlePodMetric, "ms", "80", false);
     await theirs.remove(pod!);
   }
   for (const measure of [...Array<typeof calls>(quick ? 3 : 10).fill(calls), ...Array<typeof logs>(quick ? 1 : 3).fill(logs)]) {

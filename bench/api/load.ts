@@ -10,7 +10,7 @@ export interface Load {
   /** The first request's number. Default 0. */
   from?: number;
   /** The numbers repeat after this many requests. */
-  among?: number;
+  modulus?: number;
   /** Concurrent requests, on up to four connections. Default 1. */
   inFlight?: number;
   /** The maximum request rate. */
@@ -33,7 +33,7 @@ export interface LoadResult {
 }
 
 async function run(job: Job): Promise<LoadResult> {
-  const { host, requests = Infinity, seconds = Infinity, from = 0, among = Infinity, inFlight = 1, perSecond = Infinity } = job;
+  const { host, requests = Infinity, seconds = Infinity, from = 0, modulus = Infinity, inFlight = 1, perSecond = Infinity } = job;
   const template = new Template(job.request, host, job.token);
   const connections = Math.min(inFlight, 4);
   const latencies: number[] = [];
@@ -45,7 +45,7 @@ async function run(job: Job): Promise<LoadResult> {
   const open = async () => {
     const sentAt = new Map<number, number>();
     const refused = new Map<number, number>();
-    const send = (number: number) => sentAt.set(connection.request(template, from + (number % among)), performance.now());
+    const send = (number: number) => sentAt.set(connection.request(template, from + (number % modulus)), performance.now());
     const next = () => {
       const now = performance.now() - startedAt;
       if (sent === requests || (sent > 0 && now > last)) return latencies.length === sent ? resolve() : undefined;

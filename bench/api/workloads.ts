@@ -40,13 +40,13 @@ export function workloads(namespace: string, { changes, seconds }: Sizes): Workl
   const deployments = `/apis/apps/v1/namespaces/${namespace}/deployments`;
   const databases = `/apis/example.com/v1/namespaces/${namespace}/databases`;
   const create = send("POST", pods, pod(NAME));
-  const get: Load = { request: { method: "GET", path: `${pods}/${NAME}` }, among: FIRST + BULK, seconds };
+  const get: Load = { request: { method: "GET", path: `${pods}/${NAME}` }, modulus: FIRST + BULK, seconds };
   const list = (query = "", accept?: string): Load => ({ request: { method: "GET", path: pods + query, accept }, seconds });
   // At one rate for both servers, and with a value that no pod has yet.
   const changing = (value: string) => ({
     what: "changes",
     request: send("PATCH", `${pods}/${NAME}`, { metadata: { annotations: { "example.com/build": value } } }, STRATEGIC),
-    among: FIRST + BULK,
+    modulus: FIRST + BULK,
     perSecond: 50,
   });
   const status = { status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] } };

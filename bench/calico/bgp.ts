@@ -77,21 +77,21 @@ async function learn(count: number, isOurs: boolean, from: Source): Promise<Figu
   );
   const [startedAt, before] = [performance.now(), usage(child.pid)];
   const since = () => (performance.now() - startedAt) / 1000;
-  const has = async (host: Host, at: string) =>
+  const hasRoutes = async (host: Host, at: string) =>
     Number(/(\d+) of \d+ routes for (\d+) networks/.exec(await host.birdc("show route count", at))?.[2] ?? 0);
   // Read the kernel's counter, because listing the routes would distort the timing.
   const inKernel = async () => (await learner.run("cat", "/proc/net/fib_triestat")).match(/Prefixes:\s+(\d+)/)?.[1];
   const [table, kernel, advertised] = await Promise.all([
     until(
       "routes in the table",
-      () => has(learner, socket),
+      () => hasRoutes(learner, socket),
       (n) => n >= count + own.length,
       120,
     ).then(since),
     until("routes in the kernel", inKernel, (n) => Number(n) >= count, 120).then(since),
     until(
       "routes at the sender",
-      () => (from === "BIRD" ? has(source, "bird.ctl") : Promise.resolve(2 * count)),
+      () => (from === "BIRD" ? hasRoutes(source, "bird.ctl") : Promise.resolve(2 * count)),
       (n) => n >= 2 * count,
       120,
     ).then(since),

@@ -152,7 +152,7 @@ function e2eJobs(file: string, { isExhaustive, runtime, store }: Selection): Job
 export function plan(files: readonly string[], selection: Selection): Job[] {
   const { unit = [], system = [], e2e = [], machine = [] } = Object.groupBy(files.toSorted(), tierOf);
   const rank = (file: string): number => (longestFirst.includes(nameOf(file)) ? longestFirst.indexOf(nameOf(file)) : longestFirst.length);
-  const alone = (file: string): Job => {
+  const singleFileJob = (file: string): Job => {
     const tier = tierOf(file);
     return { title: file, tier, files: [file], env: {}, isOnline: tier === "machine", cpu: tier === "machine" ? "all" : "shared" };
   };
@@ -160,7 +160,7 @@ export function plan(files: readonly string[], selection: Selection): Job[] {
     ...unitJobs(unit),
     ...e2e.toSorted((a, b) => rank(a) - rank(b)).flatMap((file) => e2eJobs(file, selection)),
     // Those of test/store are the long ones.
-    ...system.toSorted((a, b) => Number(b.startsWith("test/")) - Number(a.startsWith("test/"))).map(alone),
-    ...machine.map(alone),
+    ...system.toSorted((a, b) => Number(b.startsWith("test/")) - Number(a.startsWith("test/"))).map(singleFileJob),
+    ...machine.map(singleFileJob),
   ];
 }

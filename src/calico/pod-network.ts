@@ -18,14 +18,14 @@ const prefixOf = (clusterId: string) => `c${clusterId}`;
 const linksOf = (clusterId: string) => ({ IPv4: `cv-${clusterId}`, IPv6: `cv6-${clusterId}`, ipip: `ci-${clusterId}` });
 const wireguardOf = (clusterId: string) => ({
   links: { IPv4: `cw-${clusterId}`, IPv6: `cw6-${clusterId}` },
-  // Out of the range of routing tables that people number, and never the one of the cluster's Services, which has bit 28 set.
+  // Above the range of hand-numbered routing tables, and distinct from the cluster's Service table, which has bit 28 set.
   table: (Number.parseInt(clusterId, 16) & 0x0fff_ffff) | 0x2000_0000,
 });
 const tableOf = (clusterId: string) => `kubun-calico-${clusterId}`;
 /** The kernel allows one device per VNI and port. */
 const vniOf = (clusterId: string) => 1 + (Number.parseInt(clusterId, 16) % 0xfffffe);
 
-/** Numbers for routes (rtm_protocol) that no routing daemon has in iproute2's rt_protos. */
+/** rtm_protocol numbers that are unassigned in iproute2's rt_protos. */
 const protocols = { first: 108, count: 78 } as const;
 
 interface MarkedRoute {
@@ -95,7 +95,7 @@ export const calicoNetwork: PodNetwork = {
           uplinkMtu: Math.min(node.mtu, mtu),
           wireguard: { ...wireguardOf(clusterId), keyFile: node.wireguardKeyFile },
         },
-        // Network namespaces reach the first node's address by their default route, and other machines need one of Calico.
+        // Network namespaces reach the first node by their default route, but other machines need a route from Calico.
         announced: address && !node.hasJoined ? node.address : undefined,
       });
       return current;

@@ -15,8 +15,8 @@ test.skipIf(lacks(["KUBUN_CALICO", programs !== undefined], "root", "ip", "nft",
       const host = ["unshare", "--net", "--mount", process.execPath, join(import.meta.dir, "testing/upstream-host.ts"), programs!, dir];
       const { stdout, stderr } = await run(host, { timeout: 280_000 });
       expect(stdout, stderr).toStartWith("{");
-      const right = { isReady: true, open: true, kubernetes: true, calico: true, ipam: "Check complete; found 0 problems." };
-      expect(JSON.parse(stdout), readFileSync(join(dir, "felix.log"), "utf8").slice(-2000)).toEqual(right);
+      const expected = { isReady: true, open: true, kubernetes: true, calico: true, ipam: "Check complete; found 0 problems." };
+      expect(JSON.parse(stdout), readFileSync(join(dir, "felix.log"), "utf8").slice(-2000)).toEqual(expected);
     } finally {
       rmSync(dir, { recursive: true, force: true });
     }

@@ -98,8 +98,11 @@ export class ControllerManager implements Component {
     const build = async (name: string) => {
       const row = controllerDescriptors[name]!;
       const needs: UsedInformers = new Set();
-      const own = row.account && transportAs ? this.metrics.requests.wrap(transportAs(row.account)) : transport;
-      const controller = await row.make({ ...ctx, transport: own, informers: trackingInformers(informers, needs) }, settings);
+      const controllerTransport = row.account && transportAs ? this.metrics.requests.wrap(transportAs(row.account)) : transport;
+      const controller = await row.make(
+        { ...ctx, transport: controllerTransport, informers: trackingInformers(informers, needs) },
+        settings,
+      );
       return controller ? [{ name, controller, needs: [...needs] }] : [];
     };
     const built = (await Promise.all(rows.map(build))).flat();

@@ -5,7 +5,7 @@ import type { ManagerSettings } from "./framework/settings.ts";
 import { unimplementedControllers } from "./unimplemented.ts";
 
 export interface ControllerDescriptor {
-  /** Names that --controllers also takes. */
+  /** Aliases that --controllers accepts. */
   readonly aliases?: readonly string[];
   /** Its service account in kube-system; without one it works as kube-controller-manager itself. */
   readonly account?: string;

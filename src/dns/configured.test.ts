@@ -113,10 +113,10 @@ test("DNS over TLS reuses one connection, and verifies the server name", async (
 test("a changed Corefile is reloaded, unless it is invalid", async () => {
   const hosts = (ip: string) => `. {\n hosts {\n ${ip} x.test\n }\n}`;
   const port = await start(hosts("192.0.2.1"));
-  const is = (ip: string) => async () => data(await sendQuery(port, "x.test", "A"))[0] === ip;
-  expect(await is("192.0.2.1")()).toBe(true);
+  const resolvesTo = (ip: string) => async () => data(await sendQuery(port, "x.test", "A"))[0] === ip;
+  expect(await resolvesTo("192.0.2.1")()).toBe(true);
   writeFileSync(join(directory, "Corefile"), `${hosts("192.0.2.2")}\n# longer`);
-  await until("the new address", is("192.0.2.2"));
+  await until("the new address", resolvesTo("192.0.2.2"));
   await server!.stop();
   await expect(start(". {\n nothing\n}")).rejects.toThrow('line 2: plugin "nothing" is not supported');
 });

@@ -64,7 +64,7 @@ export class DnsServer implements Component {
     this.#events = new EventRecorder(options.transport, { component: "kube-dns", log: this.#log });
   }
 
-  /** "dns://10.0.0.1:53": the first address it listens on, once it does. */
+  /** The first listening address, such as "dns://10.0.0.1:53". Set after the start. */
   get address(): string {
     const { host } = this.#options.listen[0] ?? { host: "" };
     return `dns://${host.includes(":") ? `[${host}]` : host}:${this.#listeners[0]?.port ?? 0}`;

@@ -1,4 +1,4 @@
-// Messages on a stream: each has its length in front (RFC 1035, section 4.2.2).
+// Length-prefixed DNS messages on a stream (RFC 1035, section 4.2.2).
 import type { TcpSocket } from "../platform/sockets.ts";
 import { putU16 } from "./wire.ts";
 
@@ -9,7 +9,7 @@ export function framed(message: Uint8Array): Uint8Array {
   return out;
 }
 
-/** Writes as much as the socket takes; the rest stays for when it drains. */
+/** Writes what the socket accepts, and buffers the rest. */
 export function flush(socket: TcpSocket<unknown>, unsent: Uint8Array[]): void {
   for (let first = unsent[0]; first; first = unsent[0]) {
     const sent = socket.write(first);

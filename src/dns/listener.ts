@@ -24,7 +24,7 @@ const MAX_CACHEABLE_QUERY_SIZE = 300;
 const MAX_CONNECTIONS = 1000;
 /** Seconds without a message after which a TCP connection ends. */
 const IDLE_TIMEOUT = 10;
-/** Answers under way for one TCP connection (RFC 7766 lets clients pipeline). */
+/** The maximum number of pipelined queries on one TCP connection (RFC 7766). */
 const MAX_PIPELINED = 100;
 /** Answers that wait for a TCP client that does not read. */
 const MAX_UNSENT = 256;
@@ -65,7 +65,7 @@ export class Listener {
         return;
       } catch (error) {
         await this.#udp.close();
-        // The port that was free for UDP need not be for TCP.
+        // A port that was free for UDP may be in use for TCP.
         if (port !== 0 || attempt === MAX_BIND_ATTEMPTS) throw listenError(error, host, port);
       }
     }
@@ -186,7 +186,7 @@ class SourceCounter {
   }
 }
 
-/** The runtime's errors of sockets leave out the port. */
+/** Bun's socket errors omit the port. */
 function listenError(error: unknown, host: string, port: number): Error {
   const { code, message } = error as NodeJS.ErrnoException;
   return Object.assign(new Error(`failed to listen on ${host}:${port} for DNS: ${message}`, { cause: error }), { code });

@@ -9,7 +9,7 @@ import type { UpstreamAddress } from "./model/upstream.ts";
 export interface BlockContext {
   /** A file's current contents, or "" if it does not exist. */
   text(path: string): string;
-  /** Servers that a file lists; the same array while the file is the same. */
+  /** Returns the servers that a file lists. The array is reused until the file changes. */
   servers(path: string, now: number): readonly UpstreamAddress[];
   /** The timeout of one attempt at one upstream server, in milliseconds. */
   timeout?: number | undefined;

@@ -64,7 +64,7 @@ export function skipName(b: Uint8Array, at: number): number {
   }
 }
 
-/** The name at `at` in lower case, without the last dot. Bytes that are no letters, digits, - or _ are kept as Latin-1. */
+/** Reads the name at `at`, in lower case and without the trailing dot. Bytes other than letters, digits, - and _ are kept as Latin-1. */
 export function readName(b: Uint8Array, at: number): string {
   const labels: string[] = [];
   let jumps = 0;
@@ -397,7 +397,7 @@ export interface Scanned {
 
 const sections = ["answer", "authority", "additional"] as const;
 
-/** Finds the records of a response. Throws a WireError when it is malformed, or no response to one question. */
+/** Locates a response's records. Throws WireError unless it is a well-formed response with one question. */
 export function scan(b: Uint8Array): Scanned {
   if (b.length < 12) throw new WireError("shorter than a header");
   const flags = u16(b, 2);

@@ -1,4 +1,4 @@
-// The wireguard backend: the kernel encrypts packets for the host whose subnet has their destination.
+// The wireguard backend: the kernel encrypts each packet for the host that owns its destination subnet.
 import { contains, type Family, formatNetwork, type Network, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { runCommands } from "../network/host.ts";
 import type { IpRoute } from "../network/iproute.ts";
@@ -65,7 +65,7 @@ export class WireGuard implements Backend {
       ...(publicIP ? { publicIP } : {}),
       ...(publicIPv6 ? { publicIPv6 } : {}),
       ...(config.ipv4 ? { backendData: { PublicKey, Port: port } } : {}),
-      // flanneld publishes ListenPortV6 also where nothing listens on it.
+      // flanneld publishes ListenPortV6 even if nothing listens on it.
       ...(config.ipv6 ? { backendV6Data: { PublicKey, Port: isSeparate ? portV6 : port } } : {}),
     };
   }

@@ -39,7 +39,7 @@ export interface CniCall {
   ifName: string;
   /** K8S_POD_NAME and so on. */
   args: Readonly<Record<string, string>>;
-  /** Its part of the configuration, with the network's name and the result of the plugin before. */
+  /** The plugin's configuration, with the network's name and the previous plugin's result. */
   config: CniPlugin & { cniVersion?: string; name?: string; prevResult?: CniResult | undefined };
 }
 

@@ -174,12 +174,13 @@ export function stagesOf(
 /** The stages that create a table. The base chains come last, so that it sees no traffic until it is complete. */
 export function creationStages(table: NftTableId, base: NftBase, changes: Changes, elements: readonly SetChange[]): NftStages {
   const t = nameOf(table);
-  const has = (hook: boolean) => base.chains.filter((chain) => (chain.hook !== undefined) === hook);
+  const chainsWithHook = (hook: boolean) => base.chains.filter((chain) => (chain.hook !== undefined) === hook);
   return {
     fresh: true,
-    before: textOf([`create table ${t}`, ...baseOf(t, { ...base, chains: has(false) })]) + additions(t, changes.sets, changes.chains),
+    before:
+      textOf([`create table ${t}`, ...baseOf(t, { ...base, chains: chainsWithHook(false) })]) + additions(t, changes.sets, changes.chains),
     filling: elements,
     elements: [],
-    after: textOf(baseOf(t, { chains: has(true) })),
+    after: textOf(baseOf(t, { chains: chainsWithHook(true) })),
   };
 }

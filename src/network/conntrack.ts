@@ -22,7 +22,7 @@ export interface TrackedFlow {
   established?: true;
 }
 
-/** Reads a line of `conntrack -L`; undefined for what has no ports. */
+/** Parses a line of `conntrack -L`. Returns undefined for protocols without ports. */
 export function parseFlow(line: string): TrackedFlow | undefined {
   const fields = [...line.matchAll(/\b(src|dst|sport|dport)=(\S+)/g)].map((m) => m[2]!);
   if (fields.length < 8) return undefined;
@@ -40,7 +40,7 @@ export function parseFlow(line: string): TrackedFlow | undefined {
   };
 }
 
-/** IP's numbers of the protocols that have ports. */
+/** The IP protocol numbers of protocols with ports. */
 const protocolNumbers: Readonly<Record<string, number>> = { tcp: 6, udp: 17, dccp: 33, sctp: 132, udplite: 136 };
 
 function tupleOf({ protocol, source, destination, sourcePort, destinationPort }: TrackedFlow): FlowTuple[] {
@@ -62,13 +62,13 @@ export class Conntrack {
     this.#consequence = consequence;
   }
 
-  /** The flows of a family, or of one protocol of it. */
+  /** Lists a family's flows, optionally for one protocol. */
   async list(family: Family, protocol?: string): Promise<TrackedFlow[]> {
     const listed = await this.#run("-L", "-f", family.toLowerCase(), ...(protocol ? ["-p", protocol] : []));
     return listed.split("\n").flatMap((line) => parseFlow(line) ?? []);
   }
 
-  /** Does nothing for those that are gone. */
+  /** Ignores flows that no longer exist. */
   async delete(family: Family, flows: readonly TrackedFlow[]): Promise<void> {
     if (flows.length === 0) return;
     // With a command prefix, netlink cannot be used directly, so run the slower program.

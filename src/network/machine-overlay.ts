@@ -14,7 +14,7 @@ import type { NetworkNode, PeerMachine, Uplink } from "./pod-network.ts";
 export const OVERLAY_PORT = 8472;
 /** Bytes of the Ethernet, VXLAN, UDP and IP headers. */
 export const overlayOverhead = ({ podCidr }: Pick<NetworkNode, "podCidr">): number => (familyOf(podCidr) === "IPv4" ? 50 : 70);
-/** Marks the routes (rtm_protocol); a number that no routing daemon has in iproute2's rt_protos. */
+/** The rtm_protocol of these routes. It is unassigned in iproute2's rt_protos. */
 const PROTOCOL = "106";
 
 export const overlayLink = (clusterId: string): string => `kx-${clusterId}`;

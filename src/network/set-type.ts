@@ -44,7 +44,7 @@ const numberOf = (text: string, max: number): number | undefined => {
   return n <= max ? n : undefined;
 };
 
-/** IP's numbers of protocols that elements name. */
+/** IP protocol numbers. */
 const protocols: Readonly<Record<string, number>> = { icmp: 1, tcp: 6, udp: 17, dccp: 33, "ipv6-icmp": 58, sctp: 132, udplite: 136 };
 const protocol: Field = {
   length: 1,
@@ -117,7 +117,7 @@ export function setTypeOf(definition: string): SetType | undefined {
 
 const padded = (length: number) => (length + 3) & ~3;
 
-/** A concatenation's parts begin at multiples of four. */
+/** Each field of a concatenation is aligned to four bytes. */
 export function encodeFields(of: readonly Field[], text: string): Uint8Array | undefined {
   if (of.length === 1) return of[0]!.encode(text);
   const texts = text.split(" . ");

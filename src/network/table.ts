@@ -29,7 +29,7 @@ export interface NftScript {
   readonly text: string;
   /** The same changes in stages, if that is faster. nft reads all elements of a table before it changes one. */
   readonly stages: NftStages | undefined;
-  /** How many sets, chains and elements change, and one for the table. */
+  /** The number of changed sets, chains and elements, plus one for the table. */
   readonly changes: number;
   /** To be called when the kernel has accepted it. */
   commit(): void;

@@ -1,4 +1,4 @@
-// Where UDP services listen and where they send to, for conntrack.ts.
+// Lists the frontends and backends of UDP Services, for conntrack.ts.
 import type { UdpFrontends } from "./conntrack.ts";
 import type { ServicePort } from "./service-ports.ts";
 

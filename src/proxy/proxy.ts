@@ -475,8 +475,8 @@ export class KubeProxy implements Component, Status {
 }
 
 function localAddress(): (ip: string) => boolean {
-  const own = new Set(Object.values(networkInterfaces()).flatMap((list) => (list ?? []).map((a) => a.address)));
-  return (ip) => own.has(ip);
+  const localAddresses = new Set(Object.values(networkInterfaces()).flatMap((list) => (list ?? []).map((a) => a.address)));
+  return (ip) => localAddresses.has(ip);
 }
 
 /** Removes the proxy's tables and its rules in other firewalls, if they exist. */

@@ -46,11 +46,11 @@ export const randomChain = (endpoints: number): string => `to-one-of-${endpoints
 export const hashChain = (address: "cluster-ip" | "external-ip" | "nodeport", hash: Hash, slots: number): string =>
   `${address}-${hash}-${slots}`;
 
-/** Key of an element: the map it belongs to, then the key in nft's words. */
+/** An element's key: the name of its map, then the key in nft syntax. */
 const element = (map: string, ...key: (string | number)[]) => `${map} ${key.join(" . ")}`;
 const setOf = (list: readonly string[]) => `{ ${list.join(", ")} }`;
 
-/** Slots that are next to each other and stand for the same backend become one interval. */
+/** Merges adjacent slots with the same backend into intervals. */
 export function intervals<T>(table: ArrayLike<T>, target: (backend: T) => string): string {
   const parts: string[] = [];
   for (let from = 0; from < table.length; ) {
@@ -116,7 +116,7 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
   const addSlots = (map: string, key: readonly (string | number)[], slots: readonly Endpoint[]) =>
     slots.forEach((e, n) => elements.set(element(map, ...key, n), destination(e)));
 
-  // With endpoints elsewhere only, packets are dropped rather than refused: the client may come back to another node.
+  // If all endpoints are remote, drop instead of rejecting, because the client's retry may reach another node.
   const noEndpointsVerdict = p.cluster.length > 0 || p.local.length > 0 ? "drop" : "goto reject-chain";
   const internal = p.internalLocal ? p.local : p.cluster;
   // Most Services use only map elements, because nft rereads all chains and rules whenever one changes.

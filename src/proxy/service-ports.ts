@@ -54,7 +54,7 @@ export function isProxied(service: coreV1.Service): boolean {
 
 interface Candidate extends Endpoint {
   ready: boolean;
-  /** Serving while it terminates: used when there is nothing better (KEP-1669). */
+  /** Terminating but still serving. Used only if no endpoint is ready (KEP-1669). */
   lastResort: boolean;
   hints: discoveryV1.EndpointHints | undefined;
 }

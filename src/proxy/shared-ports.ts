@@ -43,7 +43,7 @@ export class SharedPorts {
     return [...this.#refused.keys()];
   }
 
-  /** Claims what the Services want, again if it was refused before. Returns the Services whose rules may have to change. */
+  /** Claims the Services' ports, and retries rejected claims. Returns the Services whose rules may have to change. */
   settle(): string[] {
     if (!this.#changed && this.#refused.size === 0) return [];
     const owners = this.#claims.claim("services", [...this.#wanted.values()].flat());
@@ -61,12 +61,12 @@ export class SharedPorts {
     return [...before.keys(), ...this.#refused.keys()];
   }
 
-  /** A Service's port without what other clusters have. */
+  /** Removes the node ports and external IPs that other clusters hold from a Service port. */
   granted(key: string, p: ServicePort): ServicePort {
     const refused = this.#refused.get(key);
     if (!refused) return p;
-    const has = (port: number, address?: string) =>
+    const isClaimed = (port: number, address?: string) =>
       !refused.includes(describeClaim({ protocol: p.protocol, port, ...(address ? { address } : {}) }));
-    return { ...p, nodePort: has(p.nodePort) ? p.nodePort : 0, externalIPs: p.externalIPs.filter((ip) => has(p.port, ip)) };
+    return { ...p, nodePort: isClaimed(p.nodePort) ? p.nodePort : 0, externalIPs: p.externalIPs.filter((ip) => isClaimed(p.port, ip)) };
   }
 }

@@ -86,7 +86,7 @@ export class Columns {
     this.#free.push(row);
   }
 
-  /** `allocatable` by slot; `flags` of FLAG_*. */
+  /** `allocatable` is indexed by slot, and `flags` is a set of FLAG_* bits. */
   setNode(row: number, allocatable: ReadonlyMap<number, number>, flags: number, taints: readonly coreV1.Taint[]): void {
     for (let r = 0; r < this.#slots.size; r++) this.f64[this.#cell(L.HEADER_ALLOC, r, row)] = allocatable.get(r) ?? 0;
     this.i32[this.#word(L.HEADER_FLAGS) / 4 + row] = flags;

@@ -1,4 +1,4 @@
-// One scheduling cycle: writes pods for the kernel, runs it, reads its choice.
+// One scheduling cycle: encodes pods for the WebAssembly kernel, runs it, and reads the chosen nodes.
 
 import * as L from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";

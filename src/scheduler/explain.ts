@@ -17,7 +17,7 @@ import type { VolumeNeeds, Volumes } from "./volumes.ts";
 
 export interface ExplainedNode {
   name: string;
-  /** The pod is on it. */
+  /** Whether the pod is bound to this node. */
   current: boolean;
   /** Empty if the node is feasible. */
   refused: { plugin: string; reason: string }[];

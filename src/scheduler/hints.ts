@@ -53,7 +53,7 @@ const onNode =
   (pod, event) =>
     event.resource === "node" && changes.includes(event.change) && helps(pod, event.node);
 
-/** An empty node of this size would take the pod. */
+/** Whether the pod would fit on this node if it were empty. */
 function couldFit(pod: coreV1.Pod, node: coreV1.Node): boolean {
   for (const [name, wanted] of podRequests(pod.spec))
     if (wanted > 0 && amount(name, node.status?.allocatable?.[name] ?? "0") < wanted) return false;

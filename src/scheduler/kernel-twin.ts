@@ -1,5 +1,4 @@
-// The kernel of wasm/scheduler in TypeScript, over the same memory: what tests
-// compare the kernel with.
+// A TypeScript reference implementation of wasm/scheduler, with the same memory layout, for tests.
 import * as L from "../../wasm/scheduler/layout.ts";
 import type { Kernel } from "./kernel.ts";
 import { TopologyTwin } from "./topology-twin.ts";

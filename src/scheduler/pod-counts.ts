@@ -15,7 +15,7 @@ export interface Scope {
   /** Indexed by row. -1 for a node that lacks the label or is outside the scope. */
   readonly domainOf: Int32Array;
   readonly size: number;
-  /** Domains that a node of the scope is in. */
+  /** The domains that contain a node of the scope. */
   readonly present: readonly number[];
 }
 

@@ -58,7 +58,7 @@ export class PodWrites {
     await this.#patchStatus("clear the nominated node of a pod", info, { nominatedNodeName: null });
   }
 
-  /** Says that the pod's deferred resize fits. Returns whether that is written, or the pod is gone. */
+  /** Records that the pod's deferred resize fits. Returns true if that was written, or if the pod is gone. */
   evaluated(info: PodInfo): Promise<boolean> {
     const lastTransitionTime = evaluationOf(info.pod)?.lastTransitionTime ?? timestamp(this.#options.clock.now());
     const condition = { ...evaluated, observedGeneration: info.pod.metadata.generation, lastTransitionTime };

@@ -4,20 +4,24 @@ import type { Columns } from "./columns.ts";
 import type { FitScoring } from "./framework/profile.ts";
 import type { PodInfo } from "./pod-info.ts";
 
-/** A resource's amounts on a node, including the pod's `own` request. Undefined if the resource is not scored there. */
-type Amounts = (row: number) => { requested: number; own: number; capacity: number } | undefined;
+/** A resource's amounts on a node, including `podRequest`. Undefined if the resource is not scored there. */
+type Amounts = (row: number) => { requested: number; podRequest: number; capacity: number } | undefined;
 
 /** With `useNonzero`, containers without CPU or memory requests count with default requests. */
 function amountsOf(name: string, info: PodInfo, columns: Columns, useNonzero: boolean): Amounts {
   const slot = columns.slot(name);
   if (slot === undefined) return () => undefined;
   const floor = useNonzero && slot < 2;
-  const own = floor ? [info.usage.nonzeroCpu, info.usage.nonzeroMemory][slot]! : (info.usage.slots.find(([s]) => s === slot)?.[1] ?? 0);
+  const podRequest = floor
+    ? [info.usage.nonzeroCpu, info.usage.nonzeroMemory][slot]!
+    : (info.usage.slots.find(([s]) => s === slot)?.[1] ?? 0);
   // Skip extended resources that the pod does not request.
-  if (own === 0 && !["cpu", "memory", "ephemeral-storage"].includes(name)) return () => undefined;
+  if (podRequest === 0 && !["cpu", "memory", "ephemeral-storage"].includes(name)) return () => undefined;
   return (row) => {
     const capacity = columns.allocatable(row, slot);
-    return capacity === 0 ? undefined : { capacity, own, requested: own + (floor ? columns.nonzero(row, slot) : columns.used(row, slot)) };
+    return capacity === 0
+      ? undefined
+      : { capacity, podRequest, requested: podRequest + (floor ? columns.nonzero(row, slot) : columns.used(row, slot)) };
   };
 }
 
@@ -67,7 +71,7 @@ function balance(parts: readonly number[]): number {
   return Math.floor((1 - (used.length === 2 ? Math.abs(used[0]! - used[1]!) / 2 : deviation)) * 100);
 }
 
-/** Before 1.36 the node's balance with the pod; since then how much the pod changes it, where 75 is no change. */
+/** Before 1.36 the score is the node's balance with the pod. Since then it is the change in balance, with 75 for none. */
 export function balanceScore(resources: readonly string[], info: PodInfo, columns: Columns): (row: number) => number {
   const parts = resources.map((name) => amountsOf(name, info, columns, false));
   const slots = resources.map((name) => columns.slot(name));
@@ -76,7 +80,9 @@ export function balanceScore(resources: readonly string[], info: PodInfo, column
     const amounts = parts.flatMap((of) => of(row) ?? []);
     const after = balance(amounts.map(({ requested, capacity }) => requested / capacity));
     if (!info.profile.scoresBalanceChange) return after;
-    return 50 + Math.trunc((50 + after - balance(amounts.map(({ requested, own, capacity }) => (requested - own) / capacity))) / 2);
+    return (
+      50 + Math.trunc((50 + after - balance(amounts.map(({ requested, podRequest, capacity }) => (requested - podRequest) / capacity))) / 2)
+    );
   };
 }
 

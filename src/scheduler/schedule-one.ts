@@ -52,7 +52,7 @@ export class SchedulingAlgorithm {
 
   /** Runs the framework plugins and extenders. Throws `Rejected` if a PreFilter plugin rejects the pod. */
   async runPlugins(info: PodInfo, attempt: Attempt): Promise<PluginEvaluation> {
-    const { cache, cycle, pluginRunner: own } = this.#options;
+    const { cache, cycle, pluginRunner: pluginRejections } = this.#options;
     for (const { name, plugin } of info.profile.plugins.preFilter) {
       const reason = await runPlugin(`PreFilter plugin ${JSON.stringify(name)}`, () => plugin.preFilter!(attempt));
       if (reason === undefined) continue;
@@ -60,7 +60,7 @@ export class SchedulingAlgorithm {
       throw new Rejected(name, `0/${cache.size} nodes are available: ${reason}.${more ? ` ${withDraMessage(info, more)}` : ""}`);
     }
     this.find(info);
-    return own.evaluate(info, attempt, cycle.feasible());
+    return pluginRejections.evaluate(info, attempt, cycle.feasible());
   }
 
   /** Counts pods nominated to nodes, of the same or higher priority, as if they were there. */
@@ -93,9 +93,9 @@ export class SchedulingAlgorithm {
       if (nodeInfo) return nodeInfo;
       const topology = this.#options.topology.rules(info);
       const volumes = info.hasClaims ? this.#options.volumes.needs(info.pod, info.profile.on.filter) : undefined;
-      const own = run?.evaluation.rejected;
+      const pluginRejections = run?.evaluation.rejected;
       const limits = info.hasClaims ? this.#options.volumes.limits(info.pod, info.profile) : undefined;
-      const diagnosis = diagnose(info, this.#options.cache, { volumes, limits, topology, pluginRejections: own });
+      const diagnosis = diagnose(info, this.#options.cache, { volumes, limits, topology, pluginRejections });
       // Upstream's DynamicResources has no cycle state then, and fails PostFilter with this error before preemption.
       if (diagnosis.failedPreFilter && info.profile.on.postFilter.has(DEVICES))
         return { ...diagnosis, postFilterMessage: "not found", keep: true };

@@ -75,7 +75,7 @@ export function spreadFilter(
   };
 }
 
-/** How many domains these rows are in; those without one count as one more. */
+/** Counts the domains of these rows. Rows without a domain count as one more. */
 function domainsOf(rows: Int32Array, { domainOf, size }: Scope): number {
   const seen = new Uint8Array(size + 1);
   let found = 0;

@@ -1,5 +1,4 @@
-// wasm/scheduler/topology.ts in TypeScript, over the same memory: what tests compare
-// the kernel with.
+// A TypeScript reference implementation of wasm/scheduler/topology.ts, with the same memory layout, for tests.
 import * as L from "../../wasm/scheduler/layout.ts";
 
 interface Term {
@@ -96,7 +95,7 @@ export class TopologyTwin {
     });
   }
 
-  /** A pod of the batch is on the row now. */
+  /** Counts a pod of the batch as placed on this row. */
   add(row: number): void {
     for (const t of this.#terms) t.add(row);
   }

@@ -1,4 +1,4 @@
-// Claims that one pod at a time may use: ReadWriteOncePod (upstream's VolumeRestrictions).
+// The VolumeRestrictions plugin: only one pod at a time may use a ReadWriteOncePod PVC.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { claimsOf } from "../api/rules/pod-references.ts";
 import type { Lister } from "../client/store.ts";

@@ -62,7 +62,7 @@ export class Volumes {
     this.#listers = listers;
   }
 
-  /** Undefined for a pod without claims, and where none of these `filters` looks at them. */
+  /** Returns undefined if the pod has no PVCs, or if none of `filters` checks them. */
   needs(pod: core.Pod, filters: ReadonlySet<string>): VolumeNeeds | undefined {
     const checksZones = filters.has("VolumeZone");
     if (!checksZones && !filters.has("VolumeBinding")) return undefined;

@@ -51,8 +51,8 @@ const isEstablished = (crd: KubeObject) =>
 
 /** Groups rules by kind. Nodes and pods get the default stages unless they have custom ones. */
 function rulesOf(stages: readonly Rule[]): Map<string, Rule[]> {
-  const own = Map.groupBy(stages, (rule) => rule.kind);
-  return new Map([...Map.groupBy(fastStages, (rule) => rule.kind), ...own]);
+  const custom = Map.groupBy(stages, (rule) => rule.kind);
+  return new Map([...Map.groupBy(fastStages, (rule) => rule.kind), ...custom]);
 }
 
 export class Simulation implements Component {

@@ -81,12 +81,12 @@ export class MemoryStore extends DirectClient {
     this.#host = host;
   }
 
-  /** A client that can be closed by itself. */
+  /** Returns a client that can be closed independently. */
   client(): StoreClient {
     return new DirectClient(this.#host);
   }
 
-  /** Ends its watches, and keeps nothing. */
+  /** Ends all watches. No data is persisted. */
   stop(): void {
     this.#host.stop();
   }

@@ -22,8 +22,8 @@ describe.skipIf(lacks(...containers))("a container", () => {
     await runtime?.[Symbol.asyncDispose]();
   }, 120_000);
 
-  async function outputOf(...[name, script, own, spec]: Parameters<TestNode["run"]>): Promise<string> {
-    await node.run(name, script, own, { restartPolicy: "Never", ...spec });
+  async function outputOf(...[name, script, container, spec]: Parameters<TestNode["run"]>): Promise<string> {
+    await node.run(name, script, container, { restartPolicy: "Never", ...spec });
     await node.ended(name);
     return (await node.logs(name)).trim();
   }
@@ -65,9 +65,9 @@ describe.skipIf(lacks(...containers))("a container", () => {
       const { status } = await node.node();
       expect(status?.allocatable?.["hugepages-2Mi"]).toBe(`${hugePages["hugepages-2Mi"]! / MIB}Mi`);
       const all = { memory: "64Mi", "hugepages-2Mi": "4Mi" };
-      const own = { resources: { requests: all, limits: all }, volumeMounts: [{ name: "pages", mountPath: "/pages" }] };
+      const container = { resources: { requests: all, limits: all }, volumeMounts: [{ name: "pages", mountPath: "/pages" }] };
       const script = "for n in 4 6; do busybox fallocate -l $((n << 20)) /pages/$n 2>/dev/null && echo $n; rm -f /pages/$n; done";
-      expect(await outputOf("huge", script, own, { volumes: [{ name: "pages", emptyDir: { medium: "HugePages" } }] })).toBe("4");
+      expect(await outputOf("huge", script, container, { volumes: [{ name: "pages", emptyDir: { medium: "HugePages" } }] })).toBe("4");
       expect(await outputOf("small", "cat /sys/fs/cgroup/hugetlb.2MB.max")).toBe("0");
     },
   );

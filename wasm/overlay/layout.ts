@@ -24,7 +24,7 @@ export const OWN4_MASK = 32;
 export const DEVICE6 = 40;
 export const OWN6 = 56;
 export const OWN6_MASK = 72;
-/** u64: the address that byte 0 has in the process. */
+/** u64: the memory's base address in the process. */
 export const ORIGIN = 88;
 /** The worker's array for poll(2). */
 export const POLLS = 256;
@@ -45,7 +45,7 @@ export const BYTES = 1;
 export const DROPPED = 2;
 
 // Why a packet is dropped.
-/** No IP packet, or its lengths contradict each other. */
+/** Not an IP packet, or its lengths are inconsistent. */
 export const MALFORMED = 0;
 /** The IP header's checksum is wrong. */
 export const CHECKSUM = 1;
@@ -70,7 +70,7 @@ export const STARTS4 = 0;
 export const ROUTES4 = 40;
 /** An array of i32: each range's next hop index, or -1. */
 export const HOPS4 = 4;
-/** The first address of IPv4 that has a next hop, and how far the last one is from it. */
+/** The first routed IPv4 address, and the distance to the last. */
 export const FIRST4 = 8;
 export const SPAN4 = 12;
 /** That span is divided into buckets of 1 << SHIFT4 addresses. */

@@ -15,7 +15,7 @@ export function release(): void {
   atomic.store<i32>(USING, 0);
 }
 
-/** The next hop to an address of IPv4, or -1. */
+/** Returns the next hop for an IPv4 address, or -1. */
 export function lookup4(table: i32, address: u32): i32 {
   const offset: u32 = address - load<u32>(table, FIRST4);
   if (offset > load<u32>(table, SPAN4)) return -1;
@@ -32,7 +32,7 @@ export function lookup4(table: i32, address: u32): i32 {
   return load<i32>(table + load<i32>(table, HOPS4) + (low << 2));
 }
 
-/** The next hop to an address of IPv6, or -1. */
+/** Returns the next hop for an IPv6 address, or -1. */
 export function lookup6(table: i32, upper: u64, lower: u64): i32 {
   const starts = table + load<u32>(table, STARTS6);
   let low: u32 = 0;

@@ -68,7 +68,7 @@ function leftover(capacity: v128, requested: v128): v128 {
   return v128.and(score, fits);
 }
 
-/** Mean of the two leftovers, over those resources that the node has. */
+/** LeastAllocated: the mean of the free shares of the resources that the node has. */
 function leastAllocated(cpu: v128, cpuUsed: v128, memory: v128, memoryUsed: v128): v128 {
   const zero = f64x2.splat(0);
   const both = v128.and(f64x2.ne(cpu, zero), f64x2.ne(memory, zero));

@@ -35,7 +35,7 @@ export const RESOURCE_CPU = 0;
 export const RESOURCE_MEMORY = 1;
 export const RESOURCE_STORAGE = 2;
 export const RESOURCE_PODS = 3;
-/** Columns at most: one verdict bit each. */
+/** The maximum number of columns. Each has one verdict bit. */
 export const RESOURCES_MAX = 20;
 
 // Bits of VERDICT: 0 to 19 are the resources that do not suffice.
@@ -52,7 +52,7 @@ export const VERDICT_MASK_SHIFT = 24;
 export const POD_ROW = 0;
 /** Written: how many rows are left after the filters. */
 export const POD_FEASIBLE = 1;
-/** Written: how many of those share the best score. */
+/** Output: how many feasible rows share the best score. */
 export const POD_TIES = 2;
 /** Written: the best score. */
 export const POD_BEST = 3;

@@ -40,7 +40,7 @@ export class BfdSession {
   #rx: number;
   #sentAt: number;
   #sendAt: number;
-  /** The interval that `sendAt` follows from. */
+  /** The interval from which `sendAt` was computed. */
   #interval = 0;
   #expiresAt = Number.POSITIVE_INFINITY;
 

@@ -20,7 +20,7 @@ export interface BgpNodeOptions extends Partial<Settings<typeof bgpOptions>>, Co
   protocol?: number;
 }
 
-/** Marks routes as this speaker's (rtm_protocol); a number that no routing daemon has in iproute2's rt_protos. */
+/** The rtm_protocol of this speaker's routes. It is unassigned in iproute2's rt_protos. */
 export const PROTOCOL = 108;
 
 /** In milliseconds. */

@@ -44,6 +44,6 @@ export function limitsOf(annotations: Readonly<Record<string, string>>): Limits 
   return limits;
 }
 
-/** The command of tc that limits what an interface sends. */
+/** Returns the tc command that limits an interface's egress. */
 export const shape = (link: string, { rate, burst }: Limit): string =>
   `qdisc replace dev ${link} root tbf rate ${rate}bit burst ${Math.floor(burst / 8)}b latency 25ms`;

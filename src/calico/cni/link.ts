@@ -41,15 +41,15 @@ const staticNeighbor = (gateway: string, ifName: string) => `neigh replace ${gat
 
 /** Commands inside the pod. Pure. */
 export function insidePod({ ifName, addresses, mac }: PodLink): string[] {
-  const has = (family: Address["family"]) => addresses.some((a) => a.family === family);
+  const hasFamily = (family: Address["family"]) => addresses.some((a) => a.family === family);
   return [
     ...(mac ? [`link set ${ifName} address ${mac}`] : []),
     `link set ${ifName} up`,
     ...addresses.map((a) => `addr add ${hostCidr(a)} dev ${ifName}${a.family === "IPv6" ? " nodad" : ""}`),
-    ...(has("IPv4")
+    ...(hasFamily("IPv4")
       ? [`route add ${GATEWAY} dev ${ifName} scope link`, `route add default via ${GATEWAY} dev ${ifName}`, staticNeighbor(GATEWAY, ifName)]
       : []),
-    ...(has("IPv6") ? [`route add ::/0 via ${GATEWAY_V6} dev ${ifName}`, staticNeighbor(GATEWAY_V6, ifName)] : []),
+    ...(hasFamily("IPv6") ? [`route add ::/0 via ${GATEWAY_V6} dev ${ifName}`, staticNeighbor(GATEWAY_V6, ifName)] : []),
   ];
 }
 
@@ -75,7 +75,7 @@ export const hostSettings = ({ host, addresses }: PodLink): [path: string, value
 ];
 
 const linkExists = (link: string) => existsSync(`/proc/sys/net/ipv4/conf/${link}`);
-const within = (netns: string) => ["nsenter", `--net=${netns}`, "--"];
+const enterNamespace = (netns: string) => ["nsenter", `--net=${netns}`, "--"];
 
 export async function connect(link: PodLink): Promise<{ mac: string }> {
   const { host, ifName, netns, mtu, addresses, limits = {} } = link;
@@ -90,7 +90,7 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
     inNamespace("net", netns, () => {
       for (const which of ["all", "default"]) writeFileSync(`/proc/sys/net/ipv6/conf/${which}/disable_ipv6`, "0");
     });
-  const inside = new IpRoute(within(netns));
+  const inside = new IpRoute(enterNamespace(netns));
   await inside.must("ip", insidePod(link));
   if (limits.ingress) await ip.must("tc", [shape(host, limits.ingress)]);
   if (limits.egress) await inside.must("tc", [shape(ifName, limits.egress)]);
@@ -101,13 +101,13 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
 
 /** Deletes the veth from inside the pod, because the host-side name may already belong to its next sandbox. Idempotent. */
 export async function disconnect({ ifName, netns }: Pick<PodLink, "ifName" | "netns">): Promise<void> {
-  if (netns !== "" && existsSync(netns)) await new IpRoute(within(netns)).apply("ip", [`link del ${ifName}`]);
+  if (netns !== "" && existsSync(netns)) await new IpRoute(enterNamespace(netns)).apply("ip", [`link del ${ifName}`]);
 }
 
 /** Throws if the interface, an address or a route is missing. */
 export async function check({ host, ifName, netns, addresses }: Omit<PodLink, "mtu">): Promise<void> {
   if (!linkExists(host)) throw new Error(`link ${host} not found`);
-  const [listed] = await new IpRoute(within(netns)).list<{ addr_info: { local: string }[] }>("ip", [`addr show dev ${ifName}`]);
+  const [listed] = await new IpRoute(enterNamespace(netns)).list<{ addr_info: { local: string }[] }>("ip", [`addr show dev ${ifName}`]);
   const present = listed!.rows.flatMap(({ addr_info }) => addr_info.map(({ local }) => local));
   const missing = addresses.map(formatAddress).filter((address) => !present.includes(address));
   if (missing.length > 0) throw new Error(`${ifName} of the pod has no address ${missing.join(", ")}`);

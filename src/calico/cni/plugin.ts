@@ -58,11 +58,11 @@ class Plugins {
     const { K8S_POD_NAMESPACE: namespace, K8S_POD_NAME: name } = args;
     if (!namespace || !name) return podRequest({}, {}, config.ipam);
     const { transport } = this.#o;
-    const [pod, within] = await Promise.all([
+    const [pod, podNamespace] = await Promise.all([
       resource<coreV1.Pod>(transport, pods, namespace).get(name),
       resource<coreV1.Namespace>(transport, namespaces).get(namespace),
     ]);
-    return podRequest(pod.metadata.annotations ?? {}, within.metadata.annotations ?? {}, config.ipam);
+    return podRequest(pod.metadata.annotations ?? {}, podNamespace.metadata.annotations ?? {}, config.ipam);
   }
 
   #linkOf({ args, containerId }: CniCall): string {

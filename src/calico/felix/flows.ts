@@ -14,8 +14,15 @@ export function isDenied(graph: Graph, family: Family, flow: TrackedFlow): boole
 }
 
 /** Returns the number of deleted entries. Connections from the node itself are exempt. */
-export async function deleteDeniedFlows(conntrack: Conntrack, graph: Graph, family: Family, own: ReadonlySet<string>): Promise<number> {
-  const denied = (await conntrack.list(family)).filter((flow) => !flow.ended && !own.has(flow.source) && isDenied(graph, family, flow));
+export async function deleteDeniedFlows(
+  conntrack: Conntrack,
+  graph: Graph,
+  family: Family,
+  localAddresses: ReadonlySet<string>,
+): Promise<number> {
+  const denied = (await conntrack.list(family)).filter(
+    (flow) => !flow.ended && !localAddresses.has(flow.source) && isDenied(graph, family, flow),
+  );
   await conntrack.delete(family, denied);
   return denied.length;
 }

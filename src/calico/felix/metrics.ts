@@ -30,7 +30,7 @@ export class Metrics {
     "Number of connections terminated because policies no longer allow them",
   );
 
-  /** @param seconds that the graph took */
+  /** @param seconds the duration of the graph update */
   calculated(seconds: number, { counts }: Graph): void {
     this.#calculated.observe(seconds);
     this.#endpoints.set(counts.endpoints);

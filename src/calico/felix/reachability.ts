@@ -34,7 +34,7 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
     }
     return [];
   };
-  const [all, accounts, slices, own, local, global, tiers, sets, globalSets, clusterPolicies] = await Promise.all([
+  const [all, accounts, slices, kubernetesPolicies, local, global, tiers, sets, globalSets, clusterPolicies] = await Promise.all([
     list(namespaces),
     list(serviceAccounts),
     list(endpointSlices),
@@ -50,7 +50,7 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
     namespaces: all,
     serviceAccounts: accounts,
     endpointSlices: slices,
-    networkPolicies: own,
+    networkPolicies: kubernetesPolicies,
     policies: [...local, ...global],
     clusterPolicies,
     tiers,

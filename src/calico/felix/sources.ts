@@ -49,12 +49,12 @@ export class PolicySources {
 
   /** Resolves once the sink has received all existing objects. */
   async start(): Promise<void> {
-    const own = this.#informers.for(networkPolicies);
+    const kubernetesPolicies = this.#informers.for(networkPolicies);
     const put = (p: Parameters<typeof networkPolicy>[0]) => this.#put(networkPolicyName(p), () => networkPolicy(p));
-    own.on({ add: put, update: (_, p) => put(p), delete: (p) => this.#sink.policy(networkPolicyName(p), undefined) });
+    kubernetesPolicies.on({ add: put, update: (_, p) => put(p), delete: (p) => this.#sink.policy(networkPolicyName(p), undefined) });
     const calico = followObjects(this.#informers, kinds, (of) => this.#follow(of));
     this.#informers.start();
-    await Promise.all([own.synced, calico]);
+    await Promise.all([kubernetesPolicies.synced, calico]);
   }
 
   /** An invalid policy that passed validation is logged and ignored. */

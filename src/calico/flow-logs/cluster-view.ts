@@ -157,7 +157,7 @@ export class ClusterView {
     return create(FlowEndSchema, { kind: name ? FlowEnd_Kind.NODE : FlowEnd_Kind.ADDRESS, ip, name });
   }
 
-  /** Undefined for a connection that another node records, or that no pod has a part in. */
+  /** Returns undefined if another node records the connection, or if it involves no pod. */
   describe(connection: Connection): Flow | undefined {
     const { source, destination, protocol, destinationPort } = connection;
     const [from, to] = [this.#podAt(source), this.#podAt(destination)];

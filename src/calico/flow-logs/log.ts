@@ -34,7 +34,7 @@ export class FlowLog {
     this.#capacity = capacity;
   }
 
-  /** Counts one connection, seen at `time`. The log takes `flow` over. */
+  /** Counts one connection, seen at `time`. Takes ownership of `flow`. */
   add(flow: Flow, time: number): void {
     const key = keyOf(flow);
     const before = this.#entries.get(key)?.flow;

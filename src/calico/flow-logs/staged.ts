@@ -15,7 +15,7 @@ export const stagedKinds: readonly Collection[] = [
   collection(GROUP, VERSION, "stagedkubernetesnetworkpolicies", KUBERNETES_KIND, "Namespaced"),
 ];
 
-/** The name of the enforced policy whose place a staged one would take. */
+/** The name of the enforced policy that a staged policy would replace. */
 export const replacedBy = (kind: string, object: KubeObject): string =>
   kind === KUBERNETES_KIND ? networkPolicyName(object as networkingV1.NetworkPolicy) : calicoPolicyName(object);
 

@@ -52,7 +52,7 @@ export const freeAddresses = (block: BlockSpec, reserved: readonly Network[]): A
   block.unallocated.map((ordinal) => addressOf(block, ordinal)).filter((address) => !isReserved(address, reserved));
 
 const next = (sequence: number | undefined) => {
-  // The API server in this process hands over a bigint where upstream wrote one.
+  // An in-process API server returns a bigint for the large values that upstream writes.
   const now = Number(sequence ?? 0);
   return now + (Number.isSafeInteger(now + 1) ? 1 : LARGE_INCREMENT);
 };

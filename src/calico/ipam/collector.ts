@@ -13,8 +13,8 @@ export interface Leak {
 }
 
 /** Returns the allocations whose pod is gone, on another node, or has other addresses. */
-export function leaksOf(blocks: readonly BlockSpec[], node: string, own: readonly coreV1.Pod[]): Leak[] {
-  const known = new Map(own.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, pod]));
+export function leaksOf(blocks: readonly BlockSpec[], node: string, nodePods: readonly coreV1.Pod[]): Leak[] {
+  const known = new Map(nodePods.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, pod]));
   const isLeaked = ({ address, attribute: { secondary = {} } }: Allocation) => {
     if (secondary.node !== node || secondary.pod === undefined) return false;
     const pod = known.get(`${secondary.namespace}/${secondary.pod}`);
@@ -55,7 +55,7 @@ export class Collector {
    * @param grace milliseconds
    */
   async collect(now: number, grace = 0): Promise<number> {
-    const [blocks, own, all, affinities] = await Promise.all([
+    const [blocks, nodePods, all, affinities] = await Promise.all([
       resource(this.#transport, ipamBlocks).list(),
       resource(this.#transport, pods).list({ fieldSelector: `spec.nodeName=${this.#node}` }),
       resource(this.#transport, nodes).list(),
@@ -67,7 +67,7 @@ export class Collector {
       affinities.items.filter(({ spec }) => spec.type !== "virtual").map(({ spec }) => spec.node),
       new Set(all.items.map(({ metadata }) => metadata.name ?? "")),
     );
-    const found = [...leaksOf(specs, this.#node, own.items), ...gone.flatMap((node) => leaksOf(specs, node, []))];
+    const found = [...leaksOf(specs, this.#node, nodePods.items), ...gone.flatMap((node) => leaksOf(specs, node, []))];
     const confirmed = found.filter((leak) => now - (this.#candidates.get(keyOf(leak)) ?? Number.POSITIVE_INFINITY) >= grace);
     this.#candidates = new Map(found.map((leak) => [keyOf(leak), this.#candidates.get(keyOf(leak)) ?? now]));
     for (const [block, leaks] of Map.groupBy(confirmed, (leak) => leak.block))

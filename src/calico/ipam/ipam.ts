@@ -55,7 +55,7 @@ export interface Owner {
 
 export interface Request extends Owner {
   family: Family;
-  /** Names or networks of pools; else those that select the node and the namespace. */
+  /** Pool names or CIDRs. Defaults to the pools that select the node and the namespace. */
   pools?: readonly string[];
 }
 
@@ -122,7 +122,7 @@ export class Ipam {
     await this.#release(block, (attribute, { value }) => keys.has(`${value} ${JSON.stringify(attribute)}`));
   }
 
-  /** Makes the block of an address the node's, unless it is in no pool, or another node's. */
+  /** Claims an address's block for the node, unless it is outside all pools or belongs to another node. */
   async claimBlockOf(address: Address, node: string): Promise<void> {
     const pool = (await this.#store.list(ipPools)).map(poolOf).find(({ network }) => contains(network, address));
     if (pool) await this.#blocks.claim(blockOf(pool, address.value), node, false);

@@ -31,8 +31,8 @@ export function utilization(pools: readonly IpPool[], blocks: readonly IpamBlock
   });
   return pools.flatMap(({ spec }) => {
     const pool = parseNetwork(spec.cidr);
-    const own = blocks.map((b) => b.spec).filter((b) => overlaps(pool, parseNetwork(b.cidr)));
-    const uses = own.map((b) => ({ network: parseNetwork(b.cidr), used: allocationsOf(b).length }));
+    const poolBlocks = blocks.map((b) => b.spec).filter((b) => overlaps(pool, parseNetwork(b.cidr)));
+    const uses = poolBlocks.map((b) => ({ network: parseNetwork(b.cidr), used: allocationsOf(b).length }));
     return [
       useOf(
         "IP Pool",
@@ -54,9 +54,9 @@ export interface CheckInput {
 export interface Findings {
   allocations: number;
   podAddresses: number;
-  /** Addresses that blocks give to pods which don't have them. */
+  /** Addresses that are allocated to pods that do not use them. */
   leaked: string[];
-  /** Addresses of pods, within pools, that no block knows. */
+  /** Pod addresses that are within a pool but not allocated. */
   unknown: string[];
   /** Handles without an address. */
   emptyHandles: string[];

@@ -31,7 +31,7 @@ export const holdersIn = (block: BlockSpec): { service: string; handle: string; 
   );
 
 const usable = (pools: readonly IpPool[]): IpPool[] => pools.filter((pool) => isForLoadBalancers(pool) && !pool.metadata.deletionTimestamp);
-const has = ({ spec }: IpPool, address: Address): boolean => contains(parseNetwork(spec.cidr), address);
+const poolContains = ({ spec }: IpPool, address: Address): boolean => contains(parseNetwork(spec.cidr), address);
 const familiesOf = ({ spec }: coreV1.Service): Family[] => (spec?.ipFamilies ?? ["IPv4"]) as Family[];
 const ingressOf = ({ status }: coreV1.Service): readonly coreV1.LoadBalancerIngress[] => status?.loadBalancer?.ingress ?? [];
 
@@ -65,7 +65,7 @@ export interface LoadBalancerPlan {
   problem?: string;
 }
 
-/** Undefined without the annotation. Throws an Error if it is no list of strings. */
+/** Returns undefined without the annotation. Throws if it is not a list of strings. */
 function listIn({ metadata }: coreV1.Service, key: string): string[] | undefined {
   const text = metadata.annotations?.[key];
   if (!text) return undefined;
@@ -85,7 +85,7 @@ function requestedAddresses(service: coreV1.Service, pools: readonly IpPool[]): 
   const addresses = listIn(service, ADDRESSES)?.map((text) => {
     const address = parseAddress(text);
     if (!address || !families.includes(address.family)) throw new Error(`${ADDRESSES}: ${text} is not an ${families.join(" or ")} address`);
-    if (!pools.some((pool) => has(pool, address)))
+    if (!pools.some((pool) => poolContains(pool, address)))
       throw new Error(`${ADDRESSES}: ${text} is in no IPPool with allowedUses: [LoadBalancer]`);
     return address;
   });
@@ -115,7 +115,7 @@ export function planLoadBalancer(service: coreV1.Service, held: readonly Address
   const isHeld = (address: Address) => held.some(({ family, value }) => family === address.family && value === address.value);
   const isForeign = ({ ip = "" }: coreV1.LoadBalancerIngress) => {
     const address = parseAddress(ip);
-    return !address || !(isHeld(address) || pools.some((pool) => has(pool, address)));
+    return !address || !(isHeld(address) || pools.some((pool) => poolContains(pool, address)));
   };
   // Upstream overwrites another controller's address, and the two then take turns.
   if (choice === "other" || pools.length === 0 || (choice === "open" && ingressOf(service).some(isForeign))) return unmanaged;
@@ -127,7 +127,8 @@ export function planLoadBalancer(service: coreV1.Service, held: readonly Address
   for (const family of familiesOf(service)) {
     const requested = requestedPools(service, family, pools);
     const mayKeep = (address: Address) =>
-      requested?.some((pool) => has(pool, address)) ?? !pools.some((pool) => pool.spec.assignmentMode === "Manual" && has(pool, address));
+      requested?.some((pool) => poolContains(pool, address)) ??
+      !pools.some((pool) => pool.spec.assignmentMode === "Manual" && poolContains(pool, address));
     const kept = held.find((address) => address.family === family && mayKeep(address));
     const names = requested?.map(({ metadata }) => metadata.name!) ?? automatic(family, context);
     if (kept) plan.keep.push(kept);

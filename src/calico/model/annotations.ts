@@ -40,8 +40,8 @@ export type Annotations = Readonly<Record<string, string | null>>;
 
 /** Sets or removes annotations. It sends no request if they are up-to-date. */
 export async function annotate(transport: ApiTransport, node: coreV1.Node, desired: Annotations): Promise<void> {
-  const has = node.metadata.annotations ?? {};
-  const missing = Object.entries(desired).filter(([name, value]) => (has[PREFIX + name] ?? null) !== value);
+  const current = node.metadata.annotations ?? {};
+  const missing = Object.entries(desired).filter(([name, value]) => (current[PREFIX + name] ?? null) !== value);
   if (missing.length === 0) return;
   const annotations = Object.fromEntries(missing.map(([name, value]) => [PREFIX + name, value]));
   // calico-node may only patch the status, which can also change annotations.

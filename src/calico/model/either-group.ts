@@ -24,7 +24,7 @@ class KindFollower {
   readonly candidates: readonly Collection[];
   readonly #informers: InformerFactory;
   readonly #handler: ObjectHandler;
-  /** What the handler has, by key. */
+  /** The objects delivered to the handler, by key. */
   readonly #known = new Map<string, KubeObject>();
   #source: Collection | undefined;
 

@@ -108,7 +108,7 @@ export class CalicoNode implements Component {
     try {
       return leakGracePeriod(await resource(this.#o.transport, kubeControllersConfigurations).get("default"));
     } catch (error) {
-      // Neither the object nor its definition has to be there.
+      // The object or its CRD may be missing.
       if (isNotFound(error)) return undefined;
       throw error;
     }

@@ -17,11 +17,11 @@ const setOf = (networks: readonly Network[]) => `{ ${networks.map(formatNetwork)
 
 /** Undefined where nothing is to be translated. */
 export function natBase({ family, pools, excluded = [], portRange, address }: NatOptions): NftBase | undefined {
-  const own = pools.filter(({ network }) => network.family === family);
-  const translated = own.filter(({ natOutgoing }) => natOutgoing).map(({ network }) => network);
+  const familyPools = pools.filter(({ network }) => network.family === family);
+  const translated = familyPools.filter(({ natOutgoing }) => natOutgoing).map(({ network }) => network);
   if (translated.length === 0) return undefined;
   const ip = family === "IPv4" ? "ip" : "ip6";
-  const inside = [...own.map(({ network }) => network), ...excluded.filter((n) => n.family === family)];
+  const inside = [...familyPools.map(({ network }) => network), ...excluded.filter((n) => n.family === family)];
   const outgoing = `${ip} saddr ${setOf(translated)} ${ip} daddr != @inside`;
   const ports = portRange?.replace(":", "-");
   const to = (range = "") =>

@@ -229,22 +229,22 @@ export class Overlay {
   /** Syncs a family's tunnel devices and routes. */
   async #syncTunnels(family: Family, all: readonly NodeNetwork[], problems: string[]): Promise<string[]> {
     const { links, uplink, nodeName } = this.#o;
-    const own = encapsulatedPools(this.#pools).filter(({ network }) => network.family === family);
-    if (own.length > 0) this.#clean.delete(family);
+    const familyPools = encapsulatedPools(this.#pools).filter(({ network }) => network.family === family);
+    if (familyPools.length > 0) this.#clean.delete(family);
     else if (this.#clean.has(family)) return [];
     const { self, hosts } = this.#hosts(family);
     const done: string[] = [];
-    const usesVxlan = own.some(({ vxlan }) => isOn(vxlan));
+    const usesVxlan = familyPools.some(({ vxlan }) => isOn(vxlan));
     const me = hosts.find(({ name }) => name === nodeName);
-    if (usesVxlan && me) done.push(...(await this.#vxlan(family, me, own)));
-    const ipip = family === "IPv4" && own.some((pool) => isOn(pool.ipip)) ? await this.#ipip(me, problems) : undefined;
+    if (usesVxlan && me) done.push(...(await this.#vxlan(family, me, familyPools)));
+    const ipip = family === "IPv4" && familyPools.some((pool) => isOn(pool.ipip)) ? await this.#ipip(me, problems) : undefined;
     const nodeNetworks = all.filter(({ network }) => network.family === family);
     const encapsulation = self
       ? overlayRoutes({
           family,
           self: { name: nodeName, within: self },
           hosts,
-          pools: own,
+          pools: familyPools,
           nodeNetworks,
           links: { uplink, vxlan: links[family], ...(ipip ? { ipip } : {}) },
         })
@@ -270,7 +270,7 @@ export class Overlay {
       done.push(...(await runCommands(this.#ip, "ip", [`link delete ${links[family]}`], problems)));
       await this.#releaseVxlanAddress(family);
     }
-    if (own.length === 0 && problems.length === 0) this.#clean.add(family);
+    if (familyPools.length === 0 && problems.length === 0) this.#clean.add(family);
     return done;
   }
 
@@ -282,9 +282,9 @@ export class Overlay {
     const inVxlan = pools.filter(({ vxlan }) => isOn(vxlan)).map(({ network }) => network);
     // While the API server is down, the device is repaired with the address that it had.
     const assigned = await ipam.addressesOf(handle).catch((error: unknown) => (me.vtep ? [me.vtep.address] : Promise.reject(error)));
-    const has = assigned.find((address) => inVxlan.some((network) => isUnder(hostNetwork(address), network)));
+    const currentAddress = assigned.find((address) => inVxlan.some((network) => isUnder(hostNetwork(address), network)));
     const address =
-      has ??
+      currentAddress ??
       (await ipam.assign({
         ...{ family, node: nodeName, handle, use: "Tunnel", pools: inVxlan.map(formatNetwork) },
         attributes: { type: family === "IPv4" ? "vxlanTunnelAddress" : "vxlanV6TunnelAddress" },

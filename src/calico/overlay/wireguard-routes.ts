@@ -1,4 +1,4 @@
-// Which packets WireGuard carries between Calico's nodes: a routing table that is looked up before the main one. A core.
+// Computes the routing table that sends traffic between nodes through WireGuard. It is consulted before the main table.
 import { type Address, formatAddress, formatNetwork, type Network, overlaps, widthOf } from "../../api/rules/ip.ts";
 import type { ListedRoute } from "../../network/kernel/routes.ts";
 import { KEY } from "../../network/wireguard/keys.ts";
@@ -66,14 +66,14 @@ export function wireguardPlan({ self, hosts, pools, nodeNetworks, port, keepaliv
 /** `ip` prints no prefix length for a single address. */
 const cidrOf = ({ dst }: ListedRoute): string => (dst.includes("/") ? dst : `${dst}/${dst.includes(":") ? 128 : 32}`);
 
-/** The commands of `ip` that bring the routes of a table to what is wanted. */
+/** Returns the `ip` commands that sync a routing table. */
 export function tableChanges(id: number, device: string, desired: Table, found: readonly ListedRoute[]): string[] {
-  const has = new Map(found.map((route) => [cidrOf(route), route]));
+  const current = new Map(found.map((route) => [cidrOf(route), route]));
   const isRight = (route: ListedRoute | undefined, type: string) => route?.type === type && (type !== "unicast" || route.dev === device);
   return [
     ...[...desired]
-      .filter(([cidr, type]) => !isRight(has.get(cidr), type))
+      .filter(([cidr, type]) => !isRight(current.get(cidr), type))
       .map(([cidr, type]) => `route replace ${type} ${cidr}${type === "unicast" ? ` dev ${device}` : ""} table ${id}`),
-    ...[...has].filter(([cidr]) => !desired.has(cidr)).map(([cidr, { type }]) => `route delete ${type} ${cidr} table ${id}`),
+    ...[...current].filter(([cidr]) => !desired.has(cidr)).map(([cidr, { type }]) => `route delete ${type} ${cidr} table ${id}`),
   ];
 }

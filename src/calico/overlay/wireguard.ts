@@ -174,14 +174,14 @@ export class WireGuard {
     return done;
   }
 
-  async disable(own: core.Node | undefined): Promise<void> {
+  async disable(localNode: core.Node | undefined): Promise<void> {
     const { key, address } = upstreamNames[this.#family];
     if (this.#isOff) return;
     const { ipam, transport, table } = this.#options;
-    if ((own && annotated(own, address)) || (await rulesFor(this.#family, table)).length > 0) {
+    if ((localNode && annotated(localNode, address)) || (await rulesFor(this.#family, table)).length > 0) {
       await ipam.releaseHandle(this.#handle);
       await removeWireGuard(this.#family, this.#options);
-      if (own) await annotate(transport, own, { [key]: null, [address]: null });
+      if (localNode) await annotate(transport, localNode, { [key]: null, [address]: null });
     }
     this.#isOff = true;
   }
@@ -191,7 +191,7 @@ export class WireGuard {
     { port, mtu }: WireGuardSettings,
     peers: WireGuardPeer[],
     pools: readonly Network[],
-    own: core.Node | undefined,
+    localNode: core.Node | undefined,
   ): Promise<string[]> {
     const { ipam, nodeName, transport, keyFile } = this.#options;
     const [family, handle, names] = [this.#family, this.#handle, upstreamNames[this.#family]];
@@ -207,7 +207,7 @@ export class WireGuard {
       }));
     const privateKey = loadPrivateKey(keyFile);
     const done = await this.#device.sync({ privateKey, port, mtu, peers, subnets: [hostNetwork(address)] });
-    if (own) await annotate(transport, own, { [names.key]: publicKeyOf(privateKey), [names.address]: formatAddress(address) });
+    if (localNode) await annotate(transport, localNode, { [names.key]: publicKeyOf(privateKey), [names.address]: formatAddress(address) });
     return done;
   }
 }

@@ -1,5 +1,4 @@
-// ClusterNetworkPolicy, which follows AdminNetworkPolicy and its baseline: the standard
-// part of policy.networking.k8s.io/v1alpha2.
+// ClusterNetworkPolicy, the successor of AdminNetworkPolicy: the standard channel of policy.networking.k8s.io/v1alpha2.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { checks, definition, integer, list, mapOf, object, type Schema, text } from "./schema.ts";

@@ -26,9 +26,9 @@ export function unsupportedFields({ apiVersion = "", kind = "", ...object }: Kub
     }
     if (!schema.properties || typeof value !== "object" || value === null) return;
     for (const [field, inner] of Object.entries(value)) {
-      const own = schema.properties[field];
+      const fieldSchema = schema.properties[field];
       const name = path ? `${path}.${field}` : field;
-      if (own && !isIgnored(own) && !isUnsupported(own, inner)) visit(inner, own, name);
+      if (fieldSchema && !isIgnored(fieldSchema) && !isUnsupported(fieldSchema, inner)) visit(inner, fieldSchema, name);
       else if (inner !== undefined && inner !== null) found.add(name);
     }
   };

@@ -54,20 +54,21 @@ export function Sidebar({ current }: { current: string }) {
   const kindLink = (kind: Kind) =>
     link(kind.id, kind.id === current ? linkTo(kind.id, kind.namespaced ? namespace : "") : listLink(kind, namespace), titleOf(kind));
   useEffect(() => void document.querySelector("#sidebar [aria-current]")?.scrollIntoView({ block: "nearest" }), [current]);
-  const has = (some: readonly Kind[]) => some.some(({ id }) => id === current);
+  const includesCurrent = (some: readonly Kind[]) => some.some(({ id }) => id === current);
   return (
     <nav id="sidebar" aria-label="Resources">
       {link("", linkTo("", namespace), [<Icon name="Overview" />, "Overview"])}
       {link("history", "#/history", [<Icon name="History" />, "History"])}
       {categories.map(({ title, kinds: own, groups }) => {
         const views = title === "Networking" ? Object.entries(networkViews) : [];
-        const isCurrent = has(own) || groups.some(([, members]) => has(members)) || views.some(([id]) => id === current);
+        const isCurrent =
+          includesCurrent(own) || groups.some(([, members]) => includesCurrent(members)) || views.some(([id]) => id === current);
         return (
           <Collapsible key={title} title={[<Icon name={title} />, title]} isOpen={initiallyOpen.includes(title)} isCurrent={isCurrent}>
             {own.map(kindLink)}
             {views.map(([id, text]) => link(id, `#/${id}`, text))}
             {groups.map(([name, members]) => (
-              <Collapsible key={name} title={<span>{name}</span>} isCurrent={has(members)}>
+              <Collapsible key={name} title={<span>{name}</span>} isCurrent={includesCurrent(members)}>
                 {members.map(kindLink)}
               </Collapsible>
             ))}

@@ -41,7 +41,7 @@ export function withRevision(rs: ReplicaSet, d: Deployment, revision: bigint): R
   const present = rs.metadata.annotations?.[annotations.revision];
   if (revisionOf(rs) < revision) {
     next[annotations.revision] = String(revision);
-    // Going back to an older template: its former numbers stay in the history.
+    // On a rollback, the ReplicaSet's earlier revision numbers are kept in its history annotation.
     if (present !== undefined) {
       const history = extendHistory(next[annotations.revisionHistory], present);
       if (history !== undefined) next[annotations.revisionHistory] = history;

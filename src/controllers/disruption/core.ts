@@ -8,7 +8,7 @@ import { scaledValueFromIntOrPercent } from "../framework/int-or-percent.ts";
 
 type Budget = policyV1.PodDisruptionBudget;
 
-/** An eviction that was allowed must show as a deletion within this many milliseconds, or it counts no more. */
+/** An allowed eviction stops counting unless its pod is deleted within this many milliseconds. */
 const DELETION_TIMEOUT = 120_000;
 
 export interface DisruptionInput {

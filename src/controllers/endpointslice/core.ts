@@ -43,8 +43,8 @@ export interface SliceInput {
 export function reconcileSlices(input: SliceInput): Write[] {
   const types = addressTypes(input.service);
   // Slices of an earlier Service with this name cannot be reused, because the garbage collector will delete them.
-  const [ours, others] = [true, false].map((is) =>
-    input.slices.filter((s) => (isControlledBy(s, input.service) && (types as string[]).includes(s.addressType)) === is),
+  const [ours, others] = [true, false].map((isOurs) =>
+    input.slices.filter((s) => (isControlledBy(s, input.service) && (types as string[]).includes(s.addressType)) === isOurs),
   );
   const writes = types.flatMap((type) => reconcileType({ ...input, slices: ours! }, type));
   return [...writes, ...others!.map((slice) => remove(endpointSlices, slice))];
@@ -113,7 +113,7 @@ class SlicePlan {
   readonly #type: AddressType;
   readonly #limit: number;
   readonly #labels: Record<string, string>;
-  /** Slices that stay, each with what it should hold. */
+  /** The slices to keep, each with its desired contents. */
   readonly #kept: { before: Slice; after: Slice }[] = [];
   readonly #toCreate: Slice[] = [];
   readonly #toDelete: Slice[] = [];

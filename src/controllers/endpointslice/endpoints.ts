@@ -51,7 +51,7 @@ export function findPort(pod: coreV1.Pod, port: coreV1.ServicePort): number | un
   return undefined;
 }
 
-/** The ports of one pod behind a Service. A port whose name the pod does not know is left out. */
+/** Returns one pod's ports for a Service, omitting named ports that the pod lacks. */
 export function endpointPorts(service: coreV1.Service, pod: coreV1.Pod): discoveryV1.EndpointPort[] {
   const ports: discoveryV1.EndpointPort[] = [];
   for (const port of service.spec?.ports ?? []) {

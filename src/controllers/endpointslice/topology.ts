@@ -79,8 +79,8 @@ export function allocateZones(
 }
 
 /** How many whole endpoints each zone gives to others, and gets from them. */
-function getGivingAndReceivingZones(has: ReadonlyMap<string, number>, wants: ReadonlyMap<string, number>) {
-  const over = new Map([...wants].map(([zone, n]) => [zone, (has.get(zone) ?? 0) - n]));
+function getGivingAndReceivingZones(actual: ReadonlyMap<string, number>, target: ReadonlyMap<string, number>) {
+  const over = new Map([...target].map(([zone, n]) => [zone, (actual.get(zone) ?? 0) - n]));
   const under = new Map([...over].map(([zone, n]) => [zone, -n]));
   const giving = new Map<string, number>();
   const receiving = new Map<string, number>();

@@ -87,7 +87,7 @@ export class Expectations {
     return Array.from(writes.values(), (write) => write.object);
   }
 
-  /** For a controller that need not wait: the newer of the cached object and what it wrote to it. */
+  /** Returns the newer of the cached object and the last written one, for controllers that need not wait. */
   latest<T extends KubeObject>(group: string, cached: T): T {
     const writes = this.#groups.get(group);
     const written = writes?.get(uidOf(cached))?.object;

@@ -7,7 +7,7 @@ export const TEMPLATE_HASH_LABEL = "pod-template-hash";
 
 const canonicalCache = new WeakMap<object, string>();
 
-/** JSON with sorted keys, without what is empty: equal for templates that mean the same. */
+/** Canonical JSON: keys are sorted and empty values omitted, so that equivalent templates are equal. */
 function canonical(value: unknown): string | undefined {
   if (value === null || value === undefined) return undefined;
   if (typeof value !== "object") return JSON.stringify(value);

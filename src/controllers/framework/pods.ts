@@ -19,7 +19,7 @@ export function isAvailable(pod: coreV1.Pod, minReadySeconds: number, now: numbe
   return since !== undefined && since + minReadySeconds * 1000 <= now;
 }
 
-/** Milliseconds until the first of the ready pods becomes available; undefined when none is on the way. */
+/** Returns the milliseconds until the next ready pod becomes available, or undefined if none is waiting. */
 export function untilAvailable(pods: Iterable<coreV1.Pod>, minReadySeconds: number, now: number): number | undefined {
   if (minReadySeconds === 0) return undefined;
   let soonest: number | undefined;

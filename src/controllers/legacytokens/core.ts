@@ -16,7 +16,7 @@ export interface TokenInput {
   /** Whether a pod of the namespace uses it. */
   isMounted(): boolean;
   now: number;
-  /** Milliseconds that a token may be unused, and then be invalid. */
+  /** Milliseconds until an unused token is invalidated, and again until it is deleted. */
   period: number;
 }
 

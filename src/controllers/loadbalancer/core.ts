@@ -83,14 +83,14 @@ export function plan({ service, held, isTaken, isClaimed, networks, shared }: In
   }
   const requested = service.spec?.loadBalancerIP || undefined;
   const isFree = (ip: string) => held.includes(ip) || !isTaken(ip);
-  const has = [...ingress.map(({ ip = "" }) => ip), ...held].filter(isFree);
+  const current = [...ingress.map(({ ip = "" }) => ip), ...held].filter(isFree);
   const choose = (network: Network): string => {
     if (requested && networkOf(requested) === network) {
       const ip = formatAddress(parseAddress(requested)!);
       if (!isFree(ip)) throw new Error(`spec.loadBalancerIP ${requested} is in use: see 'kubectl get ipaddress ${ip}'`);
       return ip;
     }
-    return has.find((ip) => networkOf(ip) === network) ?? lastFree(network, isTaken);
+    return current.find((ip) => networkOf(ip) === network) ?? lastFree(network, isTaken);
   };
   const wanted = familiesOf(service.spec).flatMap((family) => networks.find((n) => n.family === (family as Family)) ?? []);
   const ips = wanted.map(choose);

@@ -16,18 +16,18 @@ export interface Purpose {
 
 /** Undefined for a request that no kubun node makes. The signers check usages and kinds of names. */
 export function purposeOf({ signerName, username = "", groups = [] }: Spec, csr: Requested): Purpose | undefined {
-  const is = (commonName: string, group: string) => csr.commonName === commonName && csr.organizations.join("\n") === group;
+  const hasSubject = (commonName: string, group: string) => csr.commonName === commonName && csr.organizations.join("\n") === group;
   const isClient = signerName === "kubernetes.io/kube-apiserver-client-kubelet";
   if (groups.includes(JOIN_GROUP)) {
     const node = csr.commonName.slice(NODE_PREFIX.length);
-    return isClient && is(NODE_PREFIX + node, NODE_GROUP) ? { kind: "join", node } : undefined;
+    return isClient && hasSubject(NODE_PREFIX + node, NODE_GROUP) ? { kind: "join", node } : undefined;
   }
   if (!groups.includes(NODE_GROUP) || !username.startsWith(NODE_PREFIX)) return undefined;
   const node = username.slice(NODE_PREFIX.length);
-  if (isClient && is(username, NODE_GROUP)) return { kind: "kubelet", node };
-  if (signerName === "kubernetes.io/kubelet-serving" && is(username, NODE_GROUP)) return { kind: "serving", node };
+  if (isClient && hasSubject(username, NODE_GROUP)) return { kind: "kubelet", node };
+  if (signerName === "kubernetes.io/kubelet-serving" && hasSubject(username, NODE_GROUP)) return { kind: "serving", node };
   const hasNames = [csr.dnsNames, csr.ipAddresses, csr.emailAddresses, csr.uris].some((names) => names.length > 0);
-  if (signerName === "kubernetes.io/kube-apiserver-client" && is(AGENT_PREFIX + node, AGENT_GROUP) && !hasNames)
+  if (signerName === "kubernetes.io/kube-apiserver-client" && hasSubject(AGENT_PREFIX + node, AGENT_GROUP) && !hasNames)
     return { kind: "agent", node };
   return undefined;
 }

@@ -22,7 +22,7 @@ export interface NormalizedReplicas {
   limitReason: [reason: string, message: string];
 }
 
-const within: NormalizedReplicas["limitReason"] = ["DesiredWithinRange", "the desired count is within the acceptable range"];
+const withinRange: NormalizedReplicas["limitReason"] = ["DesiredWithinRange", "the desired count is within the acceptable range"];
 const tooMany: NormalizedReplicas["limitReason"] = ["TooManyReplicas", "the desired replica count is more than the maximum replica count"];
 const tooFew: NormalizedReplicas["limitReason"] = ["TooFewReplicas", "the desired replica count is less than the minimum replica count"];
 const tooFastUp: NormalizedReplicas["limitReason"] = [
@@ -88,7 +88,7 @@ export class History {
     const top = Math.min(max, scaleLimit);
     if (stable < min) return { replicas: min, ableToScale, limited: true, limitReason: tooFew };
     if (stable > top) return { replicas: top, ableToScale, limited: true, limitReason: max > scaleLimit ? tooFastUp : tooMany };
-    return { replicas: stable, ableToScale, limited: false, limitReason: within };
+    return { replicas: stable, ableToScale, limited: false, limitReason: withinRange };
   }
 
   #normalizeWithBehaviors(
@@ -114,7 +114,7 @@ export class History {
       const bottom = Math.max(min, scaleLimit);
       if (stable < bottom) return { replicas: bottom, ableToScale, limited: true, limitReason: min < scaleLimit ? tooFastDown : tooFew };
     }
-    return { replicas: stable, ableToScale, limited: false, limitReason: within };
+    return { replicas: stable, ableToScale, limited: false, limitReason: withinRange };
   }
 
   /** The replica limit in one direction. Each policy counts from the size at the start of its period. */

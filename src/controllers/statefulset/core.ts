@@ -17,7 +17,7 @@ type StatefulSet = appsV1.StatefulSet;
 export interface StatefulInput {
   set: StatefulSet;
   pods: readonly coreV1.Pod[];
-  /** The revision that pods had before, and the one they are to have. */
+  /** The current revision and the update revision. */
   current: { name: string; template: coreV1.PodTemplateSpec };
   update: { name: string; template: coreV1.PodTemplateSpec };
   now: number;

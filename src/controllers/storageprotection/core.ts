@@ -19,12 +19,12 @@ export function protectedClaims({ metadata, spec }: core.Pod): string[] {
 /** Returns the new finalizers, or undefined if they are up to date. */
 export function changedFinalizers({ metadata }: KubeObject, finalizer: string, isUsed: boolean): string[] | undefined {
   const { finalizers = [], deletionTimestamp } = metadata;
-  const has = finalizers.includes(finalizer);
-  if (!deletionTimestamp) return has ? undefined : [...finalizers, finalizer];
-  return has && !isUsed ? finalizers.filter((f) => f !== finalizer) : undefined;
+  const hasFinalizer = finalizers.includes(finalizer);
+  if (!deletionTimestamp) return hasFinalizer ? undefined : [...finalizers, finalizer];
+  return hasFinalizer && !isUsed ? finalizers.filter((f) => f !== finalizer) : undefined;
 }
 
-/** Keys of the claims that a pod refers to until it has terminated, also before it has a node. */
+/** Returns the keys of the PVCs that a non-terminal pod uses, even if it is unscheduled. */
 export function claimsInUse(pod: core.Pod): string[] {
   const { metadata, spec, status } = pod;
   const containers = [

@@ -9,7 +9,7 @@ export interface Token {
   file?: string;
 }
 
-/** Variables of the environment: {$NAME} and {%NAME%}. */
+/** Environment variables: {$NAME} and {%NAME%}. */
 const VARIABLE = /\{(?:\$(\w+)|%(\w+)%)\}/g;
 
 /** Throws a ConfigError on an unterminated quoted string. */

@@ -62,7 +62,7 @@ class Parser {
     return found;
   }
 
-  /** Directives until the block's end, or the file's where it has no opener. */
+  /** Parses directives up to the end of the block, or of the file at the top level. */
   #directives(opener: Token | undefined): Directive[] {
     const found: Directive[] = [];
     for (;;) {

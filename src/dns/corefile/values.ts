@@ -47,7 +47,7 @@ export function numberOf(text: string | undefined, at: Directive, [min, max]: re
   return n;
 }
 
-/** Milliseconds of a duration as Go writes it: "1h30m", "500ms", "0". */
+/** Parses a Go duration, such as "1h30m", into milliseconds. */
 export function durationOf(text: string | undefined, at: Directive): number {
   try {
     return duration(0, "").parse(text ?? "");

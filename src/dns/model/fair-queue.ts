@@ -9,7 +9,7 @@ export class FairQueue<T> {
   readonly #capacity: number;
   /** In the order in which they are served next. None is empty. */
   readonly #queues = new Map<string, T[]>();
-  /** The longest queue when it last grew. A source that floods becomes it again with its next item. */
+  /** The longest queue at its last push. A flooding source takes this place again with its next item. */
   #longest: { source: string; items: T[] } | undefined;
   #size = 0;
 

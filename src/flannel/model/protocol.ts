@@ -1,2 +1,2 @@
-/** Marks routes as flannel's (rtm_protocol); a number that no routing daemon has in iproute2's rt_protos. */
+/** The rtm_protocol of flannel's routes. It is unassigned in iproute2's rt_protos. */
 export const PROTOCOL = "107";

@@ -114,6 +114,6 @@ export interface Backend {
   apply(others: readonly Lease[]): Promise<string[]>;
   /** Metrics in Prometheus' format, where it has any. */
   metrics?(): string;
-  /** Ends what runs in this process. Kernel routes and devices stay, so that pods stay connected over a restart. */
+  /** Stops the backend. Kernel routes and devices stay, so that pods remain connected across a restart. */
   stop(): Promise<void>;
 }

@@ -77,7 +77,7 @@ export class EtcdSubnetManager implements SubnetManager {
       for (;;) {
         signal.throwIfAborted();
         const { rows } = await this.#registry.list();
-        // The host's address may have changed since; its subnet need not.
+        // The host keeps its subnet even if its address has changed.
         const stillThere = rows.some(
           (row) => row.publicIP === this.#leasedTo && this.#previous?.ipv4 && sameNetwork(row.ipv4, this.#previous.ipv4),
         );
@@ -187,7 +187,7 @@ export class EtcdSubnetManager implements SubnetManager {
 }
 
 interface Renewal {
-  /** The etcd lease that `due` is about. */
+  /** The etcd lease that `due` refers to. */
   lease: bigint;
   /** When to renew, in monotonic time, which setting the clock does not affect. */
   due: number;
@@ -195,5 +195,5 @@ interface Renewal {
   by: number;
 }
 
-/** Seconds until a lease of `ttl` seconds is renewed; half of it where it is shorter than the margin. */
+/** Returns the seconds until a lease is renewed. A lease shorter than the margin is renewed halfway through. */
 export const renewIn = (ttl: number, margin: number): number => (ttl > margin ? ttl - margin : ttl / 2);

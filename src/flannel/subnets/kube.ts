@@ -27,7 +27,7 @@ import { Retrier, RetryableError } from "./retry.ts";
 export interface NodeSubnetManagerOptions {
   transport: ApiTransport;
   nodeName: string;
-  /** The text of net-conf.json, or where it is. */
+  /** The contents or the path of net-conf.json. */
   netConf: { text: string } | { path: string };
   /** Default "flannel.alpha.coreos.com". */
   annotationPrefix?: string;
@@ -225,14 +225,14 @@ const formatSubnets = ({ ipv4, ipv6 }: NodeSubnets) => [ipv4, ipv6].flatMap((n) 
 
 /** The leases of all other nodes. */
 class NodeTable {
-  readonly #own: string;
+  readonly #localNodeName: string;
   readonly #names: AnnotationNames;
   readonly #config: NetworkConfig;
   readonly #leases = new Map<string, Lease>();
   readonly #warnings = new Map<string, string>();
 
   constructor(own: string, names: AnnotationNames, config: NetworkConfig) {
-    this.#own = own;
+    this.#localNodeName = own;
     this.#names = names;
     this.#config = config;
   }
@@ -244,7 +244,7 @@ class NodeTable {
   /** Returns whether the node's lease changed. */
   set(node: coreV1.Node): boolean {
     const name = node.metadata.name!;
-    if (name === this.#own) return false;
+    if (name === this.#localNodeName) return false;
     const before = this.#leases.get(name);
     let lease: Lease | undefined;
     try {

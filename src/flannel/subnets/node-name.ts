@@ -2,7 +2,7 @@
 import { pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 
-/** From NODE_NAME, or from the pod that POD_NAME and POD_NAMESPACE name. Throws an Error where they name none. */
+/** Reads NODE_NAME, or looks up the pod named by POD_NAME and POD_NAMESPACE. Throws if neither gives a node. */
 export async function findNodeName(transport: ApiTransport, env: Record<string, string | undefined>): Promise<string> {
   if (env.NODE_NAME) return env.NODE_NAME;
   const { POD_NAME: name, POD_NAMESPACE: namespace } = env;

@@ -11,7 +11,7 @@ const MIN_STREAK = 3;
 const BULK = 16_384;
 /** A yield that takes this many ms gave the CPU to a thread that uses up its time slice. */
 const CONTENDED = 0.5;
-/** The share of time that may be lost in such yields, and how many ms at once. */
+/** The fraction of time that such yields may take, and the maximum burst in ms. */
 const LOSS_RATE = 0.02;
 const LOSS_BURST = 10;
 

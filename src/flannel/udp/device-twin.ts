@@ -3,7 +3,7 @@ import * as L from "../../../wasm/overlay/layout.ts";
 import { icmpTypes, maxQuotedBytes, maySendIcmp } from "./icmp-twin.ts";
 import type { PacketMemory } from "./packet-twin.ts";
 
-/** Where a write has its virtio-net header. */
+/** The offset of the virtio-net header in a write record. */
 export const VIRTIO = 48;
 
 export interface Flow {

@@ -124,10 +124,10 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
     const host = nameOf(hop);
     if (!same(host, name, 2) || !(v.getUint16(host, true) === 2 ? same(host + 4, name + 4, 4) : same(host + 8, name + 8, 16)))
       return drop(L.FOREIGN_SOURCE);
-    const own = isV6(at)
+    const isLocal = isV6(at)
       ? [0, 8].every((i) => (v.getBigUint64(at + 24 + i) & v.getBigUint64(L.OWN6_MASK + i, true)) === v.getBigUint64(L.OWN6 + i, true))
       : (v.getUint32(at + 16) & u32(L.OWN4_MASK)) >>> 0 === u32(L.OWN4);
-    if (!own) return drop(L.FOREIGN_DESTINATION);
+    if (!isLocal) return drop(L.FOREIGN_DESTINATION);
     if (v.getUint8(at + (isV6(at) ? 7 : 8)) <= 1) {
       drop(L.TTL_EXCEEDED);
       return device.queueIcmpError(L.AREA_IN, at, total, L.TTL_EXCEEDED);

@@ -2,7 +2,7 @@
 import * as L from "../../../wasm/overlay/layout.ts";
 import { MetricSet } from "../../platform/metrics.ts";
 
-/** By the numbers of wasm/overlay/layout.ts. */
+/** Indexed by the counter numbers in wasm/overlay/layout.ts. */
 const reasons: readonly (readonly [number, string])[] = [
   [L.MALFORMED, "malformed"],
   [L.CHECKSUM, "checksum"],

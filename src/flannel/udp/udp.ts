@@ -20,7 +20,7 @@ import type { HopNetwork } from "./routes.ts";
 
 /** The encapsulation overhead: the IP and UDP headers. */
 const overhead: Record<Family, number> = { IPv4: 28, IPv6: 48 };
-/** Bytes of datagrams that wait while the worker is busy: some milliseconds of traffic. */
+/** The socket buffer size in bytes, enough for a few milliseconds of traffic. */
 const SOCKET_BUFFER = 4 << 20;
 
 /** Where GSO and GRO are used: on the TUN device and the socket, on the device only, or nowhere. */
@@ -32,7 +32,7 @@ export interface UdpOptions {
   ip: IpRoute;
   /** Name of the TUN device, instead of flannel0. */
   device?: string;
-  /** File of the network namespace that `ip` works in, if not this process' own. */
+  /** The path of the network namespace to work in, instead of the process's own. */
   namespace?: string;
   /** Applies only if the kernel supports it. Default: "all". */
   offload?: Offload;

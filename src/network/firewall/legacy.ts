@@ -53,14 +53,14 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
     const hook = name.toLowerCase() as Hook;
     if (verb !== "-P" || !hooks.includes(hook)) return [];
     const verdicts = (chain: string) => rules.filter((r) => r.chain === chain).map((r) => verdictOf(r, hook));
-    const own = rules.filter((r) => r.chain === name);
+    const chainRules = rules.filter((r) => r.chain === name);
     return [
       {
         families: [family],
         name,
         hook,
         drops: policy === "DROP",
-        rules: own.map((r, i) => ({
+        rules: chainRules.map((r, i) => ({
           at: i + 1,
           stops: blocksAll(verdictOf(r, hook), verdicts, [name]),
           ...ours(r),

@@ -25,27 +25,27 @@ export interface ListedForwarding {
 
 /** The `ip` commands for the neighbor table. Dynamic entries are left to expire. */
 export function neighborChanges(device: string, desired: readonly Vtep[], found: readonly ListedNeighbor[]): string[] {
-  const has = new Map(found.filter((n) => n.state.includes("PERMANENT")).map((n) => [n.dst, n.lladdr]));
+  const current = new Map(found.filter((n) => n.state.includes("PERMANENT")).map((n) => [n.dst, n.lladdr]));
   const changes: string[] = [];
   for (const { gateway, mac } of desired) {
-    if (has.get(gateway) !== mac) changes.push(`neighbour replace ${gateway} lladdr ${mac} dev ${device} nud permanent`);
-    has.delete(gateway);
+    if (current.get(gateway) !== mac) changes.push(`neighbour replace ${gateway} lladdr ${mac} dev ${device} nud permanent`);
+    current.delete(gateway);
   }
-  for (const gateway of has.keys()) changes.push(`neighbour delete ${gateway} dev ${device}`);
+  for (const gateway of current.keys()) changes.push(`neighbour delete ${gateway} dev ${device}`);
   return changes;
 }
 
-/** The commands of `bridge` for the forwarding database. */
+/** The `bridge` commands for the forwarding database. */
 export function forwardingChanges(device: string, desired: readonly Vtep[], found: readonly ListedForwarding[]): string[] {
   const hosts = new Map(desired.map((v) => [v.mac, v.host]));
-  const right = new Set<string>();
+  const upToDate = new Set<string>();
   const changes: string[] = [];
   for (const { mac, dst, state } of found) {
     if (state !== "permanent" || dst === undefined) continue;
-    if (hosts.get(mac) === dst) right.add(mac);
+    if (hosts.get(mac) === dst) upToDate.add(mac);
     // Delete the old destination first, or frames would go to both.
     else changes.push(`fdb delete ${mac} dev ${device} dst ${dst} self`);
   }
-  for (const [mac, host] of hosts) if (!right.has(mac)) changes.push(`fdb append ${mac} dev ${device} dst ${host} self permanent`);
+  for (const [mac, host] of hosts) if (!upToDate.has(mac)) changes.push(`fdb append ${mac} dev ${device} dst ${host} self permanent`);
   return changes;
 }

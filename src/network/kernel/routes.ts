@@ -68,7 +68,7 @@ export function routeChanges(
     const key = formatNetwork(subnet);
     const same = (bySubnet.get(key) ?? []).filter(({ listed }) => (listed.metric ?? 0) === defaultMetric(subnet));
     bySubnet.delete(key);
-    const right = same.find(
+    const matching = same.find(
       ({ listed: l }) =>
         l.dev === dev && l.gateway === via && l.flags.includes("onlink") === onlink && (devices.includes(dev) || l.protocol === protocol),
     );
@@ -76,7 +76,7 @@ export function routeChanges(
     const stays = ({ listed: l }: { listed: ListedRoute }) => l.gateway !== via || l.dev !== dev;
     const others = subnet.family === "IPv6" ? same.filter(stays) : [];
     for (const { listed } of others) changes.push(`route delete ${formatRoute(subnet, listed)}`);
-    if (right) continue;
+    if (matching) continue;
     changes.push(`route replace ${key}${via === undefined ? "" : ` via ${via}`} dev ${dev}${onlink ? " onlink" : ""} protocol ${protocol}`);
   }
   for (const { subnet, listed } of [...bySubnet.values()].flat())
@@ -85,7 +85,7 @@ export function routeChanges(
   return changes;
 }
 
-/** As `ip` prints an address, so that texts can be compared. */
+/** Formats an address as `ip` does, for comparison. */
 export function canonical(address: string): string {
   const parsed = parseAddress(address);
   if (!parsed) throw new RangeError(`invalid IP address: ${address}`);

@@ -53,8 +53,8 @@ export interface DeviceChanges {
 }
 
 /**
- * @param subnet the host's own, whose first address the device gets
- * @param found undefined where there is no device of the name
+ * @param subnet the host's subnet; the device gets its first address
+ * @param found the existing device, if any
  */
 export function deviceChanges(desired: Device, subnet: Network, found: ListedDevice | undefined): DeviceChanges {
   const replaced = found && incompatible(desired, found);

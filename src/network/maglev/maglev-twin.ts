@@ -1,5 +1,4 @@
-// The kernel of wasm/proxy in TypeScript, over the same memory: what tests
-// compare the kernel with.
+// A TypeScript reference implementation of wasm/proxy, with the same memory layout, for tests.
 
 function murmur3(bytes: Uint8Array, seed: number): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);

@@ -2,10 +2,10 @@
 import { firstSupported } from "../../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 
-/** Primes: a table about ten times as long as there are backends keeps their shares within a tenth of each other. */
+/** Prime table sizes. About ten slots per backend keep their shares within 10% of each other. */
 const sizes = [61, 251, 1021, 4093, 16381, 65521];
 
-/** Slots of the table for so many backends. */
+/** Returns the table size for this many backends. */
 export function tableSize(backends: number): number {
   return sizes.find((s) => s >= backends * 10) ?? sizes.at(-1)!;
 }

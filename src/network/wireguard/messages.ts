@@ -159,15 +159,15 @@ export function configChanges(
     if (!keys.has(key)) changes.push({ what: `remove peer ${key} from ${name}`, body: peerMessage(name, key, PeerFlag.remove) });
   const published = new Map(previous.map(({ publicKey, endpoint }) => [publicKey, endpoint]));
   for (const { publicKey, presharedKey, endpoint, keepalive, allowedIPs } of desired.peers) {
-    const has = found.peers.get(publicKey);
+    const current = found.peers.get(publicKey);
     const hasMoved = !sameEndpoint(published.get(publicKey) ?? endpoint, endpoint);
-    const isLive = has !== undefined && now - has.lastHandshake < SESSION_LIFETIME;
-    const setsEndpoint = endpoint && !sameEndpoint(has?.endpoint, endpoint) && (hasMoved || !isLive);
+    const isLive = current !== undefined && now - current.lastHandshake < SESSION_LIFETIME;
+    const setsEndpoint = endpoint && !sameEndpoint(current?.endpoint, endpoint) && (hasMoved || !isLive);
     const isSame =
-      has &&
-      has.presharedKey === presharedKey &&
-      has.keepalive === keepalive &&
-      has.allowedIPs.toSorted().join() === allowedIPs.toSorted().join();
+      current &&
+      current.presharedKey === presharedKey &&
+      current.keepalive === keepalive &&
+      current.allowedIPs.toSorted().join() === allowedIPs.toSorted().join();
     if (isSame && !setsEndpoint) continue;
     const fields = [
       attribute(Peer.presharedKey, keyBytes(presharedKey)),

@@ -34,11 +34,12 @@ export function sysctlNamespace(name: string): "net" | "ipc" | "uts" | "user" | 
 }
 
 /** Throws runc's error for a parameter outside the given namespaces. */
-export function checkSysctls(names: Iterable<string>, own: ReadonlySet<string>): void {
+export function checkSysctls(names: Iterable<string>, privateNamespaces: ReadonlySet<string>): void {
   for (const name of names) {
     sysctlFile(name);
     const kind = sysctlNamespace(name);
     if (kind === undefined) throw new Error(`sysctl ${JSON.stringify(dottedSysctl(name))} is not in a separate kernel namespace`);
-    if (!own.has(kind)) throw new Error(`sysctl ${JSON.stringify(dottedSysctl(name))} is not allowed in the host's ${kind} namespace`);
+    if (!privateNamespaces.has(kind))
+      throw new Error(`sysctl ${JSON.stringify(dottedSysctl(name))} is not allowed in the host's ${kind} namespace`);
   }
 }

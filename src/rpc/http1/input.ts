@@ -11,7 +11,7 @@ export class Input {
   #start = 0;
   #end = 0;
   /** Whether this class allocated #bytes, and may therefore append in place. */
-  #own = false;
+  #ownsBuffer = false;
   /** Where the search for the end of the head resumes. */
   #searched = 0;
 
@@ -25,17 +25,17 @@ export class Input {
       this.#bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
       this.#start = this.#searched = 0;
       this.#end = chunk.length;
-      this.#own = false;
+      this.#ownsBuffer = false;
       return;
     }
-    if (!this.#own || this.#end + chunk.length > this.#bytes.length) {
+    if (!this.#ownsBuffer || this.#end + chunk.length > this.#bytes.length) {
       const larger = Buffer.allocUnsafeSlow(Math.max(1024, 2 * (length + chunk.length)));
       larger.set(this.#bytes.subarray(this.#start, this.#end));
       this.#bytes = larger;
       this.#searched = Math.max(0, this.#searched - this.#start);
       this.#start = 0;
       this.#end = length;
-      this.#own = true;
+      this.#ownsBuffer = true;
     }
     this.#bytes.set(chunk, this.#end);
     this.#end += chunk.length;

@@ -107,7 +107,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
   let ending = false;
   let allClosed: (() => void) | undefined;
 
-  const own = (socket: Socket<Owner | undefined>, owner: Owner) => {
+  const setOwner = (socket: Socket<Owner | undefined>, owner: Owner) => {
     socket.data = owner;
     owners.add(owner);
     timeouts.watch(owner);
@@ -127,7 +127,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       connection(wake, () => session),
     );
     undetected.remove(socket);
-    own(socket, session);
+    setOwner(socket, session);
     if (options.keepalive && version === 2) session.keepAlive({ withoutStreams: true, ...options.keepalive });
     if (closing) session.connection.drain();
     session.wake();
@@ -158,7 +158,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
           if (!upgrades?.takes(fields.at(-1)!)) return false;
           const tunnel = new Tunnel(socket, unsent);
           session().detach();
-          own(socket, tunnel);
+          setOwner(socket, tunnel);
           disown(session());
           upgrades.accept(tunnel, fields, rest, peer);
           return true;

@@ -46,7 +46,7 @@ interface ClaimState {
   readonly picked: RequestData[];
 }
 
-/** "too many": a claim would have more devices than it can. */
+/** "too many" means that a claim would exceed its device limit. */
 type Outcome = "done" | "none" | "too many";
 
 /** Returns one result per claim, or undefined if no allocation exists. Yields regularly, so that the caller can pause or abort. */

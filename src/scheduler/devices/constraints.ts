@@ -10,7 +10,7 @@ export interface Constraint {
   remove(request: string): void;
 }
 
-/** An attribute's values, each with its type; a scalar has one. A name without a domain is one of the driver's own. */
+/** Returns an attribute's typed values. A name without a domain is in the driver's domain. */
 export function attributeOf({ device: { attributes = {} }, driver }: Candidate, name: string): Set<string> {
   const [domain, id = ""] = name.split("/");
   const attribute = attributes[name] ?? (domain === driver ? attributes[id] : undefined) ?? {};

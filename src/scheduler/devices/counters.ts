@@ -13,7 +13,7 @@ export class Counters {
     this.#inUse = inUse;
   }
 
-  /** Takes what the device consumes; false when there is not enough, and then nothing is taken. */
+  /** Subtracts the device's consumption. Returns false, and changes nothing, if too little is left. */
   take(candidate: Candidate): boolean {
     const available = this.#available(candidate.pool);
     const wanted = consumed(candidate);

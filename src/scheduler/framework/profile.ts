@@ -87,7 +87,7 @@ function fitScoring({ scoringStrategy: s }: PluginArgs["NodeResourcesFit"]): Fit
   return { type, resources, shape: curveOf(s?.requestedToCapacityRatio?.shape ?? []) };
 }
 
-/** Scores of a shape go to 10, those of plugins to 100. */
+/** Shape scores range up to 10, and plugin scores up to 100. */
 const curveOf = (shape: readonly ShapePoint[]): FitScoring["shape"] => shape.map((p) => [p.utilization, 10 * p.score]);
 
 const mostFreeStorage: readonly ShapePoint[] = [

@@ -1,4 +1,4 @@
-// Functions of templates: Go's own, and those of sprig that stages use.
+// Template functions: Go's built-ins, and the sprig functions that stages use.
 import { createHash, randomInt, randomUUID } from "node:crypto";
 import { deepEqual } from "../../api/equal.ts";
 
@@ -20,7 +20,7 @@ export function formatValue(value: unknown): string {
   return `map[${entries.map(([key, inner]) => `${key}:${formatValue(inner)}`).join(" ")}]`;
 }
 
-/** The verbs of Go's printf that text needs. */
+/** Implements a subset of Go's printf verbs. */
 function printf(format: string, ...args: unknown[]): string {
   return format.replace(
     /%([-+0]*)(\d*)(?:\.(\d+))?([vsdqtfx%])/g,

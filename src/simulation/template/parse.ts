@@ -1,4 +1,4 @@
-// Reads Go's text/template: what KWOK's stages are written in.
+// Parses Go's text/template syntax, which KWOK's stages use.
 
 export type Value =
   | { type: "dot" }
@@ -10,10 +10,10 @@ export type Value =
   | { type: "pipe"; pipe: Pipe };
 
 export interface Pipe {
-  /** `$a := …`, `$a = …`, or the two of a range. */
+  /** The variables of `$a := …`, `$a = …` or `range $i, $a := …`. */
   variables: string[];
   declares: boolean;
-  /** Each but the first gets the result of the one before as its last argument. */
+  /** Each command gets the previous one's result as its last argument. */
   stages: Value[];
 }
 

@@ -32,10 +32,10 @@ export class JwtTokens {
     if (options.method.startsWith("HS")) tokens = new JwtTokens(options, privateKey!, privateKey);
     else {
       const signing = privateKey && createPrivateKey(privateKey);
-      const own = signing && createPublicKey(signing);
+      const derived = signing && createPublicKey(signing);
       const given = publicKey && createPublicKey(publicKey);
-      if (own && given && !given.equals(own)) throw new Error("auth: public and private keys don't match");
-      tokens = new JwtTokens(options, (given ?? own)!, signing);
+      if (derived && given && !given.equals(derived)) throw new Error("auth: public and private keys don't match");
+      tokens = new JwtTokens(options, (given ?? derived)!, signing);
     }
     // Check now that the key matches the signing method, instead of failing the first client.
     if (tokens.#signing) await tokens.#verify(await tokens.sign({ user: "", revision: 0 }));

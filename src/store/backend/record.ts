@@ -1,5 +1,4 @@
-// A version as etcd's backend keeps it: the revision as the key, and a
-// mvccpb.KeyValue, fields in order of their numbers, as the value.
+// Encodes a version as etcd's backend does: the key is the revision, and the value an mvccpb.KeyValue.
 import { keyTextAt, writeKey } from "../mvcc/key.ts";
 import { noBytes, Version } from "../mvcc/types.ts";
 import { viewOf } from "../wal/format.ts";
@@ -55,7 +54,7 @@ export function decodeRevision(bytes: Uint8Array): Revision | undefined {
   return view.getUint32(9) === 0 && Number.isSafeInteger(main) ? { main, sub: view.getUint32(13), tombstone } : undefined;
 }
 
-/** Bytes of a varint of a safe integer that is not negative. */
+/** Returns the varint size of a non-negative safe integer. */
 function varintSize(n: number): number {
   let size = 1;
   for (let rest = n; rest >= 0x80; rest = Math.floor(rest / 0x80)) size++;

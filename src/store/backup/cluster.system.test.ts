@@ -47,7 +47,7 @@ const published = (store: Store) =>
   until("the client URLs of all", () => store.member.state.membership.members.every((m) => m.clientUrls.length > 0));
 
 /** Checks /health, /livez and /readyz of a member that can't reach the others. */
-async function alone(store: Store) {
+async function checkIsolatedHealth(store: Store) {
   const get = async (path: string) => {
     const response = await fetch(`${store.address}${path}`);
     return [response.status, await response.text()] as const;
@@ -109,8 +109,8 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
     }
     await oneHash(leader.address!);
 
-    const leads = await members.leader();
-    const exported = parseMetrics(await (await fetch(`${leads.address}/metrics`)).text());
+    const leaderStore = await members.leader();
+    const exported = parseMetrics(await (await fetch(`${leaderStore.address}/metrics`)).text());
     const of = (name: string) => [...exported.get(name)!.samples.values()];
     expect(of("etcd_network_active_peers")).toEqual([1, 1]);
     expect(of("etcd_network_known_peers")).toEqual([1, 1, 1]);
@@ -124,7 +124,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
     for (const name of others) await members.stop(name);
     const left = members.get(last);
     await until("no leader", () => left.member.consensus.leader === 0n);
-    await alone(left);
+    await checkIsolatedHealth(left);
   }, 90_000);
 
   test("of upstream etcd starts from any kubun member's snapshot", async () => {

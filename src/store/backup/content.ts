@@ -32,7 +32,7 @@ export interface Content {
   removedMembers: readonly bigint[];
   /** Such as "3.6.0". */
   clusterVersion: string;
-  /** The release a downgrade goes to, while one is under way. */
+  /** The target version of a downgrade in progress. */
   downgradeTarget: string;
 }
 

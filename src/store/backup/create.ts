@@ -15,7 +15,7 @@ import { Wal } from "../wal/wal.ts";
 /** Added to the revision of a store that went back in time, so that it exceeds all that clients have seen, and they list again. */
 export const REVISION_BUMP = 1_000_000_000;
 
-/** The TTL in seconds of a lease whose own is unknown. */
+/** The TTL in seconds for leases whose TTL is unknown. */
 export const UNKNOWN_TTL = 3600;
 
 /** The keys that exist now, in order. */

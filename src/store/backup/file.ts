@@ -1,4 +1,4 @@
-// A snapshot's file: a backend as bbolt wrote it, and a SHA-256 of it in the end.
+// A snapshot file: a bbolt backend followed by its SHA-256.
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync } from "node:fs";
 import { BoltReader } from "../bolt/reader.ts";

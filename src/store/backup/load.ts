@@ -43,7 +43,7 @@ export function* versionsOf(db: BoltReader): Generator<Version> {
   for (const { key, value } of db.pairs("key")) {
     const revision = decodeRevision(key);
     if (!revision) throw new Error("the key bucket has a key that is not a revision");
-    // A restore that bumps the revision leaves a mark without a pair.
+    // A restore that bumps the revision writes a marker without a key-value pair.
     if (value.length > 0) yield decodeKeyValue(revision, value);
   }
 }

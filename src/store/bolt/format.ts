@@ -23,7 +23,7 @@ export const Page = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 } as 
 
 const MAGIC = 0xed0cdaed;
 const VERSION = 2;
-/** Bytes of a meta before its checksum. */
+/** The size of a meta page's fields before the checksum. */
 const META_BYTES = 56;
 
 export interface Meta {
@@ -31,7 +31,7 @@ export interface Meta {
   /** Page of the root bucket. */
   root: number;
   freelist: number;
-  /** Pages of the file, the free ones included. */
+  /** The number of pages, including free ones. */
   pages: number;
   transaction: bigint;
 }

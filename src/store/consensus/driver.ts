@@ -51,7 +51,7 @@ export class RaftConsensus implements Consensus {
   /** Whether the log lacks entries that this member acknowledged. */
   #hasLostEntries = false;
   #slowReads = 0;
-  /** Times that a leader's heartbeats left late, for metrics. */
+  /** The number of late heartbeats, for metrics. */
   lateHeartbeats = 0;
 
   constructor(raft: RaftCore, wal: Wal, applied: number, host: Host, network: Network, timing: Timing) {
@@ -256,7 +256,7 @@ export class RaftConsensus implements Consensus {
     while (this.#proposals.waiting > 0 && !this.#proposalsPaused && !(this.#isSingleMember && this.#disk.busy)) {
       const batch = this.#proposals.next();
       const proposed = this.#raft.propose(batch.map((p) => p.data));
-      // They wait for a leader, or for capacity.
+      // Proposals wait for a leader, or for capacity.
       if ("refused" in proposed) return this.#proposals.putBack(batch);
       this.#proposals.proposed(batch, "forwarded" in proposed ? proposed.context : undefined);
       // Process the Ready first, which starts the write.

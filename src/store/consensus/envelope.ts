@@ -4,7 +4,7 @@
 //
 // Entries in version 1 of the log have no envelope.
 
-/** No encoding of a command begins with it. */
+/** No encoded command starts with this byte. */
 const TAG = 0xe0;
 /** Bytes in front of a command. */
 export const ENVELOPE = 15;

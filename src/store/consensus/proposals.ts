@@ -11,7 +11,7 @@ const MAX_PENDING = 65_536;
 
 export interface Proposal {
   readonly command: Command;
-  /** The command encoded, behind its envelope. */
+  /** The envelope, followed by the encoded command. */
   readonly data: Uint8Array;
   readonly number: number;
   /** Identifies the batch if it was forwarded to the leader. */
@@ -77,7 +77,7 @@ export class Proposals {
     this.#waiting = this.#waiting.length > 0 ? [...batch, ...this.#waiting] : batch;
   }
 
-  /** Queues the forwarded batches again that the leader rejected. */
+  /** Requeues the forwarded batches that the leader rejected. */
   refused(contexts: ReadonlySet<number>): void {
     const back = [...this.#inflight.values()].filter((p) => p.context !== undefined && contexts.has(p.context));
     for (const p of back) {

@@ -110,7 +110,7 @@ export class Lessor {
     this.#heap.push({ at, lease });
   }
 
-  /** When expired() may next find one, in milliseconds. */
+  /** The earliest time at which a lease may expire, in milliseconds. */
   nextExpiry(): number | undefined {
     return this.#heap.peek()?.at;
   }

@@ -58,7 +58,7 @@ export class MembershipChanger {
     const { index } = await consensus.change(() => {
       const confChange = confChangeOf(change, {
         membership: state.membership,
-        own: identity.memberId,
+        localId: identity.memberId,
         followers: consensus.followers,
         committed: consensus.committedIndex,
         connected: transport.connected,

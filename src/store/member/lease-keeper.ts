@@ -54,7 +54,7 @@ export class LeaseKeeper {
     return { ttl, grantedTtl: lease.ttl, keys };
   }
 
-  /** Ids of all leases, the one that expires first in front. Rejects with Refused. */
+  /** Returns the IDs of all leases, ordered by expiry. Rejects with Refused. */
   async leases(): Promise<bigint[]> {
     await this.#host.consensus.readBarrier();
     return [...this.#host.state.lessor.all()].sort((a, b) => a.expiry - b.expiry).map(({ id }) => id);

@@ -232,7 +232,7 @@ export class Member implements Host {
   }
 
   async compact(revision: number, physical = false, by?: AuthInfo): Promise<{ revision: number }> {
-    // Below the first revision, all is compacted already.
+    // There is nothing to compact below the first revision.
     if (revision <= 0) throw new Refused("compacted");
     const answer = await this.propose({ type: "compact", by, revision });
     if (physical) await this.snapshots.pruned();

@@ -31,12 +31,12 @@ export class Quota {
     this.#maxRequestBytes = options.maxRequestBytes;
   }
 
-  /** @param bytes of the command */
+  /** @param bytes the command's size */
   tooLarge(bytes: number): boolean {
     return bytes + REQUEST_OVERHEAD > this.#maxRequestBytes;
   }
 
-  /** @param bytes of the command */
+  /** @param bytes the command's size */
   exceeds(command: Command, bytes: number): boolean {
     if (this.#member.state.size + bytes < this.bytes) return false;
     return command.type === "leaseGrant" || (command.type === "txn" && hasPut(command));

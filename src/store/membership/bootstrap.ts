@@ -30,16 +30,16 @@ const normalizeUrl = (url: string) => new URL(url).href.replace(/\/$/, "");
 /** @throws BootstrapError in etcd's words */
 export function checkInitialCluster(name: string, advertised: readonly string[], cluster: InitialCluster): void {
   const text = [...cluster].flatMap(([n, urls]) => urls.map((u) => `${n}=${u}`)).join(",");
-  const own = cluster.get(name);
-  if (!own) throw new BootstrapError(`couldn't find local name ${JSON.stringify(name)} in the initial cluster configuration`);
+  const localUrls = cluster.get(name);
+  if (!localUrls) throw new BootstrapError(`couldn't find local name ${JSON.stringify(name)} in the initial cluster configuration`);
   const all = [...cluster.values()].flat().map(normalizeUrl);
   if (new Set(all).size < all.length) throw new BootstrapError(`initial cluster ${text} has duplicate url`);
-  const missing = own.filter((u) => !advertised.some((a) => normalizeUrl(a) === normalizeUrl(u)));
+  const missing = localUrls.filter((u) => !advertised.some((a) => normalizeUrl(a) === normalizeUrl(u)));
   if (missing.length > 0) {
     const named = missing.map((u) => `${name}=${u}`).join(",");
     throw new BootstrapError(`--initial-cluster has ${named} but missing from --initial-advertise-peer-urls=${advertised.join(",")}`);
   }
-  const extra = advertised.filter((a) => !own.some((u) => normalizeUrl(u) === normalizeUrl(a)));
+  const extra = advertised.filter((a) => !localUrls.some((u) => normalizeUrl(u) === normalizeUrl(a)));
   if (extra.length > 0)
     throw new BootstrapError(`--initial-advertise-peer-urls has ${extra.join(",")} but missing from --initial-cluster=${text}`);
 }

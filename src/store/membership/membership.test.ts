@@ -114,7 +114,17 @@ describe("a change that could cost the majority is refused", () => {
       ...voters.slice(1).map((id) => follower(id, up.includes(id))),
       ...(learner ? [follower(9n, true, learner.match)] : []),
     ];
-    return { membership, own: 1n, followers, committed: 100, connected: [...up, 9n], token: "t", maxLearners: 1, strict: true, seconds: 1 };
+    return {
+      membership,
+      localId: 1n,
+      followers,
+      committed: 100,
+      connected: [...up, 9n],
+      token: "t",
+      maxLearners: 1,
+      strict: true,
+      seconds: 1,
+    };
   }
   const running = { started: true, up: true };
   const down = { started: true, up: false };

@@ -13,7 +13,7 @@ export interface MemberChange {
 
 export interface LeaderView {
   readonly membership: Membership;
-  readonly own: bigint;
+  readonly localId: bigint;
   readonly followers: readonly FollowerStatus[];
   /** The commit index. */
   readonly committed: number;
@@ -122,4 +122,4 @@ function checkCanRemove(view: LeaderView, id: bigint): void {
 }
 
 const reachable = (view: LeaderView, id: bigint) =>
-  id === view.own || (view.connected.includes(id) && view.followers.some((f) => f.id === id && f.active));
+  id === view.localId || (view.connected.includes(id) && view.followers.some((f) => f.id === id && f.active));

@@ -43,7 +43,7 @@ class Writer {
     this.#at += n;
   }
 
-  /** A copy of what was written; the writer starts over. */
+  /** Returns a copy of the written bytes, and resets the writer. */
   take(): Uint8Array {
     const out = this.#bytes.slice(0, this.#at);
     this.#at = 0;
@@ -119,7 +119,7 @@ class Reader {
     return n;
   }
 
-  /** A key, one code unit a byte. */
+  /** A key as a Latin-1 string. */
   key(): string {
     const length = this.number();
     if (this.#at + length > this.#bytes.length) throw new RangeError("a command ends early");

@@ -22,7 +22,7 @@ export interface Consensus {
   /** Proposals that are not settled yet, and how many failed, for metrics. */
   readonly pending: number;
   readonly failures: number;
-  /** Members other than this one, known to the leader; empty on others. */
+  /** The followers' status on the leader. Empty on other members. */
   readonly followers: readonly FollowerStatus[];
   /**
    * Resolves with the result of applying the command. Rejects with Refused.
@@ -88,7 +88,7 @@ export interface Network {
 export interface Timing {
   /** Milliseconds between two ticks. */
   tickMillis: number;
-  /** Milliseconds of the shortest election timeout. */
+  /** The minimum election timeout in milliseconds. */
   electionMillis: number;
   /** How linearizable reads are confirmed. */
   reads: ReadMode;

@@ -76,7 +76,7 @@ export class MemberMetrics {
   /** The results of /health. */
   healthy = 0;
   unhealthy = 0;
-  /** Bytes of messages by the member that sent them. */
+  /** Received bytes, by sending member. */
   readonly peerReceived = new Map<bigint, number>();
   #applyingSince = 0;
 

@@ -31,10 +31,7 @@ export interface Span {
   readonly end: string | undefined;
 }
 
-/**
- * A range as the API writes it: without `end` (or with an empty one) it is
- * the one key, and with the end "\0" all keys from `key` on.
- */
+/** Converts an API range. An absent or empty `end` means one key, and "\0" means all keys from `key` on. */
 export function spanOf(key: Uint8Array, end: Uint8Array | undefined): Span & { single: boolean } {
   const start = keyText(key);
   if (end === undefined || end.length === 0) return { start, end: `${start}\0`, single: true };

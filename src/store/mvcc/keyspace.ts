@@ -147,7 +147,7 @@ export class Keyspace {
     }
   }
 
-  /** How many keys of a span exist now, by whole chunks where it can. */
+  /** Counts the live keys of a span, using per-chunk counts where possible. */
   count(span: Span): number {
     const { start, end } = span;
     let c = this.#chunkFor(start);

@@ -1,5 +1,4 @@
-// The data model written down as simply as it can be, for tests to compare
-// with: every revision is a whole copy of all keys.
+// A simple reference model for tests, in which every revision is a full copy of all keys.
 import type { Compare } from "../../client/etcd.ts";
 
 export interface Pair {

@@ -38,7 +38,7 @@ export class Mvcc {
     return this.#revision;
   }
 
-  /** The newest revision, with the one being written if that changed something. */
+  /** The newest revision, including the write in progress if it has changed something. */
   get pendingRevision(): number {
     return this.#revision + (this.#pendingEvents?.length ? 1 : 0);
   }

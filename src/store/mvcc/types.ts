@@ -19,7 +19,7 @@ export interface PutRequest {
   /** 0n or absent: none. */
   lease?: bigint;
   prevKv?: boolean;
-  /** Keep the value, or the lease, that the key has; it has to exist. */
+  /** Keep the key's current value or lease. The key must exist. */
   ignoreValue?: boolean;
   ignoreLease?: boolean;
 }
@@ -27,7 +27,7 @@ export interface PutRequest {
 /** A put whose value is a slice of the request's bytes. The store retains them without copying. */
 export class PutInPlace implements PutRequest {
   readonly type = "put";
-  /** The key, one code unit a byte. */
+  /** The key as a Latin-1 string. */
   readonly text: string;
   /** The value is `bytes` from `valueAt` to `valueEnd`. */
   readonly bytes: Uint8Array;
@@ -58,7 +58,7 @@ export class PutInPlace implements PutRequest {
   }
 }
 
-/** The key of a put, one code unit a byte. */
+/** Returns a put's key as a Latin-1 string. */
 export const putKey = (put: PutRequest): string => (put instanceof PutInPlace ? put.text : keyText(put.key));
 
 export interface PutFlags {
@@ -120,7 +120,7 @@ const { compare } = Buffer.prototype as unknown as CompareParts;
 
 /** One version of a key, or a tombstone (version 0). Its value may be a slice of a larger buffer, such as the request. */
 export class Version implements KeyValue {
-  /** The key, one code unit a byte. */
+  /** The key as a Latin-1 string. */
   readonly text: string;
   /** The value is `bytes` from `valueAt` to `valueEnd`. */
   readonly bytes: Uint8Array;

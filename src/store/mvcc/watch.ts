@@ -9,7 +9,7 @@ import type { Event } from "./types.ts";
 export interface WatchSpec {
   key: Uint8Array;
   end?: Uint8Array;
-  /** First revision to report; 0 or absent is the one after now. */
+  /** The first revision to report. 0 or absent means the next revision. */
   startRevision?: number;
   noPut?: boolean;
   noDelete?: boolean;
@@ -89,7 +89,7 @@ export class WatchHub {
   readonly #byRange = new Intervals<Group>();
   readonly #unsynced = new Set<Watcher>();
   #count = 0;
-  /** Revisions up to here have been published to the synced. */
+  /** The last revision published to synced watchers. */
   #published: number;
 
   constructor(mvcc: Mvcc) {

@@ -1,5 +1,4 @@
-// Which of the certificates that an authority has signed are of members
-// (--peer-cert-allowed-cn and --peer-cert-allowed-hostname).
+// Checks which CA-signed certificates belong to members (--peer-cert-allowed-cn and --peer-cert-allowed-hostname).
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";

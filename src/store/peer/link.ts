@@ -17,7 +17,7 @@ export interface LinkOptions {
   /** Identifies the caller and the receiver. */
   readonly headers: Record<string, string>;
   readonly tls: TlsClientOptions | undefined;
-  /** Milliseconds of silence after which a connection is given up. */
+  /** The idle timeout of a connection, in milliseconds. */
   readonly idleTimeout: number;
   /** Called when messages were lost. */
   unreachable(): void;

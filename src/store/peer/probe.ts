@@ -15,16 +15,16 @@ export class Probe {
 
   start(): void {
     clearInterval(this.#timer);
-    this.#timer = setInterval(() => this.#once(), INTERVAL);
+    this.#timer = setInterval(() => this.#probeOnce(), INTERVAL);
     this.#timer.unref();
-    this.#once();
+    this.#probeOnce();
   }
 
   stop(): void {
     clearInterval(this.#timer);
   }
 
-  async #once(): Promise<void> {
+  async #probeOnce(): Promise<void> {
     if (this.#inflight) return;
     this.#inflight = true;
     const start = performance.now();

@@ -51,7 +51,7 @@ export class Transport implements Network {
   readonly #links = new Map<bigint, PeerLink>();
   /** The URLs of peers that have called. An outdated member must reply to a leader that is not in its membership yet. */
   readonly #callers = new Map<bigint, readonly string[]>();
-  /** The `currentUrls` of peers. Each counts until the membership has other URLs than it had at the call. */
+  /** The `currentUrls` of peers. Each applies until the peer's URLs change in the membership. */
   readonly #moved = new Map<bigint, { from: string | undefined; to: readonly string[] }>();
   readonly #sending = new Set<bigint>();
   #members: readonly ClusterMember[] = [];

@@ -1,5 +1,4 @@
-// Appends on their way to a follower: their last indexes and their sizes, in a
-// ring that grows with use.
+// A growable ring of a follower's in-flight appends, with their last indexes and sizes.
 
 export class Inflight {
   readonly #maxCount: number;

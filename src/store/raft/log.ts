@@ -33,7 +33,7 @@ export class Log {
     return this.#entries.at(-1)?.term ?? this.#base.term;
   }
 
-  /** Bytes that the entries in memory count for. */
+  /** The accounted size of the entries in memory. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -89,7 +89,7 @@ export class Log {
     for (const e of this.#entries.splice(from - this.#base.index - 1)) this.#bytes -= bytesOf(e);
   }
 
-  /** Entries from `from` to `to`, as many as fit, but one at the least if there is one. */
+  /** Returns the entries from `from` to `to` that fit the size limit, but at least one if any exists. */
   slice(from: number, to: number, maxBytes = Infinity): Entry[] {
     const start = from - this.#base.index - 1;
     const end = Math.min(to - this.#base.index, this.#entries.length);

@@ -24,7 +24,7 @@ export interface RoleState {
   transferLeader(target: bigint): boolean;
   /** Sends the messages that result from the inputs since the last Ready. */
   flush(): void;
-  /** More of the log is durable here. */
+  /** Called when the durable index advances. */
   durable(): void;
   /** Another configuration is in effect. */
   configured(): void;
@@ -52,7 +52,7 @@ export class Node {
   applied: number;
   configuration: Configuration;
   role: RoleState;
-  /** Ticks since the election timer was set, and at how many it fires. */
+  /** Ticks since the election timer was reset, and the tick count at which it fires. */
   elapsed = 0;
   timeout = 0;
   /**

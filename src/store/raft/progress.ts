@@ -18,7 +18,7 @@ export class Progress {
   sentCommit = 0;
   /** The index of the snapshot being sent. */
   pendingSnapshot = 0;
-  /** Heard from since quorum was checked last; a new member has the benefit of the doubt. */
+  /** Whether the follower has responded since the last quorum check. A new member starts as active. */
   active = true;
   /** The value of `active` before the last quorum check reset it. */
   wasActive = false;

@@ -4,7 +4,7 @@ const VARINT = 0;
 const FIXED64 = 1;
 const BYTES = 2;
 
-/** Bytes that a number takes. */
+/** Returns the size of a varint. */
 export function varintBytes(n: number): number {
   let bytes = 1;
   for (let rest = n; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes++;
@@ -16,7 +16,7 @@ export class Writer {
   #view = new DataView(this.#bytes.buffer);
   #at = 0;
 
-  /** A copy of what was written; the writer starts over. */
+  /** Returns a copy of the written bytes, and resets the writer. */
   take(): Uint8Array {
     const out = this.#bytes.slice(0, this.#at);
     this.#at = 0;

@@ -68,7 +68,7 @@ export class Tracker {
     return isQuorumActive;
   }
 
-  /** The voter that has the most of the log. */
+  /** Returns the voter with the highest match index. */
   mostAdvanced(): Progress | undefined {
     let best: Progress | undefined;
     for (const p of this.#all.values()) {

@@ -93,7 +93,7 @@ export interface Read {
   readonly index: number;
 }
 
-/** A proposal that was forwarded, and that the other member did not take. */
+/** A forwarded proposal that the receiver rejected. */
 export interface RefusedProposal {
   /** The context that `propose` returned. */
   readonly context: number;
@@ -131,9 +131,9 @@ export interface RaftConfig {
   readonly tickMillis?: number;
   /** The maximum size of a message's entries. A larger entry is sent alone. Default 512 KiB. */
   readonly maxMessageBytes?: number;
-  /** Appends that may be under way to a follower. Default 256. */
+  /** The maximum number of in-flight appends per follower. Default 256. */
   readonly maxInflight?: number;
-  /** Bytes that may be under way to a follower. Default 64 MiB. */
+  /** The maximum in-flight bytes per follower. Default 64 MiB. */
   readonly maxInflightBytes?: number;
   /** Bytes of proposals that may wait for their commit before more are refused. Default 256 MiB. */
   readonly maxUncommittedBytes?: number;
@@ -161,7 +161,7 @@ export interface FollowerStatus {
   readonly id: bigint;
   readonly learner: boolean;
   readonly state: "probe" | "replicate" | "snapshot";
-  /** Its log is known to be durable and ours up to here. */
+  /** The highest index known to be durably replicated on it. */
   readonly match: number;
   readonly next: number;
   /** Heard from within the last election timeout, or the one before. */
@@ -177,7 +177,7 @@ export interface RaftCore {
   readonly lastIndex: number;
   /** Whether this member was removed, and the others no longer need it. It can change with any input, without a Ready. */
   readonly dismissed: boolean;
-  /** Members other than this one, known to the leader; empty on others. */
+  /** The followers' status on the leader. Empty on other members. */
   readonly followers: readonly FollowerStatus[];
 
   /** Called about every `tickMillis`. Late, lost or bursty ticks can delay or trigger elections, but do not affect safety. */

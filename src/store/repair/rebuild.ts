@@ -43,8 +43,8 @@ export async function rebuild(
   const old = from.state;
   const state = stateOf(currentVersions(old), from.revision + REVISION_BUMP, old.lessor.all());
   state.auth.restore(old.auth.dump());
-  const own = old.membership.get(from.identity?.memberId ?? 0n) ?? old.membership.members[0];
-  const cluster = clusterOfOne(own?.name || "default", own?.peerUrls);
+  const localMember = old.membership.get(from.identity?.memberId ?? 0n) ?? old.membership.members[0];
+  const cluster = clusterOfOne(localMember?.name || "default", localMember?.peerUrls);
   state.membership.restore(cluster.membership);
   const snapDir = join(dataDir, "snap");
   state.advance(Math.max(old.index, ...namesIn(snapDir).map((name) => snapshotIdOf(name)?.index ?? 0)) + 1, old.term + 1);

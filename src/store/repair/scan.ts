@@ -49,7 +49,7 @@ function headerOf(path: string, bytes: Buffer): SegmentHeader | undefined {
   }
 }
 
-/** The torn tail of a crash is no damage. Throws for files of a newer version. */
+/** A torn tail from a crash does not count as damage. Throws for files of a newer version. */
 export function scanLog(dir: string): ScannedLog {
   const log: ScannedLog = { identity: undefined, entries: [], damage: [] };
   const truncate = (from: number) => {
@@ -84,7 +84,7 @@ export function scanLog(dir: string): ScannedLog {
 }
 
 export interface ScannedSnapshot extends SnapshotId {
-  /** The CBOR of those that are intact. */
+  /** The CBOR of the intact chunks. */
   chunks: Uint8Array[];
   damage: Damage[];
 }

@@ -27,7 +27,7 @@ export async function downgrade(context: ServerContext, { action, version }: Dow
   const target = minorOf(version);
   await member.consensus.readBarrier();
   const current = minorOf(member.state.clusterVersion);
-  // One minor release at a time, as upgrades go too.
+  // Like upgrades, downgrades move one minor release at a time.
   if (member.state.downgradeTarget) throw new Refused("downgrade-in-process");
   if (target.major !== current.major || target.minor !== current.minor - 1) throw new Refused("downgrade-target");
   const before = answer();

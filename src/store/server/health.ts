@@ -59,7 +59,7 @@ const probes: Record<string, readonly string[]> = {
   "/readyz": ["data_corruption", "serializable_read", "linearizable_read", "non_learner"],
 };
 
-/** /livez, /readyz, and one check of theirs below them; ?verbose lists them, ?exclude=CHECK leaves some out. Undefined for another path. */
+/** Serves /livez, /readyz and their per-check subpaths, with ?verbose and ?exclude=CHECK. Returns undefined for other paths. */
 export function probe(member: Member, path: string, query: URLSearchParams): Promise<Response> | undefined {
   const [, name, only, ...more] = path.split("/");
   const all = probes[`/${name}`];

@@ -41,7 +41,7 @@ function sortOf(r: RangeRequest): CoreRange["sort"] {
   if (target === undefined || RangeRequest_SortOrder[r.sortOrder] === undefined) throw new Refused("invalid-sort");
   if (r.sortOrder === RangeRequest_SortOrder.NONE && target === "key") return undefined;
   const descending = r.sortOrder === RangeRequest_SortOrder.DESCEND;
-  // Without an order, etcd takes the page first and sorts it then, ascending.
+  // Without a sort order, etcd applies the limit first and then sorts ascending.
   return r.sortOrder === RangeRequest_SortOrder.NONE ? { target, descending, ofPage: true } : { target, descending };
 }
 
@@ -114,7 +114,7 @@ const cases = {
 
 function compareOf(c: CompareMessage): Compare {
   const base = { key: c.key, end: present(c.rangeEnd), op: results[c.result] };
-  // A value for another target than the one that is compared counts as none, as in etcd.
+  // As in etcd, a value that does not match the compare target counts as unset.
   const value = c.targetUnion.case === cases[c.target] ? c.targetUnion.value : undefined;
   const number = typeof value === "bigint" ? value : 0n;
   switch (c.target) {

@@ -111,7 +111,7 @@ export class Queue {
     });
   }
 
-  /** Events of the keys, revision by revision, until the client or the store ends; ends early where they were compacted away. */
+  /** Yields the keys' events by revision, until the call or the store ends, or the revision is compacted. */
   async *changes(key: Uint8Array, end: Uint8Array | undefined, startRevision: number): AsyncGenerator<{ put: boolean; kv: Version }[]> {
     const { watches } = this.#context.member;
     const { signal } = this.#call;

@@ -38,7 +38,7 @@ export interface EtcdServerOptions extends Pick<StoreSettings, ServerSetting> {
 
 /** Durations are in milliseconds. */
 export interface ClientConnections {
-  /** Origins whose pages may call. Default: all, as etcd's. */
+  /** The allowed CORS origins. Default: all, as in etcd. */
   cors?: readonly string[];
   /** Per connection. Unlimited by default. */
   maxConcurrentStreams?: number;
@@ -46,7 +46,7 @@ export interface ClientConnections {
   minPingInterval?: number;
   /** The idle time after which a client is pinged. Default 2 hours. */
   keepaliveInterval?: number;
-  /** How long it has to answer. Default 20 000. */
+  /** Milliseconds that a client has to answer a ping. Default 20 000. */
   keepaliveTimeout?: number;
 }
 

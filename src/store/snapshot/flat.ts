@@ -1,5 +1,4 @@
-// Versions as snapshots of format 2 and before hold them: seven items of a CBOR
-// array for each, key, value, create, mod, version, lease, sub.
+// Reads versions in snapshot formats 1 and 2. Each is seven CBOR array items: key, value, create, mod, version, lease, sub.
 import { keyText } from "../mvcc/key.ts";
 import { NO_LEASE, Version } from "../mvcc/types.ts";
 

@@ -1,8 +1,8 @@
-// The file operations that durability and reading back rest on.
+// File operations for durability and recovery.
 import { readFileSync, readSync } from "node:fs";
 import { libc } from "../../platform/ffi.ts";
 
-/** Bytes of a file from a position on; fewer than asked for only where the file ends. */
+/** Reads bytes at a position. Returns fewer only at the end of the file. */
 export function readAt(fd: number, position: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   let at = 0;

@@ -16,9 +16,9 @@ import {
 const SECTOR = 512;
 
 export interface ScanResult {
-  /** Where the next frame goes. */
+  /** The next frame's offset. */
   end: number;
-  /** The sequence that it gets. */
+  /** The next frame's sequence number. */
   nextFrame: number;
   /** Whether a torn write follows `end`, and must be truncated. */
   torn: boolean;

@@ -14,13 +14,13 @@ const MIN_FREE_SEGMENTS = 4;
 export class SpareSegment {
   readonly #dir: string;
   readonly #bytes: number;
-  /** The one that is ready, or being filled. */
+  /** The spare segment, which may still be filling. */
   #path: string | undefined;
   #ready = false;
   /** Set after a failure or a lack of space. There is no retry before the next take(). */
   #suspended = false;
 
-  /** @param bytes of a segment */
+  /** @param bytes the segment size */
   constructor(dir: string, bytes: number) {
     this.#dir = dir;
     this.#bytes = bytes;

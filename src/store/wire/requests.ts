@@ -123,7 +123,7 @@ function readOp(r: Reader): Op {
 }
 
 const results = ["=", ">", "<", "!="] as const;
-/** The fields from 4 on hold what each of these is compared with. */
+/** Protobuf fields 4 and up hold the operand for each of these targets. */
 const targets = ["version", "createRevision", "modRevision", "value", "lease"] as const;
 
 function readCompare(r: Reader): Compare {

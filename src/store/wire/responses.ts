@@ -5,7 +5,7 @@ import type { Event, MvccOpResult, MvccRangeResult, MvccTxnResult, Version } fro
 type Copy = { copy(this: Uint8Array, to: Uint8Array, at: number, start: number, end: number): number };
 const { copy } = Buffer.prototype as unknown as Copy;
 
-/** Bytes that a varint takes; not negative, at most 2^53. */
+/** Returns the varint size of a non-negative safe integer. */
 function varintSize(n: number): number {
   let size = 1;
   for (let rest = n; rest >= 0x80; rest /= 0x80) size++;
@@ -242,9 +242,9 @@ export function eventSize(e: Event, prevKv: boolean): number {
 }
 
 /**
- * Events `from` up to but not including `to` of a watch.
+ * Encodes a watch response with the events in [from, to).
  *
- * @param watchId negative ones are 2^64 lower on the wire
+ * @param watchId encoded in two's complement if negative
  */
 export function watchEvents(
   header: ResponseHeader,

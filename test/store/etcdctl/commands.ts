@@ -262,7 +262,7 @@ export const leasesCommands: Group = {
     "lease grant",
     "lease revoke zz",
   ],
-  "a key moves from lease to lease, and goes with the last": [
+  "a key moves from lease to lease, and is attached only to the last": [
     { run: "lease grant 100", save: { one: /lease (\w+)/ } },
     { run: "lease grant 100", save: { two: /lease (\w+)/ } },
     "put /m/a 1 --lease=$one",
@@ -298,7 +298,7 @@ export const maintenanceCommands: Group = {
     "endpoint hashkv --rev=1000000",
   ],
   "member list": [...formats, "table"].map((f) => `member list -w ${f}`),
-  "defrag, alarms, and what needs another member": [
+  "defrag, alarms, and commands that need another member": [
     "defrag",
     "defrag --cluster",
     "alarm list",
@@ -356,7 +356,7 @@ export const clusterCommands: Group = {
     ...at(1, [
       { run: "member add l1 --learner --peer-urls=http://127.0.0.1:1", sort: true, save: { l1: /Member\s+(\w+) added/ } },
       { run: "member list", sort: true },
-      // etcd derives the ID from the URLs and the second: the same URLs would get either of two errors.
+      // etcd derives the ID from the URLs and the time in seconds, so identical URLs would get either of two errors.
       "member add l2 --learner --peer-urls=http://127.0.0.1:1,http://127.0.0.1:9",
       "member add l2 --learner --peer-urls=http://127.0.0.1:2",
       "member promote $l1",

@@ -64,10 +64,10 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
   const configuration = configurationFor(resources.configurations, nodeName, defaults);
   const { spec = {} } = configuration;
   const as = spec.asNumber ? parseAs(spec.asNumber) : DEFAULT_AS;
-  const own = resources.nodes.find(({ metadata }) => metadata?.name === nodeName);
-  if (!own) throw new RangeError(`node ${JSON.stringify(nodeName)} not found`);
-  const self = { ...bgpNode(own, as), ...(podCidrs ? {} : { podCidrs: [] }) };
-  const others = resources.nodes.filter((node) => node !== own);
+  const localNode = resources.nodes.find(({ metadata }) => metadata?.name === nodeName);
+  if (!localNode) throw new RangeError(`node ${JSON.stringify(nodeName)} not found`);
+  const self = { ...bgpNode(localNode, as), ...(podCidrs ? {} : { podCidrs: [] }) };
+  const others = resources.nodes.filter((node) => node !== localNode);
   const nodes = [self, ...others.flatMap((node) => problems.orSkip(`Node ${node.metadata?.name}`, () => bgpNode(node, as)))];
   for (const field of unsupported.configuration) if (spec[field]) problems.add(`BGPConfiguration: ${field} is not supported`);
   if (!/^(info)?$/i.test(spec.logSeverityScreen ?? ""))
@@ -171,7 +171,7 @@ function poolsRoutedByFelix(pools: readonly IpPool[], programs: string | undefin
   });
 }
 
-/** The text of a key of a Secret; undefined where there is none. */
+/** Returns the value of a Secret's key, if it exists. */
 function secretOf(password: Password | undefined, { secrets }: Resources): string | undefined {
   const { name, key = "" } = password?.secretKeyRef ?? {};
   const secret = secrets.find(({ metadata }) => metadata?.name === name);

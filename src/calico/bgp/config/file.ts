@@ -8,7 +8,7 @@ interface Item {
   items?: Item[];
 }
 
-/** The booleans and integers of all kinds. No apiserver has checked the objects of a file. */
+/** The boolean and integer fields to check, because no API server has validated a file's objects. */
 const itemShape: Shape = {
   kind: "string",
   items: [{}],

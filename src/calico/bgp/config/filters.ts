@@ -22,12 +22,12 @@ function operation({ addCommunity, prependASPath, setPriority }: NonNullable<Fil
 }
 
 function rule(r: FilterRule): Rule {
-  const is = r.cidr ? parseNetwork(r.cidr) : undefined;
-  const { min = is?.prefix ?? 0, max = is ? widthOf(is.family) : 0 } = r.prefixLength ?? {};
+  const range = r.cidr ? parseNetwork(r.cidr) : undefined;
+  const { min = range?.prefix ?? 0, max = range ? widthOf(range.family) : 0 } = r.prefixLength ?? {};
   const [community] = r.communities?.values ?? [];
   return {
     accept: r.action !== "Reject",
-    ...(is ? { network: { is, operator: r.matchOperator ?? "Equal", lengths: [min, max] } } : {}),
+    ...(range ? { network: { range, operator: r.matchOperator ?? "Equal", lengths: [min, max] } } : {}),
     ...(r.source === "RemotePeers" ? { fromPeers: true } : {}),
     ...(r.interface ? { link: r.interface } : {}),
     ...(r.peerType ? { internal: r.peerType === "iBGP" } : {}),
@@ -44,9 +44,9 @@ export function rulesOf({ spec = {} }: BgpFilter, family: Family, direction: "im
   return (lists[direction][family] ?? []).map(rule);
 }
 
-const within = (is: Network, accept: boolean): Rule => ({
+const within = (range: Network, accept: boolean): Rule => ({
   accept,
-  network: { is, operator: "In", lengths: [is.prefix, widthOf(is.family)] },
+  network: { range, operator: "In", lengths: [range.prefix, widthOf(range.family)] },
   operations: [],
 });
 
@@ -54,19 +54,19 @@ const isOf = (family: Family) => (network: Network) => network.family === names[
 
 /** Rejects a peer's default route. */
 export const noDefaultRoute = (family: Family): Rule => {
-  const is = parseNetwork(family === IPV4 ? "0.0.0.0/0" : "::/0");
-  return { accept: false, network: { is, operator: "Equal", lengths: [0, 0] }, operations: [] };
+  const range = parseNetwork(family === IPV4 ? "0.0.0.0/0" : "::/0");
+  return { accept: false, network: { range, operator: "Equal", lengths: [0, 0] }, operations: [] };
 };
 
 /** By default, only pools and Service ranges are exported. Without any pools, everything is. */
 export function defaultExport(family: Family, pools: readonly IpPool[], services: readonly Network[]): Rule[] {
   const ofFamily = pools
-    .flatMap(({ spec }) => (spec?.cidr ? [{ is: parseNetwork(spec.cidr), spec }] : []))
-    .filter(({ is }) => isOf(family)(is));
-  const hidden = ofFamily.filter(({ spec }) => spec.disableBGPExport).map(({ is }) => within(is, false));
+    .flatMap(({ spec }) => (spec?.cidr ? [{ range: parseNetwork(spec.cidr), spec }] : []))
+    .filter(({ range }) => isOf(family)(range));
+  const hidden = ofFamily.filter(({ spec }) => spec.disableBGPExport).map(({ range }) => within(range, false));
   if (pools.length === 0) return hidden;
-  const shown = [...ofFamily.filter(({ spec }) => !spec.disableBGPExport).map(({ is }) => is), ...services.filter(isOf(family))];
-  return [...hidden, ...shown.map((is) => within(is, true)), { accept: false, operations: [] }];
+  const shown = [...ofFamily.filter(({ spec }) => !spec.disableBGPExport).map(({ range }) => range), ...services.filter(isOf(family))];
+  return [...hidden, ...shown.map((range) => within(range, true)), { accept: false, operations: [] }];
 }
 
 /** Communities for prefixes, by BGPConfiguration. */
@@ -74,8 +74,8 @@ export function communitiesFor(network: Network, { spec = {} }: BgpConfiguration
   const named = new Map((spec.communities ?? []).map(({ name = "", value = "" }) => [name, value]));
   return (spec.prefixAdvertisements ?? [])
     .filter(({ cidr }) => {
-      const is = parseNetwork(cidr ?? "");
-      return is.family === network.family && is.prefix <= network.prefix && networkStarts(is, network);
+      const range = parseNetwork(cidr ?? "");
+      return range.family === network.family && range.prefix <= network.prefix && networkStarts(range, network);
     })
     .flatMap(({ communities = [] }) => communities.map((c) => parseCommunity(named.get(c) ?? c)));
 }

@@ -58,8 +58,8 @@ const familiesOver = (family: Family, self: BgpNode, other?: BgpNode): readonly 
 /** Returns a peering for each family in which both nodes have an address. */
 function peeringsWith(self: BgpNode, node: BgpNode, kind: "Mesh" | "Global" | "Node", port: number): Peering[] {
   return families.flatMap((family) => {
-    const [own, other] = [self.addresses[family], node.addresses[family]];
-    if (!own || !other) return [];
+    const [localAddress, other] = [self.addresses[family], node.addresses[family]];
+    if (!localAddress || !other) return [];
     return [
       {
         ...{
@@ -67,18 +67,18 @@ function peeringsWith(self: BgpNode, node: BgpNode, kind: "Mesh" | "Global" | "N
           families: familiesOver(family, self, node),
           address: bytesOf(other),
           port,
-          source: bytesOf(own),
+          source: bytesOf(localAddress),
           as: node.as,
         },
         ...(node.clusterId ? { clusterId: node.clusterId } : {}),
-        passive: other.value > own.value,
+        passive: other.value > localAddress.value,
         isNode: true,
       },
     ];
   });
 }
 
-/** Reflectors are no part of the mesh: their clients have them as peers instead. */
+/** Route reflectors are not part of the mesh. Their clients peer with them explicitly. */
 function mesh({ self, nodes, configuration: { spec = {} }, portOf }: Cluster): Peering[] {
   if (spec.nodeToNodeMeshEnabled === false || self.clusterId) return [];
   return nodes
@@ -107,8 +107,8 @@ function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
   if (!spec.peerIP || !isFor(peer, self)) return [];
   const { address, port } = parseEndpoint(spec.peerIP);
   const family: Family = names[0] === address.family ? 0 : 1;
-  const own = self.addresses[family];
-  if (own?.value === address.value) return [];
+  const localAddress = self.addresses[family];
+  if (localAddress?.value === address.value) return [];
   const node = nodes.find((n) => n.addresses[family]?.value === address.value);
   return [
     {
@@ -118,7 +118,7 @@ function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
         address: bytesOf(address),
         port: port ?? (node ? portOf(node) : 179),
       },
-      ...(own && spec.sourceAddress !== "None" ? { source: bytesOf(own) } : {}),
+      ...(localAddress && spec.sourceAddress !== "None" ? { source: bytesOf(localAddress) } : {}),
       as: spec.asNumber ? parseAs(spec.asNumber) : (node?.as ?? self.as),
       ...(node?.clusterId ? { clusterId: node.clusterId } : {}),
       ...{ passive: false, ...rest },

@@ -15,10 +15,10 @@ const SERVICE = "kubernetes.io/service-name";
 function podNetworks(resources: Pick<Resources, "affinities">, node: BgpNode): string[] {
   // Virtual ones are blocks of LoadBalancer addresses.
   const affinities = resources.affinities.filter(({ spec }) => spec?.type !== "virtual");
-  const own = affinities.filter(
+  const localAffinities = affinities.filter(
     ({ spec }) => spec?.node === node.name && spec.state !== "pending" && String(spec.deleted ?? false) !== "true",
   );
-  return affinities.length === 0 ? [...node.podCidrs] : own.flatMap(({ spec }) => spec?.cidr ?? []);
+  return affinities.length === 0 ? [...node.podCidrs] : localAffinities.flatMap(({ spec }) => spec?.cidr ?? []);
 }
 
 const networks = (list: readonly { cidr?: string }[] | undefined): Network[] =>

@@ -23,7 +23,7 @@ export function sendCommand(path: string, command: string): Promise<string[]> {
       const lines = text.split("\n");
       text = lines.pop()!;
       for (const line of lines) {
-        // A line without a code of its own has a space instead.
+        // A continuation line starts with a space instead of a reply code.
         const [, code, mark, rest] = /^(\d{4})([ -])(.*)$/.exec(line) ?? [undefined, "", "-", line.slice(1)];
         if (!hasGreeting) {
           hasGreeting = true;

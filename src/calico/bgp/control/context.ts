@@ -3,7 +3,7 @@ import type { BfdStatus } from "../../bfd/bfd.ts";
 import type { Neighbor } from "../speaker/neighbor.ts";
 import type { Speaker } from "../speaker/speaker.ts";
 
-/** Codes of BIRD's replies; those from 8000 on say that nothing was done. */
+/** BIRD's reply codes. Codes from 8000 are errors. */
 export const Code = {
   status: 1000,
   protocol: 1002,

@@ -1,4 +1,4 @@
-// `calicoctl node status`, from what `show protocols` says.
+// Builds the output of `calicoctl node status` from that of `show protocols`.
 import { boxed } from "../../../platform/text-table.ts";
 
 interface Row {

@@ -47,8 +47,8 @@ function query(context: ControlContext, words: readonly string[]): Query {
 function exactMatch({ ribs }: Speaker, text: string): Query["isWanted"] {
   const network = networkFrom(text);
   return (family, prefix) => {
-    const is = ribs[family].prefixes.networkOf(prefix);
-    return is.family === network.family && is.base === network.base && is.prefix === network.prefix;
+    const candidate = ribs[family].prefixes.networkOf(prefix);
+    return candidate.family === network.family && candidate.base === network.base && candidate.prefix === network.prefix;
   };
 }
 

@@ -65,10 +65,10 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "bgpd"))("malformed messa
       );
       return JSON.parse(output) as string[];
     };
-    const [own, ...others] = (await Promise.all([ours, bird, frr].map(exchangeWith))) as [string[], string[], string[]];
-    expect(cases.map(({ name }, i) => [name, own[i]])).toEqual(cases.map(({ name, right }) => [name, right]));
+    const [ourAnswers, ...others] = (await Promise.all([ours, bird, frr].map(exchangeWith))) as [string[], string[], string[]];
+    expect(cases.map(({ name }, i) => [name, ourAnswers[i]])).toEqual(cases.map(({ name, right }) => [name, right]));
     // Neither speaker implements all of RFC 7606 and RFC 4271, so matching one is enough.
-    const outliers = cases.filter((_, i) => !others.some((answers) => answers[i] === own[i]));
+    const outliers = cases.filter((_, i) => !others.some((answers) => answers[i] === ourAnswers[i]));
     expect(outliers.map(({ name }) => name)).toEqual([]);
   });
 });

@@ -73,8 +73,8 @@ export function encodeRoute(
   target: Uint8Array,
   isBlackhole: boolean,
 ) {
-  const own = 12 + 4 + address.length;
-  const body = new Uint8Array(own + target.length);
+  const headerLength = 12 + 4 + address.length;
+  const body = new Uint8Array(headerLength + target.length);
   body[0] = af[family];
   body[1] = length;
   body[4] = RT_TABLE_MAIN;
@@ -84,7 +84,7 @@ export function encodeRoute(
   body[12] = 4 + address.length;
   body[14] = Rta.dst;
   body.set(address, 16);
-  body.set(target, own);
+  body.set(target, headerLength);
   return body;
 }
 

@@ -40,7 +40,7 @@ export interface OpaqueAttribute {
 export interface Attributes {
   readonly origin: number;
   readonly asPath: readonly AsSegment[];
-  /** An address of 4 or 16 bytes, or a global and a link-local one in 32. Empty for a route of this host's own. */
+  /** An address of 4 or 16 bytes, or 32 for a global and a link-local address. Empty for a local route. */
   readonly nextHop: Uint8Array;
   readonly med?: number;
   readonly localPref?: number;

@@ -8,7 +8,7 @@ export const IPV4 = 0;
 export const IPV6 = 1;
 export const families = [IPV4, IPV6] as const;
 
-/** Address family numbers of IANA. */
+/** IANA address family numbers. */
 export const afiOf = [1, 2] as const;
 export const UNICAST = 1;
 
@@ -16,7 +16,7 @@ export const UNICAST = 1;
 export const familyOf = (afi: number, safi: number): Family | undefined =>
   safi !== UNICAST || (afi !== 1 && afi !== 2) ? undefined : ((afi - 1) as Family);
 
-/** Bits of an address. */
+/** The address length in bits. */
 export const widths = [32, 128] as const;
 
 export const names: readonly IpFamily[] = ["IPv4", "IPv6"];

@@ -29,8 +29,8 @@ export function mayExport(source: Source, to: Recipient): boolean {
 }
 
 /**
- * The attributes that the peer is sent.
- * @param address this host's own, as the next hop for routes of the family
+ * Returns the attributes to send to the peer.
+ * @param address the local address, used as the next hop
  */
 export function outgoing(
   a: Attributes,

@@ -3,7 +3,7 @@ import { deepEqual } from "../../../api/equal.ts";
 import { contains, type Network } from "../../../api/rules/ip.ts";
 import { type Attributes, prepend, Segment } from "../model/attributes.ts";
 
-/** Two numbers of 16 bits, or three of 32. */
+/** A standard community (two 16-bit numbers) or a large one (three 32-bit numbers). */
 export type CommunityValue = readonly number[];
 
 export type Operation = { addCommunity: CommunityValue } | { prependAsPath: readonly number[] } | { setPriority: number };
@@ -11,7 +11,7 @@ export type Operation = { addCommunity: CommunityValue } | { prependAsPath: read
 export interface Rule {
   accept: boolean;
   /** The prefix, compared with a network. */
-  network?: { is: Network; operator: "Equal" | "NotEqual" | "In" | "NotIn"; lengths: readonly [least: number, most: number] };
+  network?: { range: Network; operator: "Equal" | "NotEqual" | "In" | "NotIn"; lengths: readonly [least: number, most: number] };
   /** Only routes that peers have sent. */
   fromPeers?: boolean;
   /** The route's interface, with * as a wildcard. */
@@ -41,16 +41,16 @@ export type Verdict = Attributes | null | undefined;
 
 const standard = ([high = 0, low = 0]: CommunityValue) => ((high << 16) | low) >>> 0;
 
-function has({ communities = [], largeCommunities = [] }: Attributes, value: CommunityValue): boolean {
+function hasCommunity({ communities = [], largeCommunities = [] }: Attributes, value: CommunityValue): boolean {
   if (value.length === 2) return communities.includes(standard(value));
   for (let i = 0; i < largeCommunities.length; i += 3) if (value.every((n, j) => largeCommunities[i + j] === n)) return true;
   return false;
 }
 
-function isInNetwork(network: Network, { is, operator, lengths: [min, max] }: NonNullable<Rule["network"]>): boolean {
+function isInNetwork(network: Network, { range, operator, lengths: [min, max] }: NonNullable<Rule["network"]>): boolean {
   const isLength = network.prefix >= min && network.prefix <= max;
-  const isWithin = isLength && network.prefix >= is.prefix && contains(is, { family: network.family, value: network.base });
-  const isEqual = network.prefix === is.prefix && network.base === is.base && network.family === is.family;
+  const isWithin = isLength && network.prefix >= range.prefix && contains(range, { family: network.family, value: network.base });
+  const isEqual = network.prefix === range.prefix && network.base === range.base && network.family === range.family;
   if (operator === "Equal" || operator === "NotEqual") return isEqual === (operator === "Equal");
   return isWithin === (operator === "In");
 }
@@ -71,7 +71,7 @@ function matches(rule: Rule, route: Route): boolean {
   if (rule.network && !isInNetwork(route.network, rule.network)) return false;
   if (rule.fromPeers && !route.fromPeer) return false;
   if (rule.internal !== undefined && rule.internal !== route.internal) return false;
-  if (rule.community && !has(a, rule.community)) return false;
+  if (rule.community && !hasCommunity(a, rule.community)) return false;
   if (rule.priority !== undefined && rule.priority !== (a.priority ?? route.priority)) return false;
   if (rule.asPathPrefix) {
     const first = firstAses(a, rule.asPathPrefix.length);
@@ -84,7 +84,7 @@ function operate(a: Attributes, operation: Operation): Attributes {
   if ("setPriority" in operation) return { ...a, priority: operation.setPriority };
   if ("prependAsPath" in operation) return { ...a, asPath: prepend(a.asPath, operation.prependAsPath) };
   const value = operation.addCommunity;
-  if (has(a, value)) return a;
+  if (hasCommunity(a, value)) return a;
   if (value.length === 2) return { ...a, communities: [...(a.communities ?? []), standard(value)] };
   return { ...a, largeCommunities: [...(a.largeCommunities ?? []), ...value] };
 }

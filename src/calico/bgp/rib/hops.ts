@@ -50,7 +50,7 @@ export class NextHops {
     return taken;
   }
 
-  /** All but this host itself. */
+  /** All next hops except the local one. */
   all(): NextHop[] {
     return [...this.#hops.values()].filter((hop) => hop.address.length > 0);
   }

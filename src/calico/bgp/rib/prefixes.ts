@@ -13,7 +13,7 @@ export function grown<C extends Uint8Array | Uint32Array>(column: C, length: num
 
 export class Prefixes {
   readonly family: Family;
-  /** Words of 32 bits in an address. */
+  /** The address length in 32-bit words. */
   readonly #words: number;
   /** Prevents hash flooding. */
   readonly #seed: number;

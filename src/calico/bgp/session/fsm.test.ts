@@ -93,9 +93,9 @@ group("each state ends with what RFC 4271 and RFC 6608 say", () => {
     ["Established", 4, ceaseEvent, "disconnect, down"],
     ["Established", 4, disconnected, "disconnect, lost"],
   ];
-  for (const [state, length, event, right] of ends)
+  for (const [state, length, event, expected] of ends)
     test(`${state}: ${event.type}${event.type === "expired" ? ` ${event.timer}` : ""}`, () => {
-      expect(run([...up.slice(0, length), event]).at(-1)).toBe(`${right} → Idle`);
+      expect(run([...up.slice(0, length), event]).at(-1)).toBe(`${expected} → Idle`);
     });
 });
 

@@ -9,7 +9,7 @@ import { Timers } from "./timers.ts";
 export interface FsmSettings {
   /** The proposed hold time in milliseconds. 0 disables it. */
   holdTime: number;
-  /** Milliseconds between keepalives; a third of the hold time without it. */
+  /** Milliseconds between keepalives. Defaults to a third of the hold time. */
   keepaliveTime?: number;
   /** Milliseconds between two attempts to connect. */
   connectRetryTime: number;
@@ -36,7 +36,7 @@ export class Fsm {
   #keepalive = 0;
   #establishedAt = Number.POSITIVE_INFINITY;
 
-  /** @param backoff the peer's, which all of its connections share */
+  /** @param backoff shared by all connections of the peer */
   constructor(settings: FsmSettings, effects: Effects, backoff: Backoff, random: () => number) {
     this.#settings = settings;
     this.#effects = effects;

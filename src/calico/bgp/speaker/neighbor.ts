@@ -215,7 +215,7 @@ export class Neighbor implements Source {
     this.peer.start(this.#host.now());
   }
 
-  /** Has both sides send all their routes again. */
+  /** Requests a route refresh, and resends our routes. */
   reload(): void {
     for (const family of this.session?.families ?? []) {
       this.#outboxes[family]?.resend();

@@ -32,7 +32,7 @@ export interface SpeakerOptions {
    * would end the new BGP session, and a second consecutive failure deletes the retained routes (RFC 4724 section 4.2).
    */
   awaitingBfd?: readonly Uint8Array[];
-  /** This host's address on a connection, where that is to be the next hop instead of the configured address. */
+  /** A connection's local address, if it replaces the configured address as the next hop. */
   localAddress?(connection: number): Uint8Array | undefined;
 }
 
@@ -58,7 +58,7 @@ export class Speaker {
   #lastConnection = 0;
   /** The deadline for deferring route selection. */
   #restartUntil: number;
-  #own: readonly OwnRoute[] = [];
+  #localRoutes: readonly OwnRoute[] = [];
   /** Next hops whose resolution has changed. */
   readonly #resolved = new Set<NextHop>();
 
@@ -69,8 +69,8 @@ export class Speaker {
     this.#startedAt = options.now();
     const { as, identifier, clusterId, addresses } = config;
     this.#self = { as, identifier, clusterId, addresses };
-    const own: Source = { kind: "local", identifier, address: new Uint8Array(0), client: false };
-    this.#sources = [undefined, own];
+    const localSource: Source = { kind: "local", identifier, address: new Uint8Array(0), client: false };
+    this.#sources = [undefined, localSource];
     const rib = (family: Family) =>
       new Rib(family, Math.floor(options.random() * 2 ** 32), this.attributes, (number) => this.#sources[number]!);
     this.ribs = [rib(IPV4), rib(IPV6)];
@@ -246,13 +246,13 @@ export class Speaker {
     const ribOf = ({ network }: OwnRoute) => this.ribs[network.family === "IPv4" ? IPV4 : IPV6];
     const key = (r: OwnRoute) => `${r.network.family} ${r.network.base}/${r.network.prefix}`;
     const retained = new Set(routes.map(key));
-    for (const route of this.#own) if (!retained.has(key(route))) ribOf(route).withdraw(LOCAL_SOURCE, place(route), 0);
+    for (const route of this.#localRoutes) if (!retained.has(key(route))) ribOf(route).withdraw(LOCAL_SOURCE, place(route), 0);
     for (const route of routes) {
       const id = this.attributes.add(route.attributes);
       ribOf(route).announce(LOCAL_SOURCE, place(route), 0, id, id, Math.floor(this.#o.now() / 1000));
       this.attributes.release(id);
     }
-    this.#own = routes;
+    this.#localRoutes = routes;
   }
 
   #neighborHost(): NeighborHost {

@@ -34,7 +34,7 @@ type Draft = { -readonly [K in keyof Attributes]?: Attributes[K] } & {
 interface Row {
   name: string;
   flags: number;
-  /** Puts the value into the draft; false where it is malformed. */
+  /** Decodes the value into the draft. Returns false if it is malformed. */
   read(draft: Draft, value: Uint8Array, session: Session): boolean;
   fault: Fault;
   /** It is ignored from eBGP peers. */

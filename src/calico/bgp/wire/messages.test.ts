@@ -40,7 +40,7 @@ test("headers that are wrong end the session with the codes of RFC 4271 section 
     ["type", `${marker} 0013 09`, [1, 3, "09"]],
   ];
   const read = (text: string) => outcome(() => new Frames().push(hex(text), () => true));
-  expect(cases.map(([name, text]) => [name, read(text)])).toEqual(cases.map(([name, , right]) => [name, right]));
+  expect(cases.map(([name, text]) => [name, read(text)])).toEqual(cases.map(([name, , expected]) => [name, expected]));
 });
 
 const plain: OpenMessage = {
@@ -90,7 +90,7 @@ describe("OPEN", () => {
       ["half a capability", "04 fc00 005a 0a000001 03 02 01 41", [2, 0, ""]],
     ];
     expect(cases.map(([name, text]) => [name, outcome(() => decodeOpen(hex(text)))])).toEqual(
-      cases.map(([name, , right]) => [name, right]),
+      cases.map(([name, , expected]) => [name, expected]),
     );
   });
 });

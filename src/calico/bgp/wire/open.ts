@@ -47,7 +47,7 @@ export interface OpenMessage {
 const VERSION = 4;
 /** The type of an optional parameter. */
 const CAPABILITIES = 2;
-/** Says that parameters have lengths of two bytes (RFC 9072). */
+/** Marks extended, two-byte parameter lengths (RFC 9072). */
 const EXTENDED = 255;
 
 const u16 = (b: Uint8Array, at: number) => (b[at]! << 8) | b[at + 1]!;

@@ -127,7 +127,7 @@ test("each fault in an UPDATE has the effect that RFC 7606 gives it", () => {
     ["a family that is not exchanged", update(`${ORIGIN} ${PATH} ${v6(global, "10 fd01")}`, ""), "", session({ families: new Set([0]) })],
   ];
   const found = cases.map(([name, body, , s]) => [name, outcome(body, s)]);
-  expect(found).toEqual(cases.map(([name, , right]) => [name, right]));
+  expect(found).toEqual(cases.map(([name, , expected]) => [name, expected]));
 });
 
 test("AS4_PATH restores four-octet AS numbers", () => {

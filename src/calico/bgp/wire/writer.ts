@@ -69,7 +69,7 @@ const u16At = (at: number, n: number) => {
   buffer[at + 1] = n & 0xff;
 };
 
-/** Writes as many prefixes as fit from `from` on; returns the first that didn't, and where the last ends. */
+/** Writes as many prefixes as fit, starting at `from`. Returns the index of the first unwritten prefix, and the end offset. */
 function fill(prefixes: Prefixes, from: number, start: number, limit: number): { next: number; end: number } {
   let [next, end] = [from, start];
   while (next < prefixes.count && end + MAX_PREFIX_BYTES <= limit) end = prefixes.write(next++, buffer, end);

@@ -21,9 +21,10 @@ const policy = (tier: "Admin" | "Baseline", priority: number, spec: Partial<Clus
   metadata: { name: `${tier}-${priority}`.toLowerCase() },
   spec: { tier, priority, subject: { namespaces: inX }, ...spec },
 });
-const allows = (own: boolean | undefined, ...clusterPolicies: ClusterNetworkPolicy[]) => {
-  const ingress = own ? [{}] : [];
-  const networkPolicies = own === undefined ? [] : [{ metadata: { name: "own", namespace: "x" }, spec: { podSelector: {}, ingress } }];
+const allows = (networkPolicyAllows: boolean | undefined, ...clusterPolicies: ClusterNetworkPolicy[]) => {
+  const ingress = networkPolicyAllows ? [{}] : [];
+  const networkPolicies =
+    networkPolicyAllows === undefined ? [] : [{ metadata: { name: "own", namespace: "x" }, spec: { podSelector: {}, ingress } }];
   const objects = { namespaces, serviceAccounts: [], endpointSlices: [], clusterPolicies };
   return reach(
     { from: client, to: web, protocol: 6, port: 80 },
@@ -31,7 +32,7 @@ const allows = (own: boolean | undefined, ...clusterPolicies: ClusterNetworkPoli
   ).allowed;
 };
 
-test("an administrator's rules come before a namespace's own policies, and baseline ones count where it has none", () => {
+test("Admin rules take precedence over NetworkPolicies, and Baseline rules apply only without one", () => {
   const deny = { ingress: [{ action: "Deny" as const, from: fromY }] };
   const accept = { ingress: [{ action: "Accept" as const, from: fromY }] };
   const pass = { ingress: [{ action: "Pass" as const, from: fromY }] };
@@ -45,7 +46,7 @@ test("an administrator's rules come before a namespace's own policies, and basel
   expect(allows(undefined, policy("Admin", 10, { ingress: [{ action: "Deny", from: [{ namespaces: inX }] }] }))).toBe(true);
 });
 
-test("ports are given by number, range or name, and to the outside by networks", () => {
+test("rules match ports by number, range or name, and egress peers by CIDR", () => {
   const port = (protocols: ClusterNetworkPolicy["spec"]["ingress"] extends (infer R)[] | undefined ? R : never) =>
     allows(undefined, policy("Admin", 1, { ingress: [protocols] }));
   const deny = { action: "Deny" as const, from: fromY };

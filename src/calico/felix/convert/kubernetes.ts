@@ -111,7 +111,7 @@ function portMatches(ports: readonly Port[]): [protocol: number, ports: readonly
   return [...found];
 }
 
-/** A rule of Kubernetes allows each of its peers each of its ports. */
+/** A Kubernetes rule allows every combination of its peers and ports. */
 function rulesOf(peers: readonly Peer[], ports: readonly Port[], namespace: string, direction: "ingress" | "egress", path: string): Rule[] {
   const ends: (EntityMatch | undefined)[] = peers.length > 0 ? validPeers(peers, namespace) : [undefined];
   const by = ports.length > 0 ? portMatches(ports) : [undefined];

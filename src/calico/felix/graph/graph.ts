@@ -33,7 +33,7 @@ export interface Changes {
   readonly endpoints: ReadonlySet<string>;
   /** Policies that are or were active on this node. */
   readonly policies: ReadonlySet<string>;
-  /** Members of the policies' sets, now or before. */
+  /** Current and former members of the policies' sets. */
   readonly members: ReadonlySet<string>;
   /** Selections whose networks have changed. */
   readonly networks: ReadonlySet<Selection>;
@@ -232,7 +232,7 @@ export class Graph {
     return changes;
   }
 
-  /** Makes a policy active or not, with the sets that it needs. */
+  /** Activates or deactivates a policy and its sets. */
   #updateActive(name: string): void {
     const now = this.#policies.get(name);
     const wanted = now && now.selection.members.size > 0 ? now.policy : undefined;

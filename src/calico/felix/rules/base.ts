@@ -68,7 +68,7 @@ export function policyBase(
     ...(family === "IPv6" ? [`${DISCOVERY} accept`, ...link] : []),
     "ct state established,related accept",
     ...(family === "IPv4" ? link : []),
-    // A policy can't keep a pod from itself, which it may reach through a Service.
+    // A pod may always reach itself, for example through a Service.
     `${ip} saddr . ${ip} daddr @itself accept`,
     // Reset the packets of a connection whose conntrack entry was deleted. As a new one, it might be allowed in the
     // reverse direction.
@@ -86,7 +86,7 @@ export function policyBase(
       ...(bridge ? [{ name: "reverse-path", hook: "filter hook prerouting priority raw", rules: reversePath(family, bridge) }] : []),
       { name: "forward-egress", hook: "filter hook forward priority filter", rules: dispatch("saddr", "from-endpoint") },
       { name: "forward-ingress", hook: "filter hook forward priority filter + 1", rules: dispatch("daddr", "to-endpoint") },
-      // The node reaches its own pods whatever policies say, for its kubelet probes them.
+      // The node may always reach its pods, because the kubelet probes them.
       { name: "input-egress", hook: "filter hook input priority filter", rules: ["iif lo accept", ...dispatch("saddr", "from-endpoint")] },
       ...(bridge ? guardChains(family, DISCOVERY, bridge, guards) : []),
       ...host.chains,

@@ -43,8 +43,8 @@ export function endpointChains(tiers: readonly TierPolicies[], direction: Direct
   let next = end;
   for (const { tier, policies } of [...tiers].reverse()) {
     const rules = policies.flatMap((policy) => {
-      const own = policy[direction]!;
-      return hasPass(own) ? linesOf(policy, own, family, next) : [`jump ${policyChain(direction, policy.name)}`];
+      const policyRules = policy[direction]!;
+      return hasPass(policyRules) ? linesOf(policy, policyRules, family, next) : [`jump ${policyChain(direction, policy.name)}`];
     });
     rules.push(tier.defaultAction === "deny" ? "drop" : next);
     const name = `${direction}-${hashOf(rules.join("\n"))}`;

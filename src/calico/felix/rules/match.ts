@@ -79,17 +79,17 @@ const hasPorts = (entity: EntityMatch | undefined) => entity?.ports !== undefine
 
 function protocolMatches(rule: Rule, family: Family): Alternatives {
   const { icmp, other } = keywords[family];
-  // Neither family has the other's ICMP.
+  // ICMP never matches IPv6 packets, and ICMPv6 never matches IPv4.
   if (rule.protocol === protocols[other]) return matchesNothing;
   const matches: string[] = [];
   if (rule.protocol !== undefined) matches.push(`meta l4proto ${rule.protocol}`);
   else if (hasPorts(rule.source) || hasPorts(rule.destination)) matches.push(`meta l4proto ${oneOf(withPorts.map(String))}`);
   if (rule.notProtocol !== undefined) matches.push(`meta l4proto != ${rule.notProtocol}`);
-  const is = ({ type, code }: IcmpMatch) => [
+  const icmpMatches = ({ type, code }: IcmpMatch) => [
     ...(type === undefined ? [] : [`${icmp} type ${type}`]),
     ...(code === undefined ? [] : [`${icmp} code ${code}`]),
   ];
-  if (rule.icmp) matches.push(...is(rule.icmp));
+  if (rule.icmp) matches.push(...icmpMatches(rule.icmp));
   if (!rule.notIcmp || rule.notIcmp.type === undefined) return [matches];
   const { type, code } = rule.notIcmp;
   const number = protocols[icmp]!;

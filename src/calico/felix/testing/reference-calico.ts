@@ -87,7 +87,7 @@ function inNet(ip: string, net: string): boolean {
   return Math.floor(number(ip) / size) === Math.floor(number(base!) / size);
 }
 
-function isSelected(entity: ModelEntity, end: ModelEndpoint, own: string | undefined, world: CalicoWorld): boolean {
+function isSelected(entity: ModelEntity, end: ModelEndpoint, policyNamespace: string | undefined, world: CalicoWorld): boolean {
   const { namespaceSelector: spaces, accounts, selector } = entity;
   const inSpace =
     spaces === "all()"
@@ -96,7 +96,7 @@ function isSelected(entity: ModelEntity, end: ModelEndpoint, own: string | undef
         ? end.namespace === undefined
         : spaces
           ? spaces.holds(world.namespaces[end.namespace ?? ""] ?? {})
-          : own === undefined || end.namespace === own;
+          : policyNamespace === undefined || end.namespace === policyNamespace;
   const hasAccount =
     !accounts ||
     ((!accounts.names || accounts.names.includes(end.account ?? "")) &&
@@ -116,15 +116,15 @@ function isEntity(
   ip: string,
   port: number | undefined,
   protocol: string,
-  own: string | undefined,
+  policyNamespace: string | undefined,
   world: CalicoWorld,
 ): boolean {
   if (!entity) return true;
   const endpoints = world.ends.filter(({ nets }) => nets.some((net) => inNet(ip, net)));
   const { nets, notNets, selector, notSelector, namespaceSelector, accounts, ports, notPorts } = entity;
-  const hasSelector = selector ?? namespaceSelector ?? accounts ?? (own === undefined ? undefined : notSelector);
+  const hasSelector = selector ?? namespaceSelector ?? accounts ?? (policyNamespace === undefined ? undefined : notSelector);
   const selected = hasSelector
-    ? endpoints.filter((end) => isSelected(entity, end, own, world) && !notSelector?.holds(end.labels))
+    ? endpoints.filter((end) => isSelected(entity, end, policyNamespace, world) && !notSelector?.holds(end.labels))
     : endpoints;
   return (
     (!nets || nets.some((net) => inNet(ip, net))) &&
@@ -136,7 +136,7 @@ function isEntity(
   );
 }
 
-function isRule(rule: ModelRule, packet: ModelPacket, own: string | undefined, world: CalicoWorld): boolean {
+function isRule(rule: ModelRule, packet: ModelPacket, policyNamespace: string | undefined, world: CalicoWorld): boolean {
   const isIcmp = (wanted: { type: number; code?: number }) =>
     packet.icmp?.type === wanted.type && (wanted.code === undefined || packet.icmp.code === wanted.code);
   return (
@@ -144,8 +144,8 @@ function isRule(rule: ModelRule, packet: ModelPacket, own: string | undefined, w
     rule.notProtocol !== packet.protocol &&
     (!rule.icmp || isIcmp(rule.icmp)) &&
     !(rule.notICMP && isIcmp(rule.notICMP)) &&
-    isEntity(rule.source, packet.source, packet.sourcePort, packet.protocol, own, world) &&
-    isEntity(rule.destination, packet.destination, packet.destinationPort, packet.protocol, own, world)
+    isEntity(rule.source, packet.source, packet.sourcePort, packet.protocol, policyNamespace, world) &&
+    isEntity(rule.destination, packet.destination, packet.destinationPort, packet.protocol, policyNamespace, world)
   );
 }
 

@@ -47,13 +47,15 @@ function inCidr(ip: string, cidr: string): boolean {
   return Math.floor(number(ip) / size) === Math.floor(number(base!) / size);
 }
 
-function isPeer(peer: networkingV1.NetworkPolicyPeer, end: ModelPod | string, own: string, world: World): boolean {
+function isPeer(peer: networkingV1.NetworkPolicyPeer, end: ModelPod | string, policyNamespace: string, world: World): boolean {
   if (peer.ipBlock) {
     const ip = typeof end === "string" ? end : end.ip;
     return inCidr(ip, peer.ipBlock.cidr) && !peer.ipBlock.except?.some((e) => inCidr(ip, e));
   }
   if (typeof end === "string") return false;
-  const inNamespace = peer.namespaceSelector ? selects(peer.namespaceSelector, world.namespaces[end.namespace]!) : end.namespace === own;
+  const inNamespace = peer.namespaceSelector
+    ? selects(peer.namespaceSelector, world.namespaces[end.namespace]!)
+    : end.namespace === policyNamespace;
   return inNamespace && selects(peer.podSelector ?? {}, end.labels);
 }
 

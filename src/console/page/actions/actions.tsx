@@ -122,10 +122,10 @@ const actions: readonly Action[] = [
 ];
 
 export function Actions({ kind, object, report }: TabProps & { report(message: string | undefined): void }) {
-  const own = actions.filter(({ appliesTo }) => appliesTo(kind));
+  const applicable = actions.filter(({ appliesTo }) => appliesTo(kind));
   const forbidden = usePermissions(
     kind,
-    own.map(({ needs }) => needs),
+    applicable.map(({ needs }) => needs),
     object.metadata.namespace,
     object.metadata.name,
   );
@@ -136,7 +136,7 @@ export function Actions({ kind, object, report }: TabProps & { report(message: s
   };
   return (
     <div class="actions">
-      {own
+      {applicable
         .filter(({ isOffered }) => isOffered?.(object) ?? true)
         .map((action) => {
           const disabledReason = forbidden(action.needs) ?? action.disabledReason?.(object);

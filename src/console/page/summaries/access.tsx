@@ -12,7 +12,7 @@ const RBAC = "rbac.authorization.k8s.io";
 
 const subjectOf = (subject: rbac.Subject, { metadata }: rbac.RoleBinding) => <Ref to={subject} namespace={metadata.namespace} withKind />;
 
-/** The bindings in a namespace (or in all) and of the whole cluster that `matches` selects. */
+/** The matching RoleBindings and ClusterRoleBindings. */
 function Bindings({ namespace, matches }: { namespace: string | undefined; matches(binding: rbac.RoleBinding): boolean }) {
   const local = useList<rbac.RoleBinding>(`rolebindings.${RBAC}`, namespace, {});
   const global = useList<rbac.RoleBinding>(`clusterrolebindings.${RBAC}`, undefined, {});

@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// Line icons on a grid of 16 by 16.
+// Line icons on a 16×16 grid.
 
 const paths = {
   logo: "M8 1.2 14 4.6v6.8L8 14.8 2 11.4V4.6ZM2 4.6 8 8l6-3.4M8 8v6.8",

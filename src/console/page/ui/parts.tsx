@@ -159,7 +159,7 @@ export function Meter({ used, of, label }: { used: number; of: number; label: st
   );
 }
 
-/** Its text is the `filter` of the URL. */
+/** Its text is stored in the URL's `filter` parameter. */
 export const FilterField = ({ value, placeholder }: { value: string; placeholder: string }) => (
   <input
     type="search"

@@ -314,10 +314,10 @@ export class Faults {
 function randomConditions(random: Random): NetworkConditions {
   const from = random.between(0.1, random.chance(0.2) ? 30 : 5);
   return {
-    from,
-    to: from + random.between(0.1, random.pick([10, 10, 10, 100, 400])),
+    minDelay: from,
+    maxDelay: from + random.between(0.1, random.pick([10, 10, 10, 100, 400])),
     drop: random.chance(0.5) ? random.between(0, 0.2) : 0,
-    double: random.chance(0.3) ? random.between(0, 0.2) : 0,
+    duplicate: random.chance(0.3) ? random.between(0, 0.2) : 0,
     late: random.chance(0.2) ? random.between(0, 0.1) : 0,
     ordered: random.chance(0.5),
   };

@@ -36,8 +36,8 @@ export class Observer {
     return Math.max(0, this.#committed.length - 1);
   }
 
-  /** Checks election safety and leader completeness. `has` returns the term of a log entry, or Infinity if it is in a snapshot. */
-  onLeader(id: bigint, { term }: Status, has: (index: number) => number | undefined): void {
+  /** Checks election safety and leader completeness. `termAt` returns the term of a log entry, or Infinity if it is in a snapshot. */
+  onLeader(id: bigint, { term }: Status, termAt: (index: number) => number | undefined): void {
     const other = this.#leaders.get(term);
     if (other === id) return;
     if (other !== undefined) throw new Violation(`election safety: ${id} and ${other} both lead in term ${term}`);
@@ -46,9 +46,9 @@ export class Observer {
       const committed = this.#committed[index];
       // A leader of an older term that has only now counted its votes need not have it.
       if (!committed || committed.by >= term) continue;
-      const own = has(index);
-      if (own === Infinity) return;
-      if (own !== committed.term) {
+      const leaderEntryTerm = termAt(index);
+      if (leaderEntryTerm === Infinity) return;
+      if (leaderEntryTerm !== committed.term) {
         throw new Violation(`leader completeness: ${id} leads in term ${term} and has not entry ${index} of term ${committed.term}`);
       }
     }

@@ -306,9 +306,9 @@ export class Machine {
   /** As in the driver, unreplicated entries are retracted, and others are retried. */
   #failed(raft: Raft, frames: readonly Frame[], broken: boolean): void {
     this.#world.trace(() => `the disk of ${this.id} ${broken ? "breaks" : "is full"}`);
-    const alone = this.leads && membersOf(raft.configuration).every((id) => id === this.id);
+    const isOnlyMember = this.leads && membersOf(raft.configuration).every((id) => id === this.id);
     const entries = frames.flatMap((f) => f.entries);
-    if (!broken && (entries.length === 0 ? alone : raft.retract(entries[0]!.index))) {
+    if (!broken && (entries.length === 0 ? isOnlyMember : raft.retract(entries[0]!.index))) {
       this.disk.discard();
       for (const entry of entries) if (entry.type === EntryType.normal) this.#requests.refuse(tagOf(entry), "no-space");
       return;

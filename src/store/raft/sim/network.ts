@@ -13,17 +13,17 @@ export interface Packet {
 
 export interface NetworkConditions {
   /** Milliseconds that a message takes. */
-  from: number;
-  to: number;
+  minDelay: number;
+  maxDelay: number;
   drop: number;
-  double: number;
+  duplicate: number;
   /** The probability that a copy arrives much later. */
   late: number;
   /** Whether messages of a link keep their order, as on a connection. */
   ordered: boolean;
 }
 
-export const healthyNetwork: NetworkConditions = { from: 0.2, to: 2, drop: 0, double: 0, late: 0, ordered: true };
+export const healthyNetwork: NetworkConditions = { minDelay: 0.2, maxDelay: 2, drop: 0, duplicate: 0, late: 0, ordered: true };
 
 /** Encodes a directed link as a number. String keys took a fifth of the run time. */
 const linkOf = (from: bigint, to: bigint): number => Number(from) * 0x10000 + Number(to);
@@ -34,7 +34,7 @@ export class SimNetwork {
   readonly #deliver: (to: bigint, packet: Packet) => void;
   readonly #cut = new Set<number>();
   readonly #lastArrival = new Map<number, number>();
-  /** Some histories go through the encoding of the wire. */
+  /** Some runs round-trip messages through the wire codec. */
   readonly #encodes: boolean;
   conditions: NetworkConditions = healthyNetwork;
 
@@ -60,13 +60,13 @@ export class SimNetwork {
   /** Returns when it arrives, in milliseconds from now; undefined if it is lost. */
   send(packet: Packet): number | undefined {
     const { from, to } = packet.message;
-    const { drop, double, late } = this.conditions;
+    const { drop, duplicate, late } = this.conditions;
     const repeats = packet.message.type !== "propose";
     if (repeats && late > 0 && this.#random.chance(late)) this.#arrive(packet, this.#random.between(50, 1500));
     if (this.isCut(from, to) || this.#random.chance(drop)) return undefined;
-    const arrives = this.#carry(this.#encodes ? this.#encoded(packet) : packet);
+    const arrives = this.#transmit(this.#encodes ? this.#encoded(packet) : packet);
     // Proposals are not idempotent, and real connections do not duplicate them.
-    if (repeats && this.#random.chance(double)) this.#carry(packet);
+    if (repeats && this.#random.chance(duplicate)) this.#transmit(packet);
     return arrives;
   }
 
@@ -74,9 +74,9 @@ export class SimNetwork {
     return { message: decodeMessages(encodeMessages([message]))[0]!, state };
   }
 
-  #carry(packet: Packet): number {
+  #transmit(packet: Packet): number {
     const { from, to } = packet.message;
-    let delay = this.#random.between(this.conditions.from, this.conditions.to);
+    let delay = this.#random.between(this.conditions.minDelay, this.conditions.maxDelay);
     // A snapshot takes longer.
     if (packet.state) delay *= this.#random.between(2, 20);
     else if (this.conditions.ordered) {

@@ -50,7 +50,7 @@ function proposed(s: Scenario, result: object | undefined): void {
   if (result && "forwarded" in result) s.print(`forwarded to ${result.forwarded}`);
 }
 
-const each = (s: Scenario, words: readonly string[]) => (words.length > 0 ? words.map((w) => s.member(id(w))) : s.members);
+const selectedMembers = (s: Scenario, words: readonly string[]) => (words.length > 0 ? words.map((w) => s.member(id(w))) : s.members);
 
 const commands: Record<string, Command> = {
   /** add-nodes 3 [voters=(1,2,3)] [log=(1x3,4x2) term=T] [limit=N …] */
@@ -108,7 +108,7 @@ const commands: Record<string, Command> = {
   },
   "tick-heartbeat": (s, a) => s.tick(id(a.words[0])),
   "tick-election": (s, a) => {
-    for (const m of each(s, a.words)) for (let i = 0; i < Number(m.options.electionTicks ?? 10); i++) s.tick(m.id);
+    for (const m of selectedMembers(s, a.words)) for (let i = 0; i < Number(m.options.electionTicks ?? 10); i++) s.tick(m.id);
   },
   /** tick-burst ID N: ticks that no time passes between. */
   "tick-burst": (s, a) => {
@@ -121,18 +121,18 @@ const commands: Record<string, Command> = {
   },
   /** isolate ID: no messages from it nor to it. */
   isolate: (s, a) => {
-    const alone = id(a.words[0]);
+    const isolated = id(a.words[0]);
     for (const m of s.members) {
-      s.cut(`${alone}->${m.id}`);
-      s.cut(`${m.id}->${alone}`);
+      s.cut(`${isolated}->${m.id}`);
+      s.cut(`${m.id}->${isolated}`);
     }
   },
   heal: (s) => s.heal(),
   crash: (s, a) => {
-    for (const m of each(s, a.words)) s.crash(m);
+    for (const m of selectedMembers(s, a.words)) s.crash(m);
   },
   restart: (s, a) => {
-    for (const m of each(s, a.words)) s.start(m);
+    for (const m of selectedMembers(s, a.words)) s.start(m);
   },
   "slow-disk": (s, a) => {
     s.member(id(a.words[0])).slow = true;
@@ -148,7 +148,7 @@ const commands: Record<string, Command> = {
     }
   },
   sync: (s, a) => {
-    for (const m of each(s, a.words)) s.sync(m);
+    for (const m of selectedMembers(s, a.words)) s.sync(m);
   },
   "report-unreachable": (s, a) => s.input(id(a.words[0]), (raft) => raft.reportUnreachable(id(a.words[1]))),
   /** report-snapshot ID MEMBER ok|failed */
@@ -160,10 +160,11 @@ const commands: Record<string, Command> = {
     s.takeOutput();
   },
   log: (s, a) => {
-    for (const m of each(s, a.words)) s.print(`${m.id}: ${m.entries.map(entryText).join(", ") || "empty"}; ${hardStateText(m.hardState)}`);
+    for (const m of selectedMembers(s, a.words))
+      s.print(`${m.id}: ${m.entries.map(entryText).join(", ") || "empty"}; ${hardStateText(m.hardState)}`);
   },
   status: (s, a) => {
-    for (const m of each(s, a.words)) {
+    for (const m of selectedMembers(s, a.words)) {
       if (!m.raft) s.print(`${m.id}: down`);
       else {
         const { role, term, leader } = m.raft.status;
@@ -172,7 +173,7 @@ const commands: Record<string, Command> = {
     }
   },
   configuration: (s, a) => {
-    for (const m of each(s, a.words)) s.print(`${m.id}: ${configurationText(m.raft!.configuration)}`);
+    for (const m of selectedMembers(s, a.words)) s.print(`${m.id}: ${configurationText(m.raft!.configuration)}`);
   },
   progress: (s, a) => {
     for (const f of s.member(id(a.words[0])).raft!.followers) {
