@@ -116,9 +116,9 @@ const removals = (t: string, sets: readonly Change[], chains: readonly Change[])
 /** Groups element changes by set. */
 export function setChanges(table: NftTableId, { sets, elements }: Changes, definitionOf: (set: string) => string): SetChange[] {
   const goneSets = new Set(sets.filter(isGone).map((c) => c.name));
-  const grouped = (verb: SetChange["verb"], chunk: readonly Change[]): SetChange[] => {
+  const grouped = (verb: SetChange["verb"], selected: readonly Change[]): SetChange[] => {
     const bySet = new Map<string, [string, string][]>();
-    for (const { name, after } of chunk) {
+    for (const { name, after } of selected) {
       const set = setOf(name);
       const others = bySet.get(set);
       const element: [string, string] = [name.slice(set.length + 1), verb === "add" ? after! : ""];

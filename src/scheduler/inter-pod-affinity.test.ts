@@ -164,7 +164,7 @@ describe("InterPodAffinity", () => {
     const makePod = pod(name, { spec });
     return { ...makePod, metadata: { ...makePod.metadata, labels } };
   };
-  const affinityTerms = (name: string, overrides: Partial<Term> = {}): Partial<coreV1.PodSpec> => ({
+  const affinityTo = (name: string, overrides: Partial<Term> = {}): Partial<coreV1.PodSpec> => ({
     affinity: { podAffinity: { [REQUIRED]: [{ ...app(name), ...overrides }] } },
   });
   const antiAffinityTerms = (name: string): Partial<coreV1.PodSpec> => ({ affinity: { podAntiAffinity: { [REQUIRED]: [app(name)] } } });
@@ -186,7 +186,7 @@ describe("InterPodAffinity", () => {
 
   test("lets the first pod with affinity to itself go anywhere, and colocates the others", async () => {
     await using c = await cluster(...zones());
-    for (let i = 0; i < 4; i++) await c.create(labelled(`p${i}`, { app: "web" }, affinityTerms("web")));
+    for (let i = 0; i < 4; i++) await c.create(labelled(`p${i}`, { app: "web" }, affinityTo("web")));
     const at = await Promise.all([0, 1, 2, 3].map((i) => c.bound(`p${i}`)));
     expect(new Set(at).size).toBe(1);
     expect(at[0]).not.toBe("without");
@@ -194,7 +194,7 @@ describe("InterPodAffinity", () => {
 
   test("waits for a pod that matches its affinity", async () => {
     await using c = await cluster(...zones());
-    await c.create(pod("client", { spec: affinityTerms("server") }));
+    await c.create(pod("client", { spec: affinityTo("server") }));
     expect((await c.refused("client")).message).toStartWith("0/3 nodes are available: 3 node(s) didn't match pod affinity rules.");
     await c.create(labelled("server", { app: "server" }, { nodeSelector: { zone: "b" } }));
     expect(await c.bound("client")).toBe("b");
@@ -216,7 +216,7 @@ describe("InterPodAffinity", () => {
     await using c = await cluster(...zones());
     await c.api.create({ ...pods, namespace: "prod" }, { ...labelled("server", { app: "server" }, { nodeName: "b" }) });
     await c.api.create(namespaces, { metadata: { name: "prod" } });
-    await c.create(pod("client", { spec: affinityTerms("server", { namespaceSelector: { matchLabels: { stage: "prod" } } }) }));
+    await c.create(pod("client", { spec: affinityTo("server", { namespaceSelector: { matchLabels: { stage: "prod" } } }) }));
     await c.refused("client");
     await c.api.update({ ...namespaces, name: "prod" }, { metadata: { name: "prod", labels: { stage: "prod" } } });
     expect(await c.bound("client")).toBe("b");
@@ -239,7 +239,7 @@ describe("InterPodAffinity", () => {
     const server = pod("server", { requests: { cpu: "1" }, spec: { priority: 10 } });
     await c.create({ ...server, metadata: { ...server.metadata, labels: { app: "server" } } });
     await until("its nomination", async () => (await c.get("server")).status?.nominatedNodeName === "a");
-    await c.create(pod("client", { spec: affinityTerms("server") }));
+    await c.create(pod("client", { spec: affinityTo("server") }));
     expect((await c.refused("client")).message).toStartWith("0/1 nodes are available: 1 node(s) didn't match pod affinity rules.");
     await c.remove("old");
     expect(await c.bound("client")).toBe("a");
@@ -249,7 +249,7 @@ describe("InterPodAffinity", () => {
     await using c = await cluster(...zones().slice(0, 1));
     await c.create(labelled("web", { app: "web" }, { nodeName: "a" }));
     await until("it to be seen", () => c.api.drained);
-    await c.create(pod("client", { spec: affinityTerms("web", { topologyKey: "rack" }) }));
+    await c.create(pod("client", { spec: affinityTo("web", { topologyKey: "rack" }) }));
     await c.refused("client");
     await c.api.update({ ...nodes, name: "a" }, node("a", { labels: { zone: "a", rack: "1" } }));
     expect(await c.bound("client")).toBe("a");

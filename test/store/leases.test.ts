@@ -36,7 +36,7 @@ describe(`leases of three members of ${kind}`, () => {
     open.push({ [Symbol.asyncDispose]: () => watcher.stop() });
     /** The watch gives an upper bound on when each key was deleted. */
     const ended = () => watcher.changes.filter((c) => c.value === null).map((c) => c.key);
-    const note = () => {
+    const recordExpiries = () => {
       for (const l of abandoned) if (l.ended === undefined && ended().includes(l.key)) l.ended = performance.now();
     };
 
@@ -49,7 +49,7 @@ describe(`leases of three members of ${kind}`, () => {
           () => responses++,
           (error: Error) => expect(error.message).not.toContain("lease not found"),
         );
-        note();
+        recordExpiries();
         await Bun.sleep(20);
       }
     })();
@@ -64,7 +64,7 @@ describe(`leases of three members of ${kind}`, () => {
         await serving(leader);
       }
       await until("the leases that nobody keeps to end", () => {
-        note();
+        recordExpiries();
         return abandoned.every((l) => l.ended !== undefined);
       });
     } finally {

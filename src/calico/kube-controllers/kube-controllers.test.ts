@@ -64,7 +64,7 @@ test("host endpoints follow the nodes, and a user's endpoint of the same name is
   expect((await all(hostEndpoints))[0]?.spec.interfaceName).toBe("eth0");
 });
 
-test("an address has upstream's records, which go with the last pool", async () => {
+test("an address has upstream's IPAM records, which are deleted with the last pool", async () => {
   const { api, run, all, becomes, expose, gets } = await cluster();
   await using _ = await run();
   const handle = handleOf(await expose("web"));

@@ -39,8 +39,8 @@ function evictionTime(
 ): number | undefined {
   // Before 1.38, a toleration without an effect allows the allocation, but does not prevent the eviction.
   const limits = tolerations
-    .filter((singular) => (singular.effect || gates.has("DeviceTolerationAnyEffect")) && tolerates(singular, taint))
-    .map((singular) => singular.tolerationSeconds);
+    .filter((toleration) => (toleration.effect || gates.has("DeviceTolerationAnyEffect")) && tolerates(toleration, taint))
+    .map((toleration) => toleration.tolerationSeconds);
   if (taint.effect !== "NoExecute" || limits.includes(undefined)) return undefined;
   const seconds = limits.length === 0 ? 0 : Math.max(0, Math.min(...(limits as number[])));
   return (Date.parse(taint.timeAdded ?? "") || 0) + seconds * 1000;

@@ -1,4 +1,4 @@
-// The twin's send path, from the TUN device to the socket.
+// The TypeScript reference for the WebAssembly send path, from the TUN device to the socket.
 import * as L from "../../../wasm/overlay/layout.ts";
 import type { DeviceTwin } from "./device-twin.ts";
 import type { Kernel } from "./kernel.ts";

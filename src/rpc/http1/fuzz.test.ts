@@ -150,8 +150,8 @@ test("arbitrary bytes cause no exception or endless loop, and chunk boundaries d
   const text = fc.oneof(mutated, pieces, fc.string({ unit: "binary-ascii", maxLength: 300 }));
   await fc.assert(
     fc.asyncProperty(text, fc.array(fc.nat(300), { maxLength: 40 }), async (bytes, cutPoints) => {
-      const complete = new Uint8Array(Buffer.from(bytes, "latin1"));
-      expect(await ours(complete, cutPoints)).toEqual(await ours(complete, []));
+      const wholeInput = new Uint8Array(Buffer.from(bytes, "latin1"));
+      expect(await ours(wholeInput, cutPoints)).toEqual(await ours(wholeInput, []));
     }),
     { numRuns: rounds(1500) },
   );

@@ -67,9 +67,9 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
   );
   const names = [...new Set(pods.flatMap(containersOf))];
   const all = pods.flatMap((pod) => {
-    const newFollower = containersOf(pod);
-    const labelOf = (one: string) => (!withPod ? one : newFollower.length > 1 ? `${pod.metadata.name}/${one}` : pod.metadata.name!);
-    return newFollower.filter((one) => !container || one === container).map((one) => ({ pod, container: one, label: labelOf(one) }));
+    const containerNames = containersOf(pod);
+    const labelOf = (one: string) => (!withPod ? one : containerNames.length > 1 ? `${pod.metadata.name}/${one}` : pod.metadata.name!);
+    return containerNames.filter((one) => !container || one === container).map((one) => ({ pod, container: one, label: labelOf(one) }));
   });
   const sources = all.slice(0, maxStreams());
   const { lines, problems } = useLog(sources, Boolean(previous), container);

@@ -69,14 +69,14 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
     const timer = setTimeout(() => setResult((shown) => (shown === result ? undefined : shown)), TOAST_DURATION);
     return () => clearTimeout(timer);
   }, [result]);
-  const objectNamespace = tabs.filter(({ kinds }) => kinds?.includes(kind.id) ?? true);
+  const kindTabs = tabs.filter(({ kinds }) => kinds?.includes(kind.id) ?? true);
   const forbidden = usePermissions(
     kind,
-    objectNamespace.flatMap(({ needs }) => needs ?? []),
+    kindTabs.flatMap(({ needs }) => needs ?? []),
     namespace,
     name,
   );
-  const current = objectNamespace.find(({ id }) => id === tab) ?? objectNamespace[0]!;
+  const current = kindTabs.find(({ id }) => id === tab) ?? kindTabs[0]!;
   const forbiddenReason = current.needs && forbidden(current.needs);
   return (
     <article class="view">
@@ -94,7 +94,7 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
         {object && !gone && <Actions kind={kind} object={object} report={setResult} />}
       </div>
       <nav class="tabs" aria-label="Views of the object">
-        {objectNamespace.map((one) => {
+        {kindTabs.map((one) => {
           const disabledReason = one.needs && forbidden(one.needs);
           return (
             <a
