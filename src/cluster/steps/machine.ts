@@ -2,6 +2,8 @@
 
 import { bridgeName } from "../../network/bridge.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
+import { keepWiring } from "../../network/watcher.ts";
+import { running } from "../../platform/component.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
 import { hostCidrOf, hostNetwork } from "../hosts/addresses.ts";
 import { hostBridge, makeHosts } from "../hosts/namespaces.ts";
@@ -45,7 +47,14 @@ export async function prepareMachine(start: Start): Promise<Machine> {
       : undefined;
   if (nodeIp) await makeBridge(cluster, firstNode(cluster));
   // The API server may listen on its address.
-  if (hosts) await makeHosts(cluster, hosts, []);
+  const wiring = hosts && (await makeHosts(cluster, hosts, []));
+  if (wiring)
+    start.group.adopt(
+      running(
+        "host network",
+        keepWiring(() => wiring),
+      ),
+    );
   const links = [...(network ? [bridgeName(cluster.id), ...network.links(cluster.id)] : []), ...(hosts ? [hostBridge(cluster.id)] : [])];
   return { network, nodeIp, hosts, firewall: links.length > 0 ? openFirewall(start, network, links) : undefined };
 }
