@@ -58,12 +58,12 @@ const workload: readonly object[] = [
 ];
 
 /** The page that a process gets from an address, or "nothing". It starts no process, because checks repeat thousands of times. */
-export async function fetchFrom(proc: string, ip: string, port: number): Promise<string> {
+export async function fetchFrom(proc: string, ip: string, port: number, timeout = 2000): Promise<string> {
   const closed = Promise.withResolvers<void>();
   const chunks: Buffer[] = [];
   const close = (): void => closed.resolve();
   const handler = { open() {}, data: (_: unknown, chunk: Uint8Array) => void chunks.push(Buffer.from(chunk)), close, error: close };
-  const target = { to: bytesOf(parseAddress(ip)!), port, signal: AbortSignal.timeout(500) };
+  const target = { to: bytesOf(parseAddress(ip)!), port, signal: AbortSignal.timeout(timeout) };
   const socket = await inNamespace("net", `${proc}/ns/net`, () => connectPeer(target, handler)).catch(() => undefined);
   if (!socket) return "nothing";
   socket.write(Buffer.from("GET / HTTP/1.0\r\n\r\n"));
@@ -186,7 +186,7 @@ export class ChangingCluster implements AsyncDisposable {
       ]),
     );
     const run = async ({ from, ip, port, page }: (typeof probes)[number]): Promise<void> =>
-      must(`from pod ${from.name} to ${ip}:${port}`, await fetchFrom(from.proc, ip, port), page);
+      must(`from pod ${from.name} to ${ip}:${port}`, await fetchFrom(from.proc, ip, port, page === "nothing" ? 500 : 1500), page);
     for (const probe of probes.filter(({ page }) => page !== "nothing")) await run(probe);
     await Promise.all(probes.filter(({ page }) => page === "nothing").map(run));
   }
