@@ -93,7 +93,15 @@ const onOtherStores: readonly string[] = ["hello"];
 const onOtherStoresInAll: readonly string[] = ["hello", "kubectl", "helm", "clients", "resilience"];
 
 /** These run several control planes, whose elections and health checks time out after a second, or a full node. */
-const needingCpu: readonly string[] = ["full-node", "certificates", "console", "control-planes", "control-plane-machines", "generations"];
+const needingCpu: readonly string[] = [
+  "full-node",
+  "certificates",
+  "console",
+  "control-planes",
+  "control-plane-machines",
+  "generations",
+  "rotation",
+];
 
 /** Started first, so that no long job is left to run alone at the end. */
 const longestFirst: readonly string[] = [

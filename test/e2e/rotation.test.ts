@@ -63,6 +63,7 @@ async function populate(admin: Admin, nodes: readonly string[]): Promise<(server
     expect(certificatesIn(ca)).toHaveLength(1);
     await poll("the new CA in pods", async () => (await inPods("ca.crt")).every((text) => text === ca));
     for (const token of await tokens()) expect(await statusFor(host, bearer(token))).toBe("200");
+    expect(await admin.kubectl("--certificate-authority=old/ca.crt", "get", "--raw=/livez")).toBe("ok");
     expect(await containerIds()).toBe(before);
     expect(await admin.kubectl("get", "secrets", "-A", "-o=jsonpath={..data.value}")).toBe(btoa("swordfish"));
     expect(await host.sh(`cd old; for file in $(find . -type f); do ! cmp -s $file ${PKI}/$file || echo $file; done`)).toBe("");
