@@ -139,6 +139,7 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
   test.skipIf(lacks(exhaustive))("gets the cluster back after its helpers are killed, and ends it with Ctrl-C in test:all", async () => {
     const before = await state();
     await user("kubun up --detach --port 0");
+    await user("kubun kubeconfig >old.conf; kubun rotate; kubectl get nodes; ! kubectl --kubeconfig old.conf get nodes");
     await user(`kill -9 $(ps -u ${UID} -o pid=,args= | awk '/[f]orward-ports/ && !/sh -/ { print $1 }')`);
     await until("the API server's port", () => user("kubectl get nodes"));
 
