@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { installPackages } from "../../src/cluster/doctor/packages.ts";
 import { unmet } from "../../src/testing/needs.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
+import { prepareCompiledClients } from "../../test/e2e/support/compiled-clients.ts";
 import { prepareSuites } from "../../test/e2e/support/example-suites.ts";
 import { prepareClients } from "../../test/e2e/support/go-clients.ts";
 import { fetchReleasePackages, releaseInHistory, releases } from "../../test/e2e/support/release.ts";
@@ -54,5 +55,6 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream(true);
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchProgram("minio", "minio-server");
   if (isExhaustive && e2e.includes("test/e2e/example-suites.test.ts")) await prepareSuites();
+  if (isExhaustive && e2e.includes("test/e2e/clients.test.ts")) await prepareCompiledClients();
   if (isExhaustive && e2e.includes("test/e2e/go-clients.test.ts")) await prepareClients();
 }

@@ -1,8 +1,9 @@
-// The published JavaScript and Python clients, run by Node.js and Python.
+// The published JavaScript, Python, Java and Rust clients, with the kubeconfig that kubun writes.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
-import { lacks } from "../../src/testing/needs.ts";
+import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { run, TestCluster } from "./support/cluster.ts";
+import { javaClient, rustClient } from "./support/compiled-clients.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { pythonClient } from "./support/tools.ts";
 
@@ -37,6 +38,11 @@ for (const [part, title] of parts) {
   });
 }
 
+const compiled = [
+  { language: "Java", buildTool: "mvn", command: javaClient },
+  { language: "Rust", buildTool: "cargo", command: rustClient },
+];
+
 for (const part of ["exec", "copy", "port_forward", "watch", "apply"]) {
   test.skipIf(lacks("python3"))(`Python: ${part}`, async () => {
     const r = await run(["python3", join(import.meta.dirname, "support/client-python.py"), `Client.test_${part}`], {
@@ -46,6 +52,13 @@ for (const part of ["exec", "copy", "port_forward", "watch", "apply"]) {
     });
     expect(r.code, r.stderr).toBe(0);
   });
+
+  for (const { language, buildTool, command } of compiled) {
+    test.skipIf(lacks(exhaustive, buildTool))(`${language}, in test:all: ${part}`, async () => {
+      const r = await run([...command, part], { cwd: cluster.dir, env: cluster.env(), timeout: 120_000 });
+      expect(r.code, r.stderr).toBe(0);
+    });
+  }
 }
 
 test("as with kubeadm, the kubeconfig has an RSA key, and a node without CSI drivers has a CSINode", async () => {
