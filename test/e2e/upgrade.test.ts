@@ -5,8 +5,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { kubernetesVersions, releaseOf } from "../../src/api/version.ts";
 import { identify } from "../../src/platform/process.ts";
-import { exhaustive, lacks } from "../../src/testing/needs.ts";
+import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { ok, program, run, TestCluster, until } from "./support/cluster.ts";
+import { kubectl, problemsOf, SETTLE, untilHealthy } from "./support/control-plane-hosts.ts";
+import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { machineState } from "./support/machine.ts";
 import { checkOutRelease, type Release, releaseInHistory, releases } from "./support/release.ts";
@@ -215,3 +217,103 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     ).toEqual([]);
   });
 }
+
+describe.skipIf(lacks(await releaseInHistory(releases.latest), ...containers, ...hosts, exhaustive))(
+  `in test:all, three control plane machines and a worker of ${releases.latest}`,
+  () => {
+    const undo = new AsyncDisposableStack();
+    let network: TestNetwork;
+    let planes: TestHost[];
+    let worker: TestHost;
+    let before: string;
+    const dirOf = (host: TestHost) => `/var/lib/kubun/${host.name === "one" ? "clusters/ha" : "join"}`;
+    const podStates = () => kubectl(planes[0]!, "get pods -o 'jsonpath={..containerID} {..restartCount} {..podIP} {..ready}'");
+    const password = (host: TestHost) => kubectl(host, "get secret login -o jsonpath={.data.password} | base64 -d");
+
+    beforeAll(async () => {
+      const release = undo.use(await checkOutRelease(releases.latest));
+      network = undo.use(await TestNetwork.create());
+      planes = [await network.host("one"), await network.host("two"), await network.host("three")];
+      worker = await network.host("worker");
+      const [one, ...joined] = planes as [TestHost, ...TestHost[]];
+      for (const host of [...planes, worker]) host.install(release.program);
+      await one.sh(
+        "kubun up --name ha --detach --kubernetes-version 1.36 --secrets-encryption --tls-san api.test --kubelet-arg max-pods=42",
+      );
+      for (const host of joined) await host.sh(`${(await one.sh("kubun token create --control-plane")).trim()} --detach`);
+      await worker.sh(`${(await one.sh("kubun token create")).trim()} --detach --node-label tier=edge`);
+      await kubectl(one, "create secret generic login --from-literal password=kept");
+      const claim = {
+        apiVersion: "v1",
+        kind: "PersistentVolumeClaim",
+        metadata: { name: "data" },
+        spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
+      };
+      await kubectl(one, `create -f - <<END\n${JSON.stringify(claim)}\nEND`);
+      await one.sh(`mkdir -p box/bin; cp $(command -v busybox) box/bin; kubun image build box -t ${BOX}`);
+      for (const { name } of [...planes, worker]) {
+        const spec = {
+          nodeSelector: { "kubernetes.io/hostname": name },
+          containers: [{ name, image: BOX, command: ["/bin/busybox", "sleep", "9999"], volumeMounts: [{ name: "v", mountPath: "/v" }] }],
+          volumes: [{ name: "v", ...(name === "one" ? { persistentVolumeClaim: { claimName: "data" } } : { emptyDir: {} }) }],
+        };
+        await kubectl(one, `run ${name} --image ${BOX} --overrides '${JSON.stringify({ spec })}'`);
+      }
+      await until("the pods", () => kubectl(one, "wait --for=condition=Ready pods --all --timeout=15s"), SETTLE);
+      await kubectl(one, "exec one -- /bin/busybox sh -c 'echo kept >/v/word'");
+      before = await podStates();
+      for (const host of planes.slice(0, 2)) await host.sh("kubun backup saved.backup --volumes");
+    }, 900_000);
+
+    afterAll(() => undo.disposeAsync(), 120_000);
+
+    test("go to this version one at a time, with their settings and the same containers", async () => {
+      for (const host of [...planes, worker]) {
+        const config = async () => (host === worker ? {} : JSON.parse(await host.sh("kubun config -o json")));
+        const [settings, { pid }] = [await config(), JSON.parse(await host.sh(`cat ${dirOf(host)}/cluster.json`))];
+        await host.sh(`kill ${pid}; while [ -e /proc/${pid}/fd/0 ]; do sleep 0.1; done`);
+        host.install(program);
+        await host.sh(`kubun ${host.name === "one" ? "up --name ha" : "join"} --detach`);
+        expect(await config()).toMatchObject(settings);
+        await untilHealthy(planes);
+      }
+      for (const { name } of [...planes, worker])
+        await until(`exec on ${name}`, () => kubectl(planes[2]!, `exec ${name} -- /bin/busybox hostname`));
+      expect(await podStates()).toBe(before);
+      expect(await Promise.all(planes.map(password))).toEqual(["kept", "kept", "kept"]);
+      expect(await kubectl(planes[0]!, "get nodes -l tier=edge -o jsonpath={..capacity.pods}")).toBe("42");
+    }, 900_000);
+
+    test(`${releases.second} refuses the worker's directory`, async () => {
+      await using earlier = await checkOutRelease(releases.second);
+      expect((await worker.run([...earlier.program, "up", "--detach", `--data-dir=${dirOf(worker)}`])).stderr).toContain(
+        "written by a newer version of kubun",
+      );
+    }, 120_000);
+
+    test("without a quorum, an upgrade is refused before anything stops", async () => {
+      const [one, ...others] = planes as [TestHost, ...TestHost[]];
+      for (const host of others) await host[Symbol.asyncDispose]();
+      await until("the lost quorum", async () => (await problemsOf(one)).includes("QuorumLost"), SETTLE);
+      const { stderr } = await one.run(["kubun", "up", "--name=ha", "--detach", "--kubernetes-version=1.37"]);
+      expect(stderr).toMatch(/QuorumLost.*is still running/s);
+    }, 300_000);
+
+    test.each([0, 1])(
+      "that release's backup of control plane %d restores on another machine",
+      async (index) => {
+        await Promise.all([...planes, worker].map((host) => host[Symbol.asyncDispose]()));
+        await using host = await network.host(`new${index}`);
+        await host.sh(`kubun restore ${planes[index]!.home}/saved.backup --name ha; kubun up --name ha --detach`);
+        expect(await password(host)).toBe("kept");
+        expect(await kubectl(host, "get pods -o jsonpath={.items[*].metadata.name}")).toBe("one three two worker");
+        expect(JSON.parse(await host.sh("kubun config -o json")).apiServer).toMatchObject({
+          secretsEncryption: true,
+          tlsSANs: ["api.test"],
+        });
+        if (index === 0) expect(await host.sh("cat /var/lib/kubun/clusters/ha/node/volumes/*/word")).toBe("kept\n");
+      },
+      300_000,
+    );
+  },
+);
