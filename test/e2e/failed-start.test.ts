@@ -86,12 +86,12 @@ test.skipIf(lacks(exhaustive)).each(["1", "3"])(
     const spec = { nodeName: `${cluster.state.nodeName}-2`, terminationGracePeriodSeconds: 1 };
     await cluster.kubectl(["run", "a", `--image=${BOX}`, `--overrides=${JSON.stringify({ spec })}`, "--command", "--", "sleep", "999"]);
     await cluster.kubectl(["wait", "--for=condition=Ready", "pod/a", "--timeout=60s"]);
-    await cluster.kubectl(["exec", "a", "--", "touch", "/mark"]);
+    await cluster.kubectl(["exec", "a", "--", "sh", "-c", "echo >/mark"]);
     expect((await up(cluster, UPGRADE, "--nodes=1", ...unwritableAuditLog(cluster))).stderr).toContain(
       "is running with its earlier settings.",
     );
     expect(await versionOf(cluster)).toBe("35");
-    await cluster.kubectl(["exec", "a", "--", "ls", "/mark"]);
+    await cluster.kubectl(["exec", "a", "--", "cat", "/mark"]);
   },
   400_000,
 );

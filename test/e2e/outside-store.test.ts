@@ -43,7 +43,7 @@ describe.skipIf(lacks("etcd"))("a cluster on somebody's etcd", () => {
   test("flags that make no sense are refused by name", async () => {
     for (const [flags, message] of [
       [["--etcd-servers=ftp://a:1"], 'invalid value "ftp://a:1" for flag --etcd-servers'],
-      [[servers(), "--etcd-cafile=/none/ca.crt"], 'invalid value "/none/ca.crt" for flag --etcd-cafile: no such file'],
+      [[servers(), "--etcd-cafile=/none/ca.crt"], "--etcd-cafile /none/ca.crt: no such file"],
       [[servers(), "--etcd-certfile=/none/a"], "--etcd-certfile and --etcd-keyfile must be set together"],
       [["--etcd-cafile=/none/ca.crt"], "--etcd-cafile needs --etcd-servers"],
     ] as const) {
