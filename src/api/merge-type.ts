@@ -1,6 +1,6 @@
 // How values merge: what structured-merge-diff calls a schema.
 
-export type Scalar = "string" | "numeric" | "boolean";
+export type Scalar = "string" | "numeric" | "boolean" | "any scalar";
 
 /** A leaf: scalars, and what is owned and replaced as a whole. */
 export interface LeafType {

@@ -12,6 +12,9 @@ export class TypedError extends Error {
 
 const scalarOf = (value: unknown): string => (typeof value === "number" || typeof value === "bigint" ? "numeric" : typeof value);
 
+const fits = (scalar: Scalar, value: unknown): boolean =>
+  scalar === "any scalar" ? typeof value !== "object" : scalar === scalarOf(value);
+
 function goType(value: unknown): string {
   if (typeof value !== "object") return typeof value === "boolean" ? "bool" : typeof value;
   return Array.isArray(value) ? "[]interface {}" : "map[string]interface {}";
@@ -49,7 +52,7 @@ class Validator {
       const keys = type.kind === "leaf" ? value.map((_, i) => `i:${i}`) : this.#keys(type, value);
       if (type.element) for (const [i, key] of keys.entries()) this.#below(key, type.element, value[i]);
     } else if (type.inside) this.value(type.inside, value);
-    else if (type.scalar && type.scalar !== scalarOf(value)) this.#fail(mismatch(type.scalar, value));
+    else if (type.scalar && !fits(type.scalar, value)) this.#fail(mismatch(type.scalar, value));
   }
 
   #below(element: string, type: MergeType | undefined, value: unknown): void {

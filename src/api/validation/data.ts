@@ -10,7 +10,7 @@ const KEY =
 export function dataKey(key: string, field: string, errors: Errors): void {
   if (key.length > 253) errors.invalid(field, key, "must be no more than 253 characters");
   if (!/^[-._a-zA-Z0-9]+$/.test(key)) errors.invalid(field, key, KEY);
-  else if (key === ".") errors.invalid(field, key, "must not be '.'");
+  if (key === "." || key === "..") errors.invalid(field, key, `must not be '${key}'`);
   else if (key.startsWith("..")) errors.invalid(field, key, "must not start with '..'");
 }
 

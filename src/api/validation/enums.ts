@@ -30,6 +30,8 @@ const toldElsewhere = new Set([
   "ScopedResourceSelectorRequirement.operator",
   "ScopedResourceSelectorRequirement.scopeName",
   "StatefulSetSpec.podManagementPolicy",
+  "ServiceSpec.ipFamilies",
+  "ValidationRule.reason",
   "Taint.effect",
   "Toleration.operator",
   "MutatingWebhook.sideEffects",
@@ -42,6 +44,7 @@ const toldElsewhere = new Set([
 
 /** Upstream stores whatever is written there, and tests of controllers make use of that. */
 const unchecked = new Set([
+  "ContainerStatus.stopSignal",
   "IngressPortStatus.protocol",
   "NodeStatus.phase",
   "ModifyVolumeStatus.status",
@@ -55,6 +58,7 @@ const unchecked = new Set([
 
 /** By type, where upstream's errors do not sort the values. */
 const orders: Readonly<Record<string, readonly string[]>> = {
+  CompletionMode: ["NonIndexed", "Indexed"],
   DNSPolicy: ["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"],
   PreemptionPolicy: ["PreemptLowerPriority", "Never"],
   RestartPolicy: ["Always", "OnFailure", "Never"],

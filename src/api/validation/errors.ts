@@ -60,8 +60,8 @@ export class Errors {
     const list = (ordered ? supported : [...supported].sort()).map(shown).join(", ");
     this.#add("FieldValueNotSupported", field, `Unsupported value: ${shown(value)}: supported values: ${list}`);
   }
-  duplicate(field: string, value: unknown): void {
-    this.#add("FieldValueDuplicate", field, `Duplicate value: ${shown(value)}`);
+  duplicate(field: string, value: unknown, detail = ""): void {
+    this.#add("FieldValueDuplicate", field, `Duplicate value: ${shown(value)}${detail && `: ${detail}`}`);
   }
   forbidden(field: string, detail: string): void {
     this.#add("FieldValueForbidden", field, `Forbidden: ${detail}`);

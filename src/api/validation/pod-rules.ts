@@ -76,7 +76,10 @@ function usedClaims(list: readonly core.ResourceClaim[] | undefined, declared: R
 }
 
 /** A label may begin with an underscore, and have more of them inside. */
-const searchDomain = (name: string): string[] => dns1123Subdomain(name.replace(/(?<=^|\.)_(?=[a-z0-9])/g, "a").replaceAll("_", "-"));
+const searchDomain = (name: string): string[] =>
+  dns1123Subdomain(name.replace(/(?<=^|\.)_(?=[a-z0-9])/g, "a").replaceAll("_", "-")).map((text) =>
+    text.replace("'-' or '.'", "'_', '-' or '.'").replaceAll("[a-z0-9]([-a-z0-9]", "_?[a-z0-9]([-_a-z0-9]"),
+  );
 
 function dns({ dnsPolicy, dnsConfig }: core.PodSpec, field: string, errors: Errors): void {
   const { nameservers = [], searches = [], options = [] } = dnsConfig ?? {};

@@ -60,7 +60,7 @@ function sysctls(spec: core.PodSpec, field: string, errors: Errors): void {
     const at = `${field}[${i}].name`;
     if (!name) errors.required(at);
     else if (name.length > 253 || !SYSCTL.test(name))
-      errors.invalid(at, name, `must have at most 253 characters and match regex ${SYSCTL.source}`);
+      errors.invalid(at, name, `must have at most 253 characters and match regex ${SYSCTL.source.replace("[./]", "[\\./]")}`);
     else if (names.has(name)) errors.duplicate(at, name);
     names.add(name);
     const namespace = sysctlNamespace(name);

@@ -58,10 +58,10 @@ const scsiNames: Readonly<Record<string, RegExp>> = {
   naa: /^naa.[A-Za-z0-9]{32}$/,
 };
 
-function scsiName(name: string, field: string, errors: Errors): void {
+function scsiName(name: string, field: string, errors: Errors, isPersistent?: boolean): void {
   const format = scsiNames[name.slice(0, 3)];
-  if (!format) errors.invalid(field, name, "must be valid format starting with iqn, eui, or naa");
-  else if (!format.test(name)) errors.invalid(field, name, "must be valid format");
+  if (!format && !isPersistent) errors.invalid(field, name, "must be valid format starting with iqn, eui, or naa");
+  else if (!format?.test(name)) errors.invalid(field, name, "must be valid format");
 }
 
 /** A partition, or a unit of a SCSI target. */
@@ -159,10 +159,10 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   },
   iscsi(s, field, errors, isPersistent) {
     if (isPersistent) secretRef(s, field, errors, false);
-    if (s.iqn) scsiName(s.iqn, `${field}.iqn`, errors);
+    if (s.iqn) scsiName(s.iqn, `${field}.iqn`, errors, isPersistent);
     unit(s.lun, `${field}.lun`, errors);
     if ((s.chapAuthDiscovery || s.chapAuthSession) && !s.secretRef) errors.required(`${field}.secretRef`);
-    if (s.initiatorName !== undefined) scsiName(s.initiatorName, `${field}.initiatorname`, errors);
+    if (s.initiatorName !== undefined) scsiName(s.initiatorName, `${field}.initiatorname`, errors, isPersistent);
   },
   local: noBacksteps,
   nfs(s, field, errors) {

@@ -7,6 +7,7 @@ export function startConverter(names: readonly string[]): { conversion: object }
   const server = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
+    idleTimeout: 0,
     tls: pki.issue("webhook"),
     async fetch(message) {
       const { request, ...review } = await message.json();

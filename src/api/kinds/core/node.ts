@@ -40,7 +40,7 @@ function taints(list: readonly core.Taint[] | undefined, errors: Errors): void {
     errors.names(`${at}.value`, value, labelValue(value));
     if (!effect) errors.required(`${at}.effect`);
     else if (!effects.includes(effect)) errors.notSupported(`${at}.effect`, effect, effects, true);
-    if (seen.has(`${key}:${effect}`)) errors.duplicate(at, t);
+    if (seen.has(`${key}:${effect}`)) errors.duplicate(at, t, "taints must be unique by key and effect pair");
     seen.add(`${key}:${effect}`);
   });
 }

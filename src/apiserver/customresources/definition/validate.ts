@@ -59,7 +59,7 @@ export function checkDefinition(definition: CustomResourceDefinition, old?: Cust
   const errors = new Errors(gates);
   const { metadata, spec, status = {} } = definition;
   const name = metadata.name ?? "";
-  if (!old && name !== `${spec.names.plural}.${spec.group}`)
+  if (!old && name && name !== `${spec.names.plural}.${spec.group}`)
     errors.invalid("metadata.name", name, 'must be spec.names.plural+"."+spec.group');
   const unified = unify(spec);
   checkSpec(unified, errors, old ? leniencyFor(definition, old) : strict);

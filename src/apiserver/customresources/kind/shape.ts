@@ -135,6 +135,7 @@ function typeOf(schema: JSONSchemaProps, isWithinOpen: boolean): MergeType {
   const isOpen = isWithinOpen || schema["x-kubernetes-preserve-unknown-fields"] === true;
   if (schema["x-kubernetes-int-or-string"]) return leaf;
   if (type === "array") return listOf(schema, isOpen);
+  if (type === "string" && schema.format && schema.format !== "byte") return { kind: "leaf", scalar: "any scalar" };
   if (type !== "object") return type ? { kind: "leaf", scalar: scalars[type] } : untyped;
   const inside: MergeType = additionalProperties
     ? { kind: "map", element: typeof additionalProperties === "object" ? typeOf(additionalProperties, isOpen) : untyped }
