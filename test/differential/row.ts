@@ -8,3 +8,6 @@ export interface Row<Pattern = unknown> {
   /** Accepted only against this version of upstream, which kubun cannot run as, or with `--emulated-version`. Such rows are not in the docs. */
   onlyAgainst?: "1.34" | "emulation";
 }
+
+/** The versions of a pattern that names none. Against a new release it accepts nothing, until someone has checked it and added the release. */
+export const comparedVersions: readonly string[] = ["1.34", "1.35", "1.36", "1.37", "1.38"];

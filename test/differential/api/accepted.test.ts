@@ -38,6 +38,8 @@ test.each<[kind: string, field: string, ours: Body, upstream: Body]>([
     { metadata: { deletionTimestamp: "2026-01-01T00:00:00Z" } },
     { metadata: { deletionTimestamp: "2036-01-01T00:00:00Z" } },
   ],
+  ["Pod", "spec.hostname", invalid("spec.hostname", 'Invalid value: "a": one'), invalid("spec.hostname", 'Invalid value: "a": another')],
+  ["ConfigMap", "data", { data: { b: "", a: "" } }, { data: { a: "", b: "" } }],
   ["Pod", "", { code: 403, message: "one" }, { code: 403, message: "another" }],
 ])("a difference of a %s in '%s' fails", (kind, field, ours, upstream) => {
   for (const version of ["1.34", "1.37"]) expect(unaccepted(kind, ours, upstream, version)).toEqual([field]);

@@ -1,21 +1,31 @@
 // The differences from kube-apiserver that the test accepts. Each names the kind, the field and both outcomes.
-import type { Difference } from "./compare.ts";
-import { ANY, type Circumstances, error, matches, object, type Pattern, warning } from "./patterns.ts";
 
-interface Row {
-  /** Without it, the test does not compare this. */
-  accepts?: readonly Pattern[];
-  difference: string;
-  reason: string;
-  onlyAgainst?: "1.34" | "emulation";
-}
+import type { Row } from "../row.ts";
+import type { Difference } from "./compare.ts";
+import { type Circumstances, error, form, matches, object, type Pattern, warning, wording } from "./patterns.ts";
 
 const ABSENT = "absent";
 const OK = /^20[01]$/;
 const INVALID = /^422 /;
 /** Rejected too, but without a cause for this field. */
 const OTHER_ERRORS = /^422 \(/;
-const NULL = /^422 Invalid value: "null"/;
+const SPELLED = /^(ConfigMap|Widget)$/;
+const WITH_CEL = /^(CustomResourceDefinition|DeviceClass|ResourceClaim\w*|\w+AdmissionPolicy|\w+WebhookConfiguration)$/;
+const withPodSpec = "Pod|PodTemplate|ReplicationController|ReplicaSet|Deployment|StatefulSet|DaemonSet|Job|CronJob";
+const WITH_POD_SPEC = new RegExp(`^(${withPodSpec})$`);
+const WITH_ADDRESSES = new RegExp(`^(${withPodSpec}|Service|Endpoints|EndpointSlice|Node|NetworkPolicy|Ingress)$`);
+const WITH_OPTIONAL_KEYS = new RegExp(`^(${withPodSpec}|ServiceAccount|Widget|FlowSchema|PriorityLevelConfiguration)$`);
+/** For what the generic registry does with the metadata of every kind. */
+const WITH_METADATA = /^[A-Z]\w+$/;
+/** For a row that the exact wording of an outcome confines. */
+const ANY_FIELD = /^/;
+const PRESENT = /^(?!absent$)/;
+const UNKNOWN_FIELD = /^(absent$|unknown field)/;
+const NUMBER = /^\d+$/;
+const TIME = /^"\d{4}-/;
+/** The entries of `managedFields`, or a part of one. */
+const OWNERSHIP = /^(absent$|\{\}$|\[?\{"|")/;
+const OK_OR_OTHER_ERRORS = /^(20[01]$|422 \()/;
 const MANAGERS = "metadata.managedFields";
 const GENERATION = "metadata.generation";
 const UPDATES = /^(update|merge|strategic|jsonPatch|apply)$/;
@@ -23,41 +33,69 @@ const SCALABLE = /^(Deployment|ReplicaSet|StatefulSet|ReplicationController|Widg
 const ALLOCATED = /spec\.(clusterIPs|ipFamil|ports\[\d?\]\.nodePort|healthCheckNodePort)/;
 const NOT_ALLOCATED =
   /(Unsupported|Duplicate|Invalid value: \S+ (first value|must not be an IPv4-mapped|must be (empty|a valid|'Require|'Single)|may specify|expected an|failed to allocate|provided port|(\w+ is |this cluster is )?not configured))/;
-const since136 = { versions: ["1.36", "1.37", "1.38"] };
+const until135 = { versions: ["1.34", "1.35"] };
 const since137 = { versions: ["1.37", "1.38"] };
 
-export const apiDifferences: readonly Row[] = [
+export const apiDifferences: readonly Row<Pattern>[] = [
   {
-    difference: "The text of a cause, the order of causes and their repetitions can differ. Their fields and reasons are the same.",
+    difference:
+      "The value that a cause shows, the order of causes and their repetitions can differ. Their fields, reasons and explanations are the same.",
     reason: "Upstream repeats some errors, and prints values as its Go types.",
   },
   {
-    accepts: [error(ANY, ANY, /^422 .*must not have leading 0s/, ANY, { versions: ["1.34", "1.35"] })],
+    accepts: [
+      error(WITH_ADDRESSES, ANY_FIELD, /^422 .*must not have leading 0s/, /^(20[01]|409|422)/, until135),
+      wording(
+        WITH_ADDRESSES,
+        /ips?\b|cidr|addresses|ranges|except|nameservers/i,
+        /must not have leading 0s/,
+        /^(absent|Invalid value)/,
+        until135,
+      ),
+    ],
     difference: "IP addresses and CIDRs with leading zeros are rejected in 1.35 too.",
     reason: "Programs disagree on whether they mean octal (CVE-2021-29923). Upstream rejects them from 1.36 on.",
   },
   {
     accepts: [
-      object(ANY, MANAGERS, /"i:\d+"/, ANY),
-      error(ANY, ANY, ANY, /^500 \(failed to create (manager|typed live).*omits all key fields/),
-      object(ANY, /^metadata\.managedFields/, /k:\{\\"type\\":\\"\\"\}/, ANY),
+      object(WITH_OPTIONAL_KEYS, MANAGERS, /"i:\d+"/, OWNERSHIP),
+      error(WITH_OPTIONAL_KEYS, ANY_FIELD, /^(200|409|422)/, /^500 \(failed to create (manager|typed live).*omits all key fields/),
+      object(/^(FlowSchema|PriorityLevelConfiguration)$/, /^metadata\.managedFields/, /k:\{\\"type\\":\\"\\"\}/, OWNERSHIP),
     ],
     difference:
       "If an element of a keyed list has no key, such as a ServiceAccount's `secrets: [{}]`, `managedFields` records it by its index.",
     reason: "Upstream logs an error and discards the `managedFields` of all managers.",
   },
   {
-    accepts: [warning("Service", ANY, ANY, ABSENT, { isRejected: true })],
+    accepts: [warning("Service", /^(spec|metadata|annotation)/, PRESENT, ABSENT, { isRejected: true })],
     difference: "A valid Service that asks for an IP address or port that it cannot have gets its warnings with the rejection.",
     reason: "kubun validates before it allocates. Upstream allocates first.",
   },
   {
     accepts: [
-      error("Service", ANY, INVALID, new RegExp(`^422 \\(Service \\S+ is invalid: \\[?${ALLOCATED.source}\\S* ${NOT_ALLOCATED.source}`)),
+      error(
+        "Service",
+        /^(spec|metadata)/,
+        INVALID,
+        new RegExp(`^422 \\(Service \\S+ is invalid: \\[?${ALLOCATED.source}\\S* ${NOT_ALLOCATED.source}`),
+      ),
+      wording("Service", ALLOCATED, /may not change once set/, ABSENT),
       error("Service", ALLOCATED, OTHER_ERRORS, NOT_ALLOCATED),
     ],
     difference: "A Service that has a wrong cluster IP, IP family or node port, and other errors too, is told of the other errors.",
     reason: "Upstream stops at those, because it allocates before it validates.",
+  },
+  {
+    accepts: [
+      wording(
+        "Service",
+        "spec.clusterIPs",
+        /does not match the current range: .*not in the valid range/,
+        /current range$|not in the valid range/,
+      ),
+    ],
+    difference: "The error for a cluster IP outside the Service CIDRs has both of upstream's wordings.",
+    reason: "Only the one of its dry runs names the valid range.",
   },
   {
     accepts: [error(/^(PodDisruptionBudget|Event)$/, /^metadata\./, INVALID, /^422 \(\S+ \S+ is invalid: (?!\[?metadata)/)],
@@ -65,7 +103,7 @@ export const apiDifferences: readonly Row[] = [
     reason: "Upstream validates their metadata only if the rest is valid.",
   },
   {
-    accepts: [error("Pod", ANY, INVALID, /^422 \(.*(windows|static) pods cannot be resized\)$/, { subresource: "resize" })],
+    accepts: [error("Pod", /^spec/, INVALID, /^422 \(.*(windows|static) pods cannot be resized\)$/, { subresource: "resize" })],
     difference: "A request to resize a static or Windows pod is told of its other errors too.",
     reason: "Upstream finds them, and discards them.",
   },
@@ -82,10 +120,15 @@ export const apiDifferences: readonly Row[] = [
     reason: "A resize ignores metadata. Upstream validates it only in this case, in which the request fails anyway.",
   },
   {
-    accepts: [object("LimitRange", /^metadata\.managedFields/, ANY, ANY, { isUnchanged: true })],
+    accepts: [object("LimitRange", /^metadata\.managedFields/, OWNERSHIP, OWNERSHIP, { isUnchanged: true })],
     difference:
       "A write that only spells a LimitRange's quantity differently, such as `1000m` for `1`, changes no owner in `managedFields`.",
     reason: "The stored object is the same. In an atomic list, upstream compares how Go holds the two numbers in memory.",
+  },
+  {
+    accepts: [error("Pod", /^(propagationPolicy|dryRun)$/, INVALID, /^409 .*in the precondition/, { subresource: "eviction" })],
+    difference: "An Eviction with invalid options and a failed precondition gets 422 instead of 409.",
+    reason: "No retry can make it succeed.",
   },
   {
     accepts: [error("Pod", "dryRun", INVALID, /^500 \(Non-matching dry-run options/, { subresource: "eviction" })],
@@ -115,12 +158,12 @@ export const apiDifferences: readonly Row[] = [
     reason: "Upstream takes the empty key for the stable form of any label.",
   },
   {
-    accepts: [error("Pod", ANY, INVALID, /^500/, { subresource: "binding" })],
+    accepts: [error("Pod", /^($|target|metadata)/, INVALID, /^500/, { subresource: "binding" })],
     difference: "An invalid Binding gets 422 instead of 500.",
     reason: "Clients retry a 500.",
   },
   {
-    accepts: [error("Service", ANY, INVALID, /^500 .*failed to allocate requested HealthCheck/)],
+    accepts: [error("Service", /^($|spec|metadata)/, INVALID, /^500 .*failed to allocate requested HealthCheck/)],
     difference: "A Service that asks for a `healthCheckNodePort` that it cannot have gets 422 instead of 500.",
     reason: "So it is for other node ports, and clients retry a 500.",
   },
@@ -130,39 +173,39 @@ export const apiDifferences: readonly Row[] = [
     reason: "Upstream stores such an entry, and then fails with 500 to merge the list.",
   },
   {
-    accepts: [error("Widget", ANY, /^(200|400|409|422)/, /^500 .*invalid group\/version: autoscaling/, { subresource: "scale" })],
+    accepts: [
+      error("Widget", /^$|spec|<nil>/, /^(200|400|409|422)/, /^500 .*invalid group\/version: autoscaling/, { subresource: "scale" }),
+    ],
     difference: "Server-side apply to a custom resource's `/scale` works in every version of the resource.",
     reason: "Upstream fails with 500 when it tries to convert the Scale to the resource's storage version.",
   },
   {
-    accepts: [object(/^(ResourceSlice|EndpointSlice)$/, GENERATION, ANY, ANY, { isUnchanged: true })],
+    accepts: [object(/^(ResourceSlice|EndpointSlice)$/, GENERATION, NUMBER, NUMBER, { isUnchanged: true })],
     difference:
       "A write to a ResourceSlice or EndpointSlice that sets only fields of disabled or removed features does not increase its generation.",
     reason: "Nothing changed. Upstream compares before it drops those fields.",
   },
   {
-    accepts: [error("Service", ANY, /^404/, /^(201|422)/, { subresource: "status" })],
+    accepts: [error("Service", /^($|spec|metadata|status)/, /^404/, /^(201|422)/, { subresource: "status" })],
     difference: "A write to the status of a Service that does not exist gets 404.",
     reason: "Upstream creates the Service, without allocating its IP address.",
   },
   {
     accepts: [
-      object(ANY, /^metadata\.(generation|managedFields)/, ANY, ANY, { hasEmpty: true, isUnchanged: true }),
-      error("ResourceSlice", /^spec$|attributes\[\]\.\w+$/, ANY, /^422 Invalid value: (\[\]|.*only one of `sharedCounters`)/, {
-        hasEmpty: true,
-      }),
-      error(ANY, /securityContext\.supplementalGroups$/, ANY, /^422 Forbidden: cannot be set for a windows pod/, { hasEmpty: true }),
+      object(WITH_METADATA, /^metadata\.managedFields/, OWNERSHIP, OWNERSHIP, { hasEmpty: true, isUnchanged: true }),
+      error(
+        "ResourceSlice",
+        /^spec$|attributes\[\]\.\w+$/,
+        OK_OR_OTHER_ERRORS,
+        /^422 Invalid value: (\[\]|.*only one of `sharedCounters`)/,
+        {
+          hasEmpty: true,
+        },
+      ),
     ],
-    difference: "In an update, an empty list or `caBundle` means the same as none.",
-    reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
-  },
-  {
-    accepts: [
-      object(SCALABLE, `${MANAGERS}[].time`, ANY, ABSENT, { verb: "get" }),
-      object(SCALABLE, MANAGERS, ANY, /\{"f:spec":\{"f:replicas":\{\}\}\}(,"manager":"[^"]*","operation":"Update")?\}/, { verb: "get" }),
-    ],
-    difference: "A write to `/scale` records its time in `managedFields`, and changes no owner if it leaves the replicas as they are.",
-    reason: "Upstream loses the time when it converts the entries to those of the Scale and back, and lists a manager twice.",
+    difference:
+      "An update that only adds an empty list or `caBundle` changes no owner in `managedFields`, and a ResourceSlice's empty list counts as unset.",
+    reason: "Nothing is stored for it. Upstream compares how Go holds the two in memory.",
   },
   {
     difference: "An update of a new PVC or Job that changes nothing causes no watch event.",
@@ -170,56 +213,53 @@ export const apiDifferences: readonly Row[] = [
   },
   {
     accepts: [
-      object("TokenReview", /^status\.(authenticated|user\.\w+|audiences)$/, ABSENT, ANY),
-      object("TokenReview", "status.error", ANY, ABSENT),
+      object("TokenReview", /^status\.(authenticated|user\.\w+|audiences)$/, ABSENT, PRESENT),
+      object("TokenReview", "status.error", PRESENT, ABSENT),
     ],
     difference: "A TokenReview of a token that starts with a space is not authenticated.",
     reason: "Upstream reads it as no token, and reports the user `system:anonymous`.",
   },
   {
-    accepts: [error(ANY, /^metadata\.ownerReferences/, INVALID, INVALID)],
+    accepts: [error(WITH_METADATA, /^metadata\.ownerReferences/, INVALID, INVALID)],
     difference: "Errors in owner references name the list, not the element.",
     reason: "1.37 changed them without a feature gate.",
     onlyAgainst: "emulation",
   },
   {
     accepts: [
-      error(/^(StorageClass|VolumeAttributesClass|ConfigMap|Secret)$/, /^(parameters|data|binaryData)$/, ANY, /^422 Forbidden/, {
-        isUnchanged: true,
+      object("Pod", "status.qosClass", /^"(Guaranteed|Burstable|BestEffort)"$/, /^"/, {
+        verb: "create",
+        hasStatus: true,
+        versions: ["1.34", "1.35", "1.36"],
       }),
     ],
-    difference: "An empty map, or an empty `status.certificate`, always means the same as none.",
-    reason: "Upstream returns both alike, but counts the write as a change.",
-  },
-  {
-    accepts: [object("Pod", "status.qosClass", ANY, ANY, { verb: "create", hasStatus: true, versions: ["1.34", "1.35", "1.36"] })],
     difference: "A new pod's `status.qosClass` is computed even if the request has one.",
     reason: "1.35 keeps the request's, whatever the pod's resources are. 1.37 computes it.",
   },
   {
-    accepts: [object("TokenReview", /^status\./, ANY, ANY, { hasStatus: true })],
+    accepts: [object("TokenReview", /^status\./, /^(absent|\{\})$/, PRESENT, { hasStatus: true })],
     difference: "The `status` in a request for a TokenReview is ignored.",
     reason: "Upstream returns parts of it if the token is invalid.",
   },
   {
-    accepts: [object("ServiceCIDR", /^status\.|\.f:status$/, ABSENT, ANY)],
+    accepts: [object("ServiceCIDR", /^status\.|\.f:status$/, ABSENT, PRESENT)],
     difference: "A new ServiceCIDR has no status, whatever the request says.",
     reason: "So it is for other kinds. Upstream 1.35 stores it.",
   },
   {
-    accepts: [error("Node", /^status\.declaredFeatures/, ANY, INVALID, { subresource: "status", versions: ["1.35"] })],
+    accepts: [error("Node", /^status\.declaredFeatures/, OK_OR_OTHER_ERRORS, INVALID, { subresource: "status", versions: ["1.35"] })],
     difference: "While `NodeDeclaredFeatures` is off, a write to a Node's status loses `declaredFeatures`.",
     reason: "Upstream drops the field only in writes to the Node itself.",
   },
   {
-    accepts: [error("CronJob", /^metadata\.finalizers/, INVALID, ANY, { subresource: "status" })],
+    accepts: [error("CronJob", /^metadata\.finalizers/, INVALID, OK_OR_OTHER_ERRORS, { subresource: "status" })],
     difference: "An invalid finalizer is also rejected in a write to a CronJob's status.",
     reason: "Upstream validates nothing there, and stores it.",
   },
   {
     accepts: [
-      error("Service", "metadata.annotations[]", ANY, /^422 .*(CIDR|IP ranges|LoadBalancer)/, { verb: UPDATES }),
-      error("Pod", "spec.nodeName", ANY, /^422 Invalid value/, { verb: UPDATES }),
+      error("Service", "metadata.annotations[]", OK_OR_OTHER_ERRORS, /^422 .*(CIDR|IP ranges|LoadBalancer)/, { verb: UPDATES }),
+      error("Pod", "spec.nodeName", OK_OR_OTHER_ERRORS, /^422 Invalid value/, { verb: UPDATES }),
     ],
     difference:
       "A Service that got an invalid annotation through its status, or a pod that was bound to an invalid node name, can still be updated.",
@@ -232,7 +272,7 @@ export const apiDifferences: readonly Row[] = [
   },
   {
     accepts: [
-      object("Service", "spec.internalTrafficPolicy", ABSENT, ANY, { subresource: "status" }),
+      object("Service", "spec.internalTrafficPolicy", ABSENT, PRESENT, { subresource: "status" }),
       object("Service", /\.f:internalTrafficPolicy$/, "{}", ABSENT),
       object("Service", /\.f:spec$/, '{"f:internalTrafficPolicy":{}}', ABSENT),
     ],
@@ -240,7 +280,7 @@ export const apiDifferences: readonly Row[] = [
     reason: "Upstream stores it, and hides it in every response but that of `/status`.",
   },
   {
-    accepts: [warning(/^Resource/, /^unknown field .*(counters|capacity|attributes)/, ANY, ANY, { verb: "strategic" })],
+    accepts: [warning(/^Resource/, /^unknown field .*(counters|capacity|attributes)/, UNKNOWN_FIELD, UNKNOWN_FIELD, { verb: "strategic" })],
     difference: "After a strategic merge patch, the path of an unknown field in a map's value includes the map's key.",
     reason: "Upstream includes it for other writes, and omits it here.",
   },
@@ -250,44 +290,21 @@ export const apiDifferences: readonly Row[] = [
       error("StatefulSet", /^spec/, /updates to statefulset spec for fields/, INVALID),
       error(/SubjectAccessReview$/, /^spec/, INVALID, INVALID),
       object("CSINode", "status", ABSENT, "{}"),
-      warning(/^(Pod|ResourceSlice)$/, /^unknown field .*nodeAllocatableResource/, ANY, ANY),
+      warning(/^(Pod|ResourceSlice)$/, /^unknown field .*nodeAllocatableResource/, UNKNOWN_FIELD, UNKNOWN_FIELD),
       error(/^(Pod|ResourceSlice)$/, "", OK, /^500 .*nodeAllocatableResource/),
-      error(ANY, /(distinctAttribute|\.image\.reference)$/, OK, INVALID),
+      error(new RegExp(`^(${withPodSpec}|ResourceClaim\\w*)$`), /(distinctAttribute|\.image\.reference)$/, OK, INVALID),
     ],
     difference: "The validation and types of 1.37.",
     reason: "1.37 changed them without a feature gate.",
     onlyAgainst: "emulation",
   },
   {
-    accepts: [warning("ReplicationController", /^spec\.template\./, ANY, ANY, { verb: UPDATES })],
+    accepts: [warning("ReplicationController", /^spec\.template\./, /^(absent|spec)/, /^(absent|spec)/, { verb: UPDATES })],
     difference: "An update of a ReplicationController warns about its new pod template.",
     reason: "Upstream warns about the old one: it swaps two arguments.",
   },
   {
-    accepts: [
-      error(ANY, ANY, /^(20[01]|409|422)/, /^500 \(failed to create typed patch object .*\[\d+\][^\s:]*: field not declared in schema/, {
-        verb: "apply",
-      }),
-    ],
-    difference: "In a server-side apply, an unknown field inside an atomic list is handled as in other writes, by `fieldValidation`.",
-    reason: "Upstream fails with 500.",
-  },
-  {
-    accepts: [error("Widget", /^(spec|status)\..*\./, OK, NULL, { verb: "apply" })],
-    difference: "If a manager of a custom resource stops applying a map's entry whose value is an object, the entry is removed.",
-    reason: "Upstream can leave a `null` there, and then rejects the object.",
-  },
-  {
-    accepts: [
-      error("Widget", /^(spec|status)/, OK, NULL, { verb: "apply" }),
-      error("Widget", "<nil>", OK, /rules were not checked/, { verb: "apply" }),
-    ],
-    difference:
-      "If a manager of a custom resource applies `{}` for a map whose entries it owned, or omits the map, only its entries are removed.",
-    reason: "Upstream can turn the map into `null`, and then rejects the object.",
-  },
-  {
-    accepts: [object(ANY, /^metadata\.managedFields.*\b[kv]:.*a(\\u003c|<)b/, ANY, ANY, { versions: ["1.38"] })],
+    accepts: [object(WITH_METADATA, /^metadata\.managedFields.*\b[kv]:.*a(\\u003c|<)b/, OWNERSHIP, OWNERSHIP, { versions: ["1.38"] })],
     difference: "In 1.38 too, `<`, `>` and `&` in the keys of `managedFields` are written as `\\u003c` and so on.",
     reason: "Both spellings are the same JSON value, and stored objects have this one. Upstream stops escaping them in 1.38.",
   },
@@ -312,7 +329,7 @@ export const apiDifferences: readonly Row[] = [
   },
   {
     accepts: [
-      object("CSINode", /^metadata\.managedFields/, /"before-first-apply".*"f:status":\{\}/, ANY, {
+      object("CSINode", /^metadata\.managedFields/, /"before-first-apply".*"f:status":\{\}/, OWNERSHIP, {
         verb: "apply",
         subresource: "status",
         ...since137,
@@ -322,28 +339,20 @@ export const apiDifferences: readonly Row[] = [
     reason: "The field is optional in kubun, because it is absent before 1.37. Owning it causes no conflict.",
   },
   {
-    accepts: [object(ANY, `${MANAGERS}[].time`, ABSENT, ANY, { verb: "apply", isUnchanged: true })],
+    accepts: [object(WITH_METADATA, `${MANAGERS}[].time`, ABSENT, TIME, { verb: "apply", isUnchanged: true })],
     difference:
       "An apply whose only change is discarded, such as a `status` that is sent to the object itself, records no new time in `managedFields`.",
     reason: "Nothing changed, so kubun writes nothing.",
   },
   {
-    accepts: [warning(ANY, /ownerReferences contains duplicate/, ABSENT, ANY, { verb: "update", isRejected: true })],
+    accepts: [warning(WITH_METADATA, /ownerReferences contains duplicate/, ABSENT, PRESENT, { verb: "update", isRejected: true })],
     difference: "An update of an object that does not exist gets no warning for a repeated owner.",
     reason: "kubun responds with 404 first.",
   },
   {
     accepts: [
-      warning(ANY, ANY, /will be considered invalid/, ABSENT, since136),
-      warning(ANY, ANY, ABSENT, /non-standard (IP address|CIDR value) \S+ is invalid/, since136),
-    ],
-    difference: "The warning for a non-standard IP address or CIDR has the wording of 1.35 in every version.",
-    reason: "From 1.36 on, upstream calls the value invalid, although it has accepted it.",
-  },
-  {
-    accepts: [
-      object("Pod", /\.f:nodeAllocatableResourceClaimStatuses\./, ANY, ANY, { versions: ["1.36"] }),
-      object("Event", /\.f:series\./, ANY, ANY, { versions: ["1.38"] }),
+      object("Pod", /\.f:nodeAllocatableResourceClaimStatuses\./, OWNERSHIP, OWNERSHIP, { versions: ["1.36"] }),
+      object("Event", /\.f:series\./, OWNERSHIP, OWNERSHIP, { versions: ["1.38"] }),
     ],
     difference:
       "In `managedFields`, an Event's `series` is not atomic in 1.38, nor is the alpha field `nodeAllocatableResourceClaimStatuses` of a pod in 1.36.",
@@ -366,25 +375,84 @@ export const apiDifferences: readonly Row[] = [
   },
   {
     accepts: [
-      error(ANY, ANY, /^422 \(.*NetworkIsolatedPods feature gate is disabled/, /when podNetwork is/),
-      error(ANY, /seccompProfile\.oci\.(ref|baseProfile\.localhostProfile)$/, OTHER_ERRORS, INVALID),
+      error(WITH_POD_SPEC, /spec\./, /^422 \(.*NetworkIsolatedPods feature gate is disabled/, /when podNetwork is/),
+      error(WITH_POD_SPEC, /seccompProfile\.oci\.(ref|baseProfile\.localhostProfile)$/, OTHER_ERRORS, INVALID),
     ],
     difference:
       "A pod that is rejected for `podNetwork: Isolated` or an OCI seccomp profile is not also checked against the rules of those alpha features.",
     reason: "kubun does not implement them.",
   },
   {
-    accepts: [warning("ResourceSlice", /^unknown field \S*consumesCounters\S*\.consumptionPolicy/, ABSENT, ANY, { versions: ["1.38"] })],
+    accepts: [
+      warning("ResourceSlice", /^unknown field \S*consumesCounters\S*\.consumptionPolicy/, ABSENT, PRESENT, { versions: ["1.38"] }),
+    ],
     difference:
       "In 1.38, the counters in a device's `consumesCounters` have the alpha field `consumptionPolicy`, which is dropped, and lack the alpha field `valueFrom`.",
     reason: "They keep the type that they have until 1.37. kubun does not implement `DRASharedConsumableCapacity`.",
+  },
+  {
+    accepts: [form(SPELLED, "", /^(406|415) /, /^(400|406|415|422|500) /), form(SPELLED, "", /^(400|422) /, /^(406|415) /)],
+    difference: "A request with an unsupported media type and a second fault can be told of the other one.",
+    reason: "The order of upstream's checks depends on the verb, and on whether the resource is a custom one.",
+  },
+  {
+    accepts: [error("Widget", "", /^405 \(the server does not allow/, /^405 \( is not supported/)],
+    difference: "The 405 for `OPTIONS` on a custom resource has the message that it has for built-in kinds.",
+    reason: "Upstream's message lacks its first word.",
+  },
+  {
+    difference: "The 403 for an unknown WebSocket subprotocol lists the supported ones.",
+    reason: "Upstream's has no body.",
+  },
+  {
+    difference: "`HEAD` is answered as `GET`, `Accept: application/*` gets JSON, and media types are case-insensitive.",
+    reason: "HTTP defines them so. Upstream answers with 405, 406 or 415.",
+  },
+  {
+    difference: "A `dryRun` parameter, or the selector of a deletion, is rejected if it has a `;` or an invalid escape.",
+    reason: "Upstream ignores it, and so writes the object or deletes the whole collection.",
+  },
+  {
+    difference: "The JSON keys in `fieldsV1`, tables, errors and discovery documents can have another order.",
+    reason: "Those of objects have upstream's. Sorting a pod's `fieldsV1` shows a client nothing: it is a set.",
+  },
+  {
+    difference: "CEL's `==` also compares computed quantities, sets with whole and fractional numbers, and objects with untyped fields.",
+    reason: "Upstream fails, or finds equal values different.",
+  },
+  {
+    difference: "If a CRD has many rules of unbounded cost, other ones can be named as the four most expensive.",
+    reason: "Each of them also has an error of its own.",
+  },
+  {
+    accepts: [wording(WITH_CEL, /xpression$|\.rule$/, /Syntax error/, /Syntax error/)],
+    difference: "A syntax error in a CEL expression can be described in other words.",
+    reason: "Upstream's come from the error recovery of its generated parser.",
+  },
+  {
+    accepts: [
+      error("Deployment", "", /^(200|422)/, /no corresponding type for autoscaling/),
+      error("Deployment", "spec.replicas", INVALID, /no corresponding type for autoscaling/),
+      wording("Deployment", "", /denied request|^absent$/, /no corresponding type for autoscaling/),
+    ],
+    difference: "A MutatingAdmissionPolicy's apply configuration works on a Scale.",
+    reason: "Upstream finds no schema for it.",
+  },
+  {
+    accepts: [
+      wording(WITH_METADATA, ANY_FIELD, /must be no more than \d+ bytes/, /must be no more than \d+ characters/),
+      wording(WITH_METADATA, ANY_FIELD, /a valid label key must consist/, /a qualified name must consist/),
+    ],
+    difference: "The errors for label keys and values are reworded.",
+    reason: "k8s.io/apimachinery v0.35.0 moves these checks to pkg/api/validate/content.",
+    onlyAgainst: "1.34",
   },
   {
     difference: "Descriptions of table columns are worded differently.",
     reason: "kubun does not copy upstream's documentation.",
   },
   {
-    accepts: [object("ResourceClaim", /^metadata\.managedFields/, ANY, ANY, { subresource: "status" })],
+    accepts: [object("ResourceClaim", /^metadata\.managedFields/, OWNERSHIP, OWNERSHIP, { subresource: "status" })],
     difference: "A write to a ResourceClaim's status manages no metadata.",
     reason: "1.34.3 records the metadata that it discards.",
     onlyAgainst: "1.34",
@@ -392,36 +460,72 @@ export const apiDifferences: readonly Row[] = [
   {
     accepts: [error("ResourceClaim", /^spec\.devices/, /^422 \(.*field is immutable/, INVALID)],
     difference: "A ResourceClaim's changed spec is only reported as immutable.",
-    reason: "1.34 also validates it.",
+    reason: "k8s.io/api v0.35 marks the spec `+k8s:immutable`, which ends its validation.",
     onlyAgainst: "1.34",
   },
   {
     accepts: [error("CSINode", "spec.drivers", OK, /^422 .*immutable/)],
     difference: "A CSINode's count of allocatable volumes can be changed.",
-    reason: "`MutableCSINodeAllocatableCount` is on from 1.35.",
+    reason: "CHANGELOG-1.35.md, pull request 134647, turns on `MutableCSINodeAllocatableCount`.",
     onlyAgainst: "1.34",
   },
   {
     accepts: [
       error("RuntimeClass", /^scheduling\.tolerations/, INVALID, /^422 (\(.*tolerations\.tolerations|[^(])/),
       error(
-        /^(CSINode|VolumeAttachment|DeviceClass|Resource(Slice|Claim\w*))$/,
+        /^(CSINode|VolumeAttachment|PersistentVolume|DeviceClass|Resource(Slice|Claim\w*))$/,
         /\.(drivers\[\]\.name|attacher|driver)$/,
         /^422 \(.*Required value/,
         /^422 Invalid value: ""/,
       ),
       error(/^ResourceClaim/, /requests\[\]\.(exactly|firstAvailable)/, /^422 \(.*but multiple fields are set/, INVALID),
+      wording(/^ResourceClaim/, /matchAttribute$/, /a fully qualified name must be/, /must include a domain|^absent$/),
+      wording(
+        /^(DeviceClass|Resource(Slice|Claim\w*)|VolumeAttachment|CSINode)$/,
+        /\.(driver|attacher|name)$/,
+        ABSENT,
+        /a lowercase RFC 1123 subdomain/,
+      ),
       error("ResourceSlice", "spec.devices[].attributes[]", /^422 .*exactly one value/, /^422 .*exactly one value/),
+      error(/^ResourceClaim/, /matchAttribute$/, /^422 .*must not be empty/, /^422 Required value: the (name|domain) must not be empty/),
+      error(
+        /^Resource(Claim|Slice)/,
+        /\.(requests|firstAvailable|devices)\[\](\.name|\.deviceID)?$/,
+        /^422 .*Duplicate value/,
+        /^422 .*Duplicate value/,
+      ),
       error("ResourceClaim", /^status\.reservedFor\[\]/, /^422 .*Duplicate value/, /^422 .*Duplicate value/),
     ],
     difference: "Some invalid objects are rejected with other causes.",
-    reason: "kubun has the causes of later versions.",
+    reason:
+      "k8s.io/api v0.35 has declarative rules for the device fields (resource/v1/types.go). src/api/validation/testdata/upstream.txt has the causes of a RuntimeClass.",
     onlyAgainst: "1.34",
   },
   {
-    accepts: [object("ServiceAccount", /^(columnDefinitions|rows\[\]\.cells)$/, ANY, ANY, { verb: "table" })],
+    accepts: [warning("CSIDriver", /^spec\.serviceAccountTokenInSecrets is unset/, PRESENT, ABSENT)],
+    difference: "A CSIDriver with `tokenRequests` is advised to set `serviceAccountTokenInSecrets`.",
+    reason: "k8s.io/api v0.35 adds that field (storage/v1/types.go).",
+    onlyAgainst: "1.34",
+  },
+  {
+    accepts: [warning("CustomResourceDefinition", /^unknown field \S+status\S*\.observedGeneration/, ABSENT, PRESENT)],
+    difference: "A CRD's status has `observedGeneration`.",
+    reason: "k8s.io/apiextensions-apiserver v0.35.0 adds it, with the feature gate `CRDObservedGenerationTracking`.",
+    onlyAgainst: "1.34",
+  },
+  {
+    accepts: [
+      object("ResourceSlice", "spec.devices", ABSENT, "null"),
+      object("ResourceSlice", /\.f:spec\.f:devices$/, OWNERSHIP, OWNERSHIP),
+    ],
+    difference: "A ResourceSlice without devices omits the field.",
+    reason: "It is `omitempty` in k8s.io/api v0.35 (resource/v1/types.go).",
+    onlyAgainst: "1.34",
+  },
+  {
+    accepts: [object("ServiceAccount", /^(columnDefinitions|rows\[\]\.cells)$/, /^\[(?!.*Secrets)/, /"Secrets"|,\d+,/, { verb: "table" })],
     difference: "The table of ServiceAccounts has no column of Secrets.",
-    reason: "1.35 removed it.",
+    reason: "Pull request 117160 removed it after 1.34.",
     onlyAgainst: "1.34",
   },
 ];

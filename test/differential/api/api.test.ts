@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { apiContract } from "../../../src/apiserver/testing/contract.ts";
-import { lacks } from "../../../src/testing/needs.ts";
+import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { cases, OLDER_UPSTREAM, upstreamProgram } from "../setup.ts";
 import { creatableKinds } from "./discovery.ts";
@@ -11,17 +11,19 @@ import { type Finding, Player, signatureOf } from "./player.ts";
 import { samples } from "./samples.ts";
 import { describeEdit, describeScript, randomScript } from "./script.ts";
 import { type Servers, startServers } from "./servers.ts";
+import { sweep } from "./sweep.ts";
 import { targetOf } from "./targets.ts";
 
 const starts = Object.keys(samples).flatMap((kind) => targetOf(kind).samples.map((_, sample) => ({ kind, sample })));
 const count = cases(800, 10_000);
+const SCRIPTS_AT_ONCE = 20;
 
 /** A Binding is created through its pod. The rules of a user are a list in no defined order. */
 const withoutSample = ["authorization.k8s.io/v1/SelfSubjectRulesReview", "v1/Binding"];
 
 /** What 1.35 adds, turns on or treats differently. It is not sent to 1.34. */
 const CHANGED_IN_135 =
-  /hostnameOverride|restartPolicyRules|ontainers.*restartPolicy|fileKeyRef|image"?[=:]\{|terminatingReplicas|tolerance|tokenRequests|serviceAccountTokenInSecrets|workloadRef|declaredFeatures|userAnnotations|PreferClose|nodeAllocatableUpdatePeriodSeconds|errorCode|distinctAttribute|allocationTimestamp|^\w* status\.(resources|allocatedResources)=|requests.*tolerations|^binding metadata\.(labels|annotations)/;
+  /hostnameOverride|restartPolicyRules|ontainers.*restartPolicy|image"?[=:]\{|terminatingReplicas|tolerance|serviceAccountTokenInSecrets|workloadRef|declaredFeatures|userAnnotations|PreferClose|nodeAllocatableUpdatePeriodSeconds|errorCode|distinctAttribute|allocationTimestamp|^\w* status\.(resources|allocatedResources)=|requests.*tolerations|^binding metadata\.(labels|annotations)/;
 
 const report = ({ script, difference }: Finding): string =>
   [
@@ -39,6 +41,9 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
   let compared = 0;
   /** How many scripts showed each difference, by its signature. */
   const found = new Map<string, number>();
+
+  const isComparable = (edit: Edit, subresource: string): boolean =>
+    servers.versions.upstream !== OLDER_UPSTREAM || !CHANGED_IN_135.test(`${subresource} ${describeEdit(edit)}`);
 
   beforeAll(async () => {
     servers = await startServers();
@@ -59,6 +64,26 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
 
   describe("kube-apiserver passes the tests of kubun's API server", () => apiContract(() => servers.upstream));
 
+  test.skipIf(lacks(exhaustive))(
+    "answer alike for a usual value, a wrong one and none in every field",
+    async () => {
+      const scripts = sweep(
+        Object.keys(samples).filter((kind) => theirs.includes(kind)),
+        isComparable,
+      );
+      const reports: string[] = [];
+      const work = async (): Promise<void> => {
+        for (const script of scripts) {
+          const { finding } = await player.play(script);
+          if (finding) reports.push(report(finding));
+        }
+      };
+      await Promise.all(Array.from({ length: SCRIPTS_AT_ONCE }, work));
+      expect(reports).toEqual([]);
+    },
+    1_800_000,
+  );
+
   for (const { kind, sample } of starts)
     test.concurrent(
       `answer alike for ${kind}, sample ${sample}`,
@@ -68,8 +93,6 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
         const random = new Random(seeded(seed + Bun.hash.crc32(`${kind} ${sample}`)));
         // A server that emulates an older version still knows the fields of its own.
         const emulated = servers.versions.flags.length > 0 ? parseKubernetesVersion(servers.versions.kubun) : undefined;
-        const isComparable = (edit: Edit, subresource: string): boolean =>
-          servers.versions.upstream !== OLDER_UPSTREAM || !CHANGED_IN_135.test(`${subresource} ${describeEdit(edit)}`);
         const reports: string[] = [];
         for (let requests = 0; requests < requestsPerSample; ) {
           const { steps, finding } = await player.play(randomScript(kind, sample, random, emulated, isComparable));

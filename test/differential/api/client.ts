@@ -3,6 +3,9 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:h
 import { type RawRequest, type RawResponse, types } from "../../../src/apiserver/testing/raw-requests.ts";
 import type { TestApiServer } from "../../../src/testing/api-server.ts";
 
+/** Milliseconds. A server that takes a request for a watch would never end it. */
+const TIMEOUT = 90_000;
+
 export class Client implements Disposable {
   readonly #session: ClientHttp2Session;
 
@@ -22,7 +25,9 @@ export class Client implements Disposable {
     const response = { code: 0, text: "", warnings: "" };
     return new Promise((resolve, reject) => {
       stream.setEncoding("utf8");
-      stream.on("response", ({ ":status": code = 0, warning = "" }) => Object.assign(response, { code, warnings: String(warning) }));
+      stream.on("response", ({ ":status": code = 0, "content-type": type, warning = "" }) =>
+        Object.assign(response, { code, type, warnings: String(warning) }),
+      );
       stream.on("data", (chunk: string) => {
         response.text += chunk;
         if (!isComplete?.(response.text)) return;
@@ -31,6 +36,8 @@ export class Client implements Disposable {
       });
       stream.on("end", () => resolve(response));
       stream.on("error", reject);
+      const timer = setTimeout(() => stream.destroy(new Error(`${method} ${path} did not end`)), TIMEOUT);
+      stream.on("close", () => clearTimeout(timer));
     });
   }
 

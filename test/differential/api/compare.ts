@@ -3,7 +3,8 @@ import type { RawResponse } from "../../../src/apiserver/testing/raw-requests.ts
 import type { Json, JsonObject } from "./edits.ts";
 
 export interface Difference {
-  aspect: "error" | "warning" | "object";
+  /** "wording" is the text of an error that both have, and "form" what a parser hides, such as the order of keys. */
+  aspect: "error" | "wording" | "warning" | "object" | "form";
   /** Without indexes: "spec.ports[].name". Empty for an error without causes. */
   field: string;
   /**
@@ -20,6 +21,9 @@ const NODE_PORT = /\b3[0-2]\d{3}\b/g;
 const AGE = /^(\d+m)?\d+m?s$/g;
 /** Milliseconds by which the servers' times for one request can differ on a busy machine. */
 const MAX_SKEW = 120_000;
+
+/** The path of an object in a list or table. */
+const LISTED = /^(items\[\]|rows\[\]\.object)\./;
 
 type Equivalence = (ours: string, upstream: string) => boolean;
 
@@ -45,13 +49,13 @@ const chosen: readonly [field: RegExp, isEquivalent: Equivalence][] = [
 function normalized(text: string, ignoresStatus = false): JsonObject {
   const body = JSON.parse(text) as JsonObject;
   const metadata = ((body.object as JsonObject | undefined) ?? body).metadata as JsonObject | undefined;
-  const keyOf = ({ manager, operation, subresource }: JsonObject): string => `${manager} ${operation} ${subresource}`;
+  const keyOf = ({ manager, operation, subresource, apiVersion }: JsonObject): string =>
+    `${manager} ${operation} ${subresource} ${apiVersion}`;
   if (metadata?.managedFields)
     metadata.managedFields = (metadata.managedFields as JsonObject[])
       .filter(({ subresource }) => !(ignoresStatus && subresource === "status"))
       // Their order depends on the second in which each wrote.
       .sort((a, b) => keyOf(a).localeCompare(keyOf(b)));
-  for (const entry of (metadata?.managedFields ?? []) as JsonObject[]) if (entry.subresource === "scale") delete entry.time;
   if (ignoresStatus && body.kind !== "Status") delete body.status;
   for (const column of (body.columnDefinitions ?? []) as JsonObject[]) delete column.description;
   return body;
@@ -92,7 +96,11 @@ function* between(ours: Json | undefined, upstream: Json | undefined, field = ""
     upstream: JSON.stringify(upstream) ?? "absent",
   });
   if (typeof ours !== typeof upstream) return yield whole();
-  if (typeof ours !== "object" && chosen.some(([path, isEquivalent]) => path.test(field) && isEquivalent(`${ours}`, `${upstream}`))) return;
+  if (
+    typeof ours !== "object" &&
+    chosen.some(([path, isEquivalent]) => path.test(field.replace(LISTED, "")) && isEquivalent(`${ours}`, `${upstream}`))
+  )
+    return;
   if (typeof ours !== "object" || !ours || !upstream || Array.isArray(ours) !== Array.isArray(upstream)) return yield whole();
   // Upstream discards all entries where kubun records an element by its index, so they cannot be paired.
   if (field.endsWith(".managedFields") && /"i:\d+"/.test(JSON.stringify(ours))) return yield whole();
@@ -107,22 +115,52 @@ function* between(ours: Json | undefined, upstream: Json | undefined, field = ""
     );
 }
 
+/** Of two equal values. */
+function* orderDifferences(ours: Json | undefined, upstream: Json | undefined, field = ""): Generator<Difference> {
+  if (typeof ours !== "object" || !ours || field.endsWith(".fieldsV1")) return;
+  const [a, b] = [Object.keys(ours), Object.keys(upstream as object)];
+  if (a.join() !== b.join()) yield { aspect: "form", field: field.slice(1), ours: a.join(), upstream: b.join() };
+  for (const key of a)
+    yield* orderDifferences(
+      (ours as JsonObject)[key],
+      (upstream as JsonObject)[key],
+      Array.isArray(ours) ? `${field}[]` : `${field}.${key}`,
+    );
+}
+
 const withoutIndexes = (text = ""): string => text.replace(/\[[^\]]*\]/g, "[]");
 const warningsOf = ({ warnings }: RawResponse): Set<string> => new Set(warnings.match(/(?<=299 - ")(\\.|[^"\\])*/g));
 
 /** A response's causes by field and reason, which is what programs go by, and its outcome for each. */
 function errorsOf(code: number, { details, message }: JsonObject) {
-  const list = ((details as JsonObject | undefined)?.causes ?? []) as Record<string, string>[];
+  const all = ((details as JsonObject | undefined)?.causes ?? []) as Record<string, string>[];
+  // See the accepted differences.
+  const list = all.filter((cause) => !cause.message?.startsWith("Forbidden: contributed to estimated rule cost"));
   const causes = new Map(list.map((cause) => [`${cause.field}: ${cause.reason}`, cause]));
   const outcome = (key = ""): string => (code < 400 ? `${code}` : `${code} ${causes.get(key)?.message ?? `(${message})`}`);
-  return { causes, outcome };
+  const texts = (key: string): Set<string> =>
+    new Set(list.filter((cause) => `${cause.field}: ${cause.reason}` === key).map((cause) => wordingOf(cause.message)));
+  return { causes, outcome, texts };
 }
+
+const STRING = /"(\\.|[^"\\])*"/.source;
+const VALUE = `(${STRING}|[[{](${STRING}|[^"\\s])*|-?\\d[\\d.e+]*|true|false|null)`;
+const SHOWN_VALUE = new RegExp(`(?<=^(Invalid|Unsupported) value): ${VALUE}(?=: )|(?<=^(Duplicate value|Not found)): ${VALUE}(?=: |$)`);
+
+/** The first line of a cause without its value, which upstream prints as one of its Go types. */
+const wordingOf = (message = ""): string =>
+  message
+    .split("\n")[0]!
+    .replace(SHOWN_VALUE, "")
+    .replace(/^Invalid value: \{"match.*\}$/, "Invalid value")
+    .replace(/selfType\d+/g, "selfType")
+    .replace(UID, "UID");
 
 /** The messages of other codes quote Go's values and types. */
 const comparedMessages: readonly number[] = [403, 404, 405, 409];
 
 /** The differences, the most important first. */
-export function* differencesOf(ours: RawResponse, upstream: RawResponse, ignoresStatus: boolean): Generator<Difference> {
+export function* differencesOf(ours: RawResponse, upstream: RawResponse, ignoresStatus = false): Iterable<Difference> {
   const [a, b] = [normalized(ours.text, ignoresStatus), normalized(upstream.text, ignoresStatus)];
   const [errorsA, errorsB] = [errorsOf(ours.code, a), errorsOf(upstream.code, b)];
   const error = (key = ""): Difference => ({
@@ -136,10 +174,20 @@ export function* differencesOf(ours: RawResponse, upstream: RawResponse, ignores
   const isReworded = comparedMessages.includes(ours.code) && errorsA.causes.size === 0 && !apartFrom(UID)(`${a.message}`, `${b.message}`);
   if (causes.size === 0 && (ours.code !== upstream.code || isReworded || (ours.code >= 400 && a.reason !== b.reason))) yield error();
   if (ours.code !== upstream.code) return;
+  for (const [key, { field }] of causes.size === 0 ? errorsA.causes : []) {
+    const [textsA, textsB] = [errorsA.texts(key), errorsB.texts(key)];
+    const [onlyA, onlyB] = [[...textsA.difference(textsB)].sort(), [...textsB.difference(textsA)].sort()];
+    for (let i = 0; i < Math.max(onlyA.length, onlyB.length); i++)
+      yield { aspect: "wording", field: withoutIndexes(field), ours: onlyA[i] ?? "absent", upstream: onlyB[i] ?? "absent" };
+  }
   const [warningsA, warningsB] = [warningsOf(ours), warningsOf(upstream)];
   for (const text of warningsB.symmetricDifference(warningsA)) {
     const outcome = (warnings: Set<string>): string => (warnings.has(text) ? text : "absent");
     yield { aspect: "warning", field: withoutIndexes(text.split(": ")[0]), ours: outcome(warningsA), upstream: outcome(warningsB) };
   }
-  if (ours.code < 400) yield* between(a, b);
+  if (ours.code >= 400) return;
+  const values = [...between(a, b)];
+  yield* values.length > 0 || a.kind === "Table" ? values : orderDifferences(a, b);
+  const [escapesA, escapesB] = [ours, upstream].map(({ text }) => (/[<>&]/.test(text) ? "unescaped" : "escaped"));
+  if (escapesA !== escapesB) yield { aspect: "form", field: "", ours: escapesA!, upstream: escapesB! };
 }

@@ -1,7 +1,7 @@
 // A CRD with two versions and every feature of a structural schema, and the schema by which its objects are edited.
 import { type FieldSchema, MessageSchema, messageSchema } from "../../../src/api/schema.ts";
 
-interface Schema {
+export interface Schema {
   type?: string;
   properties?: Record<string, Schema>;
   items?: Schema;

@@ -24,6 +24,20 @@ export class Random {
   pick<T>(choices: readonly T[]): T {
     return choices[this.below(choices.length)]!;
   }
+  /** Each of the fields with this probability. */
+  some<T extends object>(probability: number, fields: T): Partial<T> {
+    return Object.fromEntries(Object.entries(fields).filter(() => this.chance(probability))) as Partial<T>;
+  }
+}
+
+/** Takes no chances but the likely ones, and always the first choice. */
+class FirstChoice extends Random {
+  constructor() {
+    super(() => 0);
+  }
+  override chance(probability: number): boolean {
+    return probability > 0.5;
+  }
 }
 
 /** Texts that fields with such names usually take. The first row that matches counts. */
@@ -109,6 +123,9 @@ function element(field: FieldSchema, random: Random, depth: number): Json {
   }
 }
 
+/** Of a field that is no object. */
+export const usualValue = (field: FieldSchema): Json => element(field, new FirstChoice(), 0);
+
 function object(message: MessageSchema, random: Random, depth: number): JsonObject {
   const fields = editable(message);
   const isChosen = (field: FieldSchema): boolean => random.chance(field.required ? 0.95 : depth > 3 ? 0 : 1.2 / fields.length);
@@ -129,7 +146,7 @@ function fieldValue(field: FieldSchema, random: Random, depth: number): Json {
 }
 
 /** The rest of the metadata identifies the object, or is set by the server. */
-const editable = (message: MessageSchema): readonly FieldSchema[] =>
+export const editable = (message: MessageSchema): readonly FieldSchema[] =>
   message.name.endsWith(".ObjectMeta")
     ? message.jsonFields.filter(({ json }) => ["labels", "annotations", "ownerReferences", "finalizers"].includes(json))
     : message.jsonFields;

@@ -1,4 +1,7 @@
 // What an accepted difference can depend on. Earlier requests of a script are not among it.
+
+import { comparedVersions } from "../row.ts";
+import type { Versions } from "../setup.ts";
 import type { Difference } from "./compare.ts";
 
 export interface Circumstances {
@@ -17,13 +20,22 @@ export interface Circumstances {
   isUnchanged: boolean;
 }
 
+/** Those of a watch. A request adds its own. */
+export const circumstancesOf = (kind: string, { flags, upstream }: Versions): Circumstances => ({
+  kind,
+  version: flags.length > 0 ? "emulation" : upstream,
+  verb: "watch",
+  subresource: "",
+  hasStatus: false,
+  hasEmpty: false,
+  isRejected: false,
+  isUnchanged: false,
+});
+
 type Text = string | RegExp;
 type Facts = Difference & Omit<Circumstances, "version">;
 
-/** Without `versions`, it holds for all. */
 export type Pattern = { [K in keyof Facts]?: Facts[K] extends string ? Text : boolean } & { versions?: readonly string[] };
-
-export const ANY = /(?:)/;
 
 const patternOf =
   (aspect: Difference["aspect"]) =>
@@ -31,10 +43,16 @@ const patternOf =
 
 export const error = patternOf("error");
 export const warning = patternOf("warning");
+export const wording = patternOf("wording");
+export const form = patternOf("form");
 export const object = patternOf("object");
 
-export function matches({ versions, ...pattern }: Pattern, difference: Difference, { version, ...circumstances }: Circumstances): boolean {
-  if (versions && version !== "emulation" && !versions.includes(version)) return false;
+export function matches(
+  { versions = comparedVersions, ...pattern }: Pattern,
+  difference: Difference,
+  { version, ...circumstances }: Circumstances,
+): boolean {
+  if (version !== "emulation" && !versions.includes(version)) return false;
   const facts: Record<string, unknown> = { ...difference, ...circumstances };
   return Object.entries(pattern).every(([name, wanted]) =>
     wanted instanceof RegExp ? wanted.test(String(facts[name])) : wanted === facts[name],

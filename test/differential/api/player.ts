@@ -5,7 +5,7 @@ import { isAccepted } from "./accepted.ts";
 import type { Client } from "./client.ts";
 import { type Difference, differencesOf, eventDifferences, eventsOf } from "./compare.ts";
 import type { JsonObject } from "./edits.ts";
-import type { Circumstances } from "./patterns.ts";
+import { circumstancesOf } from "./patterns.ts";
 import { describeEdit, requestOf, type Script, type Step, smallerScripts } from "./script.ts";
 import type { Servers } from "./servers.ts";
 import { subresources, targetOf } from "./targets.ts";
@@ -115,17 +115,7 @@ export class Player {
     const { kind, hasStatusController } = targetOf(script.kind);
     const name = `o${this.#played++}`;
     const runs = this.#servers.both.map((client) => new Run(client, script, name));
-    const { flags, upstream: release } = this.#servers.versions;
-    const watching: Circumstances = {
-      kind,
-      version: flags.length > 0 ? "emulation" : release,
-      verb: "watch",
-      subresource: "",
-      hasStatus: false,
-      hasEmpty: false,
-      isRejected: false,
-      isUnchanged: false,
-    };
+    const watching = circumstancesOf(kind, this.#servers.versions);
     try {
       for (const [i, step] of script.steps.entries()) {
         const before = runs[0]!.content;

@@ -108,7 +108,9 @@ export const samples: Readonly<Record<string, object | object[]>> = {
   },
   "admissionregistration.k8s.io/v1/MutatingAdmissionPolicyBinding": { spec: { policyName: "p" } },
   "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration": { webhooks },
-  "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration": { webhooks },
+  "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration": {
+    webhooks: [{ ...webhooks[0], clientConfig: { service: { namespace: "a", name: "a" } } }],
+  },
   "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy": {
     spec: { matchConstraints: { resourceRules: admissionRules }, validations: [{ expression: "true" }] },
   },

@@ -1,25 +1,28 @@
 // kubun's API server and upstream's, side by side with the same settings.
 
 import { dirname, join } from "node:path";
-import { parseKubernetesVersion } from "../../../src/api/version.ts";
+import { minorOf, parseKubernetesVersion } from "../../../src/api/version.ts";
 import type { Endpoint } from "../../../src/apiserver/testing/contract.ts";
 import { send } from "../../../src/apiserver/testing/raw-requests.ts";
-import { startApiServer } from "../../../src/testing/api-server.ts";
+import { startApiServer, type TestApiServer } from "../../../src/testing/api-server.ts";
 import { startEtcd } from "../../../src/testing/etcd.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { until } from "../../../src/testing/until.ts";
-import { upstream, type Versions, versionsOf } from "../setup.ts";
+import { OLDER_UPSTREAM, upstream, type Versions, versionsOf } from "../setup.ts";
 import { Client } from "./client.ts";
 import { definition } from "./custom-resource.ts";
 
 export interface Servers extends AsyncDisposable {
   both: readonly [ours: Client, upstream: Client];
   upstream: Endpoint;
+  ours: TestApiServer;
   versions: Versions;
 }
 
+const BETA_POLICIES = "admissionregistration.k8s.io/v1beta1=true";
+
 /** These depend on objects of other scripts, which each server's cache sees at its own time, or on controllers. */
-const disabledAdmission = [
+const racingAdmission = [
   "ServiceAccount",
   "MutatingAdmissionWebhook",
   "ValidatingAdmissionWebhook",
@@ -31,12 +34,20 @@ const disabledAdmission = [
   "RuntimeClass",
 ];
 
-export async function startServers(): Promise<Servers> {
+/** @param hasPolicies turns on admission policies, the mutating ones too */
+export async function startServers({ hasPolicies = false } = {}): Promise<Servers> {
   await using resources = new AsyncDisposableStack();
   const versions = versionsOf("kube-apiserver");
+  const disabledAdmission = racingAdmission.filter((name) => !(hasPolicies && name.endsWith("Policy")));
+  const needsBeta = hasPolicies && minorOf(versions.kubun) < 36;
   const etcd = resources.use(await startEtcd(["--unsafe-no-fsync"]));
   const ours = resources.use(
-    await startApiServer({ disabledAdmission, fairness: false, kubernetesVersion: parseKubernetesVersion(versions.kubun) }),
+    await startApiServer({
+      disabledAdmission,
+      fairness: false,
+      kubernetesVersion: parseKubernetesVersion(versions.kubun),
+      ...(needsBeta && { featureGates: { MutatingAdmissionPolicy: true } }),
+    }),
   );
   const pki = (name: string): string => join(dirname(ours.kubeconfig), name);
   const [port] = freePorts(1);
@@ -48,6 +59,9 @@ export async function startServers(): Promise<Servers> {
     "tls-cert-file": pki("apiserver.crt"),
     "tls-private-key-file": pki("apiserver.key"),
     "client-ca-file": pki("ca.crt"),
+    "kubelet-client-certificate": pki("admin.crt"),
+    "kubelet-client-key": pki("admin.key"),
+    "kubelet-preferred-address-types": "InternalIP",
     "authorization-mode": "RBAC",
     "allow-privileged": true,
     "service-account-issuer": "https://kubernetes.default.svc",
@@ -59,6 +73,11 @@ export async function startServers(): Promise<Servers> {
     "enable-priority-and-fairness": false,
     "watch-cache": false,
     "etcd-count-metric-poll-period": "0",
+    "feature-gates": [
+      ...(versions.upstream === OLDER_UPSTREAM ? ["EnvFiles=true"] : []),
+      ...(needsBeta ? ["MutatingAdmissionPolicy=true"] : []),
+    ].join(),
+    ...(needsBeta && { "runtime-config": BETA_POLICIES }),
   };
   const command = [upstream("kube-apiserver"), ...versions.flags, ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)];
   const child = Bun.spawn(command, { stdout: "ignore", stderr: Bun.file(pki("upstream.log")), env: { GOGC: "400" } });
@@ -78,5 +97,5 @@ export async function startServers(): Promise<Servers> {
   }
   const both = [resources.use(new Client(servers[0])), resources.use(new Client(servers[1]))] as const;
   const owned = resources.move();
-  return { both, upstream: servers[1], versions, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return { both, ours, upstream: servers[1], versions, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }

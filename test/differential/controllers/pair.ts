@@ -14,6 +14,7 @@ const compared: readonly Kind[] = [
   "v1/Pod",
   "v1/Node",
   "v1/Endpoints",
+  "v1/Event",
   "v1/PersistentVolume",
   "v1/PersistentVolumeClaim",
   "v1/ResourceQuota",

@@ -1,10 +1,8 @@
-// Plays scenarios in both clusters, and compares the two after every step.
-import type * as appsV1 from "../../../src/api/gen/apps/v1.ts";
 import { minorOf } from "../../../src/api/version.ts";
 import { seeded } from "../../../src/testing/seed.ts";
-import { isAccepted } from "../accepted.ts";
 import { type Difference, Findings } from "../findings.ts";
 import type { Versions } from "../setup.ts";
+import { patternFor } from "./accepted.ts";
 import { devices } from "./devices.ts";
 import { Pair } from "./pair.ts";
 import { placementScenarios } from "./placement.ts";
@@ -41,8 +39,10 @@ export function generate(seed: number, version: string): Scenario {
 
 /** Waits until the clusters are equal and quiet, or else returns how they differ. */
 async function settle(sides: readonly [Side, Side], scenario: Scenario, versions: Versions): Promise<Difference[]> {
-  const isNew = ({ path }: Difference): boolean =>
-    !(["Controllers", "Scheduler"] as const).some((area) => isAccepted(area, path, versions.upstream));
+  const isNew = (difference: Difference): boolean => {
+    const pattern = patternFor(difference, sides[1], versions.upstream);
+    return !pattern || pattern.isFinal === true;
+  };
   let found: Difference[] | undefined;
   let isResynced = false;
   // Counted in turns, so that the time in which this process gets no CPU is not taken for quiet.
@@ -74,30 +74,6 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
   return found ?? [{ path: "changes that do not end", ours: sides[0].changes, upstream: sides[1].changes }];
 }
 
-/** Whether only upstream has a nominated node for a pod whose PVC is gone. The snapshot has no message for a nominated pod. */
-const isStaleNomination = (found: readonly Difference[]): boolean =>
-  found.some(({ path }) => path === "Pod.status.conditions.message") &&
-  found.every(({ path, ours, upstream }) =>
-    path === "Pod.status.conditions.message"
-      ? upstream === undefined && /persistentvolumeclaim "\w+" not found/.test(String(ours))
-      : path === "Pod.status.nominatedNodeName" && ours === undefined,
-  );
-
-/** Whether only kubun has updated why a pod is unschedulable. @param before upstream's snapshot from before the last step */
-const isStaleReason = (found: readonly Difference[], before: object): boolean =>
-  found.every(
-    ({ path, ours, upstream }) =>
-      path === "Pod.status.conditions.message" &&
-      [ours, upstream].every((message) => String(message).startsWith("0/N nodes are available")) &&
-      JSON.stringify(before).includes(JSON.stringify(upstream)),
-  );
-
-/** Whether only upstream has deleted the last ReplicaSet of a paused Deployment that keeps no history. */
-const losesLastReplicaSet = (found: readonly Difference[], side: Side): boolean =>
-  found.some(
-    ({ path, ours, upstream }) => path === "ReplicaSet" && !upstream && (ours as appsV1.ReplicaSet[]).every(({ spec }) => spec.replicas),
-  ) && ((side.snapshot().Deployment ?? []) as appsV1.Deployment[]).some(({ spec }) => spec.paused && spec.revisionHistoryLimit === 0);
-
 async function play(pair: Pair, seed: number, versions: Versions): Promise<Failure | undefined> {
   const scenario = generate(seed, versions.kubun);
   const sides = await pair.newScope();
@@ -105,10 +81,8 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Failu
   for (const step of scenario.setup) if (step.do !== "runKubelets") await onBoth((side) => side.take(step));
   let found = await settle(sides, scenario, versions);
   let taken = 0;
-  let beforeNodeChange: object | undefined;
   while (found.length === 0 && taken < scenario.steps.length) {
     const step = scenario.steps[taken++]!;
-    beforeNodeChange = step.do === "patch" && step.kind === "v1/Node" ? sides[1].snapshot() : undefined;
     if (step.do !== "runKubelets") {
       await onBoth((side) => side.take(step));
       found = await settle(sides, scenario, versions);
@@ -117,13 +91,13 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Failu
     for (let left = step.times; left > 0 && found.length === 0 && (await onBoth((side) => side.runKubelets())).includes(true); left--)
       found = await settle(sides, scenario, versions);
   }
-  // See the accepted differences. The scenario ends here, because the garbage collectors would go on from different owners.
-  if (sides[1].hasWaitingStatefulSet && found.every(({ path }) => path.startsWith("PersistentVolumeClaim.metadata.ownerReferences")))
-    found = [];
-  // So it does here, because the nomination takes room on the node.
-  if (isStaleNomination(found)) found = [];
-  if (beforeNodeChange && isStaleReason(found, beforeNodeChange)) found = [];
-  if (losesLastReplicaSet(found, sides[1])) found = [];
+  // Another sync must change nothing.
+  if (found.length === 0 && scenario.family === "Job") {
+    await onBoth((side) => side.resync("batch/v1/Job"));
+    found = await settle(sides, scenario, versions);
+  }
+  const patterns = found.map((difference) => patternFor(difference, sides[1], versions.upstream));
+  found = found.filter(({ path }, i) => !patterns[i] && !patterns.some((pattern) => pattern?.follows?.test(path)));
   // The schedulers would try them again after every change in other scenarios.
   await onBoth((side) => side.take({ do: "deletePendingPods" }));
   return found.length > 0 ? { scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found } : undefined;

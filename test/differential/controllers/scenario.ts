@@ -12,7 +12,7 @@ export type Step =
   | { do: "patch"; kind: Kind; name: string; patch: object; subresource?: "status" }
   | { do: "delete"; kind: Kind; name: string; propagation?: "Orphan" | "Background" | "Foreground" }
   /** `nth` counts the pods in an order that is the same in both clusters, and wraps around. */
-  | { do: "deletePod" | "evictPod" | "failPod" | "unreadyPod" | "relabelPod"; nth: number }
+  | { do: "deletePod" | "evictPod" | "failPod" | "unreadyPod" | "relabelPod" | "targetPod" | "targetPodLongAgo"; nth: number }
   /** Upstream retries pending pods in an order that depends on timing, so scenarios keep at most one. */
   | { do: "deletePendingPods" }
   /** The kubelets act this many times at most, and the clusters are compared after each. */

@@ -1,9 +1,11 @@
 // One scenario in one cluster: takes its steps, and keeps what became of its objects.
 import type * as appsV1 from "../../../src/api/gen/apps/v1.ts";
+import type * as batchV1 from "../../../src/api/gen/batch/v1.ts";
 import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
 import type { KubeObject } from "../../../src/api/object.ts";
 import { isReady } from "../../../src/api/rules/conditions.ts";
 import { isTerminal } from "../../../src/api/rules/pods.ts";
+import { timestamp } from "../../../src/api/rules/time.ts";
 import { StatusError } from "../../../src/api/status.ts";
 import { builtin } from "../../../src/client/resources.ts";
 import type { ApiTransport, Target } from "../../../src/client/transport.ts";
@@ -12,6 +14,10 @@ import { type Kind, SCOPE, type Step } from "./scenario.ts";
 import { Describer, RESYNC } from "./snapshot.ts";
 
 type SingleStep = Exclude<Step, { do: "runKubelets" }>;
+
+const HOUR = 3_600_000;
+/** Whether others are recorded depends on timing. */
+const comparedEvents: ReadonlySet<string | undefined> = new Set(["Suspended", "Resumed", "Completed"]);
 
 export class Side {
   /** Counts the changes of the scenario's objects. */
@@ -23,9 +29,13 @@ export class Side {
   readonly #describer: Describer;
   readonly #objects = new Map<string, KubeObject>();
   readonly #deletedPods: object[] = [];
+  /** What happened, and does not show in the objects. */
+  readonly #history = new Set<string>();
   readonly #refusals: { code: number }[] = [];
   #snapshot: Record<string, unknown> | undefined;
   #started = 0;
+  /** The snapshot as JSON, if the last write of the scenario changed a node. */
+  #beforeNodeChange = "";
 
   constructor(api: ApiTransport, scope: string) {
     this.#api = api;
@@ -34,6 +44,8 @@ export class Side {
   }
 
   observe(object: KubeObject, isDeleted: boolean): void {
+    if (object.kind === "Event") return this.#observeEvent(object as coreV1.Event);
+    if (object.kind === "Job") this.#observeConditions(object as batchV1.Job);
     this.#touch();
     this.#describer.learn(object);
     if (object.kind === "Pod" && isTerminal(object as coreV1.Pod)) {
@@ -48,6 +60,21 @@ export class Side {
     this.#deletedPods.push({ name: metadata.name, image: spec.containers[0]!.image, node: spec.nodeName, reason });
   }
 
+  #observeEvent({ reason }: coreV1.Event): void {
+    if (!comparedEvents.has(reason)) return;
+    this.#history.add(`event ${reason}`);
+    this.#touch();
+  }
+
+  /** The snapshot has no times, so it would not show one that moves without a transition. */
+  #observeConditions({ metadata, status }: batchV1.Job): void {
+    for (const before of (this.#objects.get(metadata.uid!) as batchV1.Job | undefined)?.status?.conditions ?? []) {
+      const now = status?.conditions?.find(({ type }) => type === before.type);
+      if (now?.status === before.status && now.lastTransitionTime !== before.lastTransitionTime)
+        this.#history.add(`new time of ${now.type}`);
+    }
+  }
+
   /** By kind. It is the same object until something changes. */
   snapshot(): Record<string, unknown> {
     // See the accepted differences.
@@ -55,15 +82,18 @@ export class Side {
       kind !== "ControllerRevision" || !this.#objects.get(metadata.ownerReferences?.[0]?.uid ?? "")?.metadata.deletionTimestamp;
     const byKind = (): object => Object.groupBy(this.#objects.values().filter(isCompared), ({ kind }) => kind!);
     this.#snapshot ??= Object.fromEntries(
-      Object.entries({ ...byKind(), deletedPods: this.#deletedPods, refusals: this.#refusals }).map(([kind, all]) => [
-        kind,
-        this.#describer.inOrder(all).map(({ description }) => description),
-      ]),
+      Object.entries({
+        ...byKind(),
+        deletedPods: this.#deletedPods,
+        refusals: this.#refusals,
+        history: [...this.#history].map((what) => ({ what })),
+      }).map(([kind, all]) => [kind, this.#describer.inOrder(all).map(({ description }) => description)]),
     );
     return this.#snapshot;
   }
 
   async take(step: SingleStep): Promise<void> {
+    this.#beforeNodeChange = step.do === "patch" && step.kind === "v1/Node" ? JSON.stringify(this.snapshot()) : "";
     try {
       await this.#take(JSON.parse(JSON.stringify(step).replaceAll(SCOPE, this.#scope)));
     } catch (error) {
@@ -71,6 +101,11 @@ export class Side {
       this.#refusals.push({ code: error.code });
     }
     this.#touch();
+  }
+
+  /** Whether a node has just changed, and some object had this value before. */
+  predatesNodeChange(value: unknown): boolean {
+    return this.#beforeNodeChange.includes(JSON.stringify(value));
   }
 
   /** On a busy machine, a pod of low priority can wait long behind those of other scenarios. */
@@ -94,6 +129,7 @@ export class Side {
 
   /** Makes one move for each pod. Returns whether there was any. */
   async runKubelets(): Promise<boolean> {
+    this.#beforeNodeChange = "";
     const moves = this.#pods().map((pod) => ({ pod, move: nextMove(pod, ++this.#started) }));
     // At once, so that controllers rarely act on a part of them.
     await Promise.all(
@@ -139,6 +175,11 @@ export class Side {
         return this.#setStatus(pod, exited(pod, 1));
       case "unreadyPod":
         return pod.status?.phase === "Running" && this.#setStatus(pod, running(pod, false));
+      case "targetPod":
+      case "targetPodLongAgo": {
+        const lastTransitionTime = timestamp(Date.now() + (step.do === "targetPod" ? HOUR : -HOUR));
+        return this.#setStatus(pod, { conditions: [{ type: "DisruptionTarget", status: "True", lastTransitionTime }] });
+      }
       case "relabelPod":
         return api.patch(target, "merge", { metadata: { labels: { app: null } } });
     }

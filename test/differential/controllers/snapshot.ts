@@ -25,7 +25,7 @@ const dropped = new Set([
 ]);
 
 /** Lists whose order depends on timing or chance. */
-const unordered = new Set(["conditions", "endpoints", "addresses", "notReadyAddresses", "subsets", "finalizers"]);
+const unordered = new Set(["conditions", "endpoints", "addresses", "notReadyAddresses", "subsets", "ports", "finalizers"]);
 
 /** Parts of strings that depend on timing or chance, and what stands in their place. */
 const masks: readonly (readonly [RegExp, string])[] = [

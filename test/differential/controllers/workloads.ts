@@ -162,8 +162,7 @@ const job: Workload = {
     const image = dice.pick("exit0", "exit0", "exit1", "ok1", "missing", isIndexed ? "exit-by-index" : "exit0");
     return {
       completions,
-      // See the accepted differences: pods that end differently do not end together.
-      parallelism: image === "exit-by-index" ? 1 : dice.int(1, 3),
+      parallelism: dice.int(1, 3),
       completionMode: isIndexed ? "Indexed" : "NonIndexed",
       backoffLimit: dice.pick(0, 1, 3),
       ...perIndex,
@@ -187,6 +186,7 @@ function service(dice: Dice): Step {
       selector: labels,
       ports: [
         { name: "web", port: 80, targetPort: dice.pick<number | string>(8080, "http", "absent"), appProtocol: dice.maybe(0.3, "http") },
+        ...(dice.maybe(0.6, [{ name: "metrics", port: 81, targetPort: 9090 }]) ?? []),
       ],
       clusterIP: dice.maybe(0.4, "None"),
       publishNotReadyAddresses: dice.maybe(0.3, true),
@@ -218,6 +218,8 @@ function scenarioOf(workload: Workload, dice: Dice): Scenario {
     steps.push(dice.pick(workload.change(dice), workload.change(dice), podEvent));
     if (dice.maybe(0.75, true)) steps.push(run());
   }
+  // Only its pods have names that are the same in both clusters.
+  if (workload === statefulSet) steps.push({ do: dice.pick("targetPod", "targetPodLongAgo"), nth: 0 });
   const propagation = dice.maybe(0.5, dice.pick("Orphan", "Background", "Foreground"));
   if (propagation) steps.push({ do: "delete", kind, name: NAME, propagation }, run());
   // The new owner adopts what the old one left.

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { KubernetesVersion } from "../../../src/api/version.ts";
 import type { ApiTransport } from "../../../src/client/transport.ts";
 import { Kubelet } from "../../../src/kubelet/kubelet.ts";
+import type { KubeletOptions } from "../../../src/kubelet/options.ts";
 import { createCgroup } from "../../../src/platform/linux/cgroup.ts";
 import { detachAllUnder } from "../../../src/platform/linux/mount.ts";
 import { upstream } from "../setup.ts";
@@ -19,7 +20,7 @@ export interface Side extends AsyncDisposable {
   restart(meanwhile: () => Promise<unknown>): Promise<void>;
 }
 
-const NODE_IP = "192.0.2.10";
+export const NODE_IP = "192.0.2.10";
 const RESOLV_CONF = "nameserver 192.0.2.53\nnameserver 192.0.2.54\nsearch corp.example example.org\noptions timeout:2 ndots:1\n";
 
 async function prepare(parent: string, name: string, cleanUp: AsyncDisposableStack) {
@@ -46,11 +47,17 @@ async function prepare(parent: string, name: string, cleanUp: AsyncDisposableSta
   return { dir, runtime, drivers: new RecordingDrivers(rootDir, runtime.calls), settings, rootDir };
 }
 
-export async function startOurs(parent: string, transport: ApiTransport, kubernetesVersion: KubernetesVersion): Promise<Side> {
+export async function startOurs(
+  parent: string,
+  transport: ApiTransport,
+  kubernetesVersion: KubernetesVersion,
+  overrides?: Partial<KubeletOptions>,
+): Promise<Side> {
   const name = "side-one";
   await using cleanUp = new AsyncDisposableStack();
   const { runtime, drivers, settings, rootDir } = await prepare(parent, name, cleanUp);
-  const create = (): Kubelet => new Kubelet({ ...settings, transport, kubernetesVersion, rootDir, nodeName: name, nodeIP: NODE_IP });
+  const create = (): Kubelet =>
+    new Kubelet({ ...settings, transport, kubernetesVersion, rootDir, nodeName: name, nodeIP: NODE_IP, ...overrides });
   let kubelet = create();
   cleanUp.defer(() => void detachAllUnder(rootDir));
   cleanUp.defer(() => kubelet.stop());
@@ -75,7 +82,7 @@ const kernelParameters = [
   "kernel/keys/root_maxbytes",
 ];
 
-export async function startUpstream(parent: string, kubeconfig: string): Promise<Side & { log(): string }> {
+export async function startUpstream(parent: string, kubeconfig: string, overrides?: object): Promise<Side & { log(): string }> {
   const name = "side-two";
   await using cleanUp = new AsyncDisposableStack();
   const { dir, runtime, drivers, settings, rootDir } = await prepare(parent, name, cleanUp);
@@ -101,6 +108,7 @@ export async function startUpstream(parent: string, kubeconfig: string): Promise
     syncFrequency: "5s",
     nodeStatusUpdateFrequency: "2s",
     nodeStatusReportFrequency: "5m",
+    ...overrides,
   };
   writeFileSync(join(dir, "config.json"), JSON.stringify(configuration));
   const mounts = [

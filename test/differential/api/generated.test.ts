@@ -1,0 +1,57 @@
+// Gives generated CRDs, admission policies and spellings of requests to kubun's API server and to upstream's.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { lacks } from "../../../src/testing/needs.ts";
+import { seed, seeded } from "../../../src/testing/seed.ts";
+import { Findings } from "../findings.ts";
+import { cases, upstreamProgram } from "../setup.ts";
+import { celRules, convertedResources, customResources } from "./definitions.ts";
+import { Random } from "./edits.ts";
+import { mutatingPolicies, validatingPolicies } from "./policies.ts";
+import { type Servers, startServers } from "./servers.ts";
+import { Session } from "./session.ts";
+import { spellings } from "./spellings.ts";
+
+const generators = { customResources, convertedResources, celRules, validatingPolicies, mutatingPolicies, spellings };
+
+/** A case of each generator together is about 100 requests. */
+const count = Math.ceil(cases(400, 10_000) / 100);
+const CASES_AT_ONCE = 10;
+
+describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kube-apiserver answer alike for", () => {
+  let servers: Servers;
+  let compared = 0;
+
+  beforeAll(async () => {
+    servers = await startServers({ hasPolicies: true });
+  }, 300_000);
+
+  afterAll(async () => {
+    console.log(`Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}.`);
+    await servers[Symbol.asyncDispose]();
+  });
+
+  for (const [name, generator] of Object.entries(generators))
+    test.concurrent(
+      name,
+      async () => {
+        const findings = new Findings();
+        // `KUBUN_SEED=N KUBUN_CASES=1` repeats case N.
+        const queue = Array.from({ length: count }, (_, i) => seed + i).values();
+        const work = async (): Promise<void> => {
+          for (const own of queue) {
+            const session = new Session(servers, `${name.toLowerCase()}${own}`);
+            await generator(session, new Random(seeded(Bun.hash.crc32(`${name} ${own}`))));
+            compared += session.compared;
+            findings.add(
+              `${name} ${own}`,
+              session.requests,
+              session.differences.map((one) => ({ ...one, path: `${one.aspect} ${one.field}` })),
+            );
+          }
+        };
+        await Promise.all(Array.from({ length: CASES_AT_ONCE }, work));
+        expect(findings.summary()).toEqual([]);
+      },
+      300_000 + 20_000 * count,
+    );
+});

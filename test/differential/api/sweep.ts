@@ -1,0 +1,80 @@
+// Fixed scripts that give every field of every message a usual value, wrong ones and none. Random edits rarely get deep.
+import type { FieldSchema, MessageSchema } from "../../../src/api/schema.ts";
+import { type Edit, editable, type Json, type JsonObject, usualValue } from "./edits.ts";
+import type { Script, Step } from "./script.ts";
+import { targetOf } from "./targets.ts";
+
+/** The value as the field holds it. */
+const held = (field: FieldSchema, value: Json): Json => (field.list ? [value] : field.map ? { a: value } : value);
+
+/** With only what is required. */
+function minimal(field: FieldSchema): Json {
+  if (field.message?.json !== "OBJECT") return usualValue(field);
+  return Object.fromEntries(
+    editable(field.message)
+      .filter(({ required }) => required)
+      .map((inner) => [inner.json, held(inner, minimal(inner))]),
+  );
+}
+
+function wrongValues({ type, message }: FieldSchema): Json[] {
+  if (type === "string") return ["A_b/"];
+  return type?.startsWith("int") || message?.json === "INT_OR_STRING" || message?.json === "QUANTITY" ? [-1] : [];
+}
+
+/**
+ * @param before the edits that make `value` exist at `path`
+ * @param visited names of messages; each is swept where it first occurs
+ */
+function* editsOf(message: MessageSchema, value: JsonObject, path: Edit["path"], before: Edit[], visited: Set<string>): Generator<Edit[]> {
+  if (visited.has(message.name)) return;
+  visited.add(message.name);
+  for (const field of editable(message)) {
+    const [at, present, usual] = [[...path, field.json], value[field.json], minimal(field)];
+    const values = [
+      present === undefined ? held(field, usual) : undefined,
+      ...wrongValues(field).map((wrong) => held(field, wrong)),
+      ...(field.list ? [[usual, usual]] : []),
+    ];
+    // Without a name, a server may choose one.
+    for (const own of at.join() === "metadata" ? [] : values) yield [...before, { path: at, value: own }];
+    if (field.message?.json !== "OBJECT") continue;
+    const whole = present ?? held(field, usual);
+    const key = field.list ? 0 : field.map ? Object.keys(whole!)[0] : undefined;
+    const inner = (key === undefined ? whole : (whole as JsonObject)[key]) as JsonObject;
+    yield* editsOf(
+      field.message,
+      inner,
+      key === undefined ? at : [...at, key],
+      present ? before : [...before, { path: at, value: whole }],
+      visited,
+    );
+  }
+}
+
+/** The steps are dry runs, so several can share the object whose status they write. */
+const STATUS_STEPS = 6;
+
+export function* sweep(kinds: readonly string[], isComparable: (edit: Edit, subresource: string) => boolean): Generator<Script> {
+  const visited = new Set<string>();
+  for (const kind of kinds) {
+    const { schema, samples, subresources, isCreateOnly, hasStatusController } = targetOf(kind);
+    // Many of a container's fields refer to a volume.
+    const sample = Math.max(
+      0,
+      samples.findIndex((object) => (object.spec as JsonObject | undefined)?.volumes),
+    );
+    const all = editsOf(schema, { metadata: {}, ...samples[sample] }, [], [], visited);
+    const { spec = [], status = [] } = Object.groupBy(
+      all.filter((edits) => edits.every((edit) => isComparable(edit, ""))),
+      ([first]) => (first!.path[0] === "status" ? "status" : "spec"),
+    );
+    for (const edits of spec) yield { kind, sample, watch: false, steps: [{ verb: "create", edits, dryRun: true }] };
+    if (isCreateOnly || hasStatusController) continue;
+    for (const subresource of subresources.filter((name) => name === "status" || name === "approval"))
+      for (let i = 0; i < status.length; i += STATUS_STEPS) {
+        const steps = status.slice(i, i + STATUS_STEPS).map((edits): Step => ({ verb: "update", subresource, edits, dryRun: true }));
+        yield { kind, sample, watch: false, steps: [{ verb: "create", edits: [] }, ...steps] };
+      }
+  }
+}

@@ -1,0 +1,151 @@
+// The differences from upstream's controllers and scheduler that the test accepts.
+import type * as appsV1 from "../../../src/api/gen/apps/v1.ts";
+import type { Difference } from "../findings.ts";
+import { comparedVersions, type Row } from "../row.ts";
+import type { Side } from "./side.ts";
+
+interface Pattern {
+  kind: string;
+  /** Without list indexes. Empty for the list of the kind's objects. */
+  field: RegExp;
+  /** The values as JSON, or "absent". */
+  ours: RegExp;
+  upstream: RegExp;
+  /** What must hold in upstream's cluster. */
+  when?(side: Side, difference: Difference): boolean;
+  /** The clusters would go on from different states, so the scenario ends. */
+  isFinal?: true;
+  /** The paths of the differences that follow from it. */
+  follows?: RegExp;
+}
+
+const ABSENT = /^absent$/;
+const UNSCHEDULABLE = /^"0\/N nodes are available/;
+const MESSAGE = /^status\.conditions\.message$/;
+const OWNERS = /^absent$|^"(web(-\d+)?|Pod|StatefulSet|(apps\/)?v1)"$|"kind":"(Pod|StatefulSet)"/;
+
+const isPausedWithoutHistory = (side: Side): boolean =>
+  ((side.snapshot().Deployment ?? []) as appsV1.Deployment[]).some(({ spec }) => spec.paused && spec.revisionHistoryLimit === 0);
+
+export const controllerDifferences: readonly Row<Pattern>[] = [
+  {
+    difference: "A DaemonSet's status is updated after every change of a node's labels or taints.",
+    reason: "Upstream leaves it stale until a pod has to be created or deleted.",
+  },
+  {
+    difference: "A PodDisruptionBudget's `expectedPods` follows the replicas of a workload even if none of its pods changes.",
+    reason: "Upstream recounts only when the budget or one of its pods changes.",
+  },
+  {
+    difference: "A pod that ends while it is not ready leaves its Service's Endpoints and EndpointSlices at once.",
+    reason: "Upstream reacts to a pod's readiness and not to its phase, so it lists the pod until something else changes.",
+  },
+  {
+    difference: "An EndpointSlice lists its ports in the Service's order.",
+    reason: "Upstream sorts them by a hash. Readers find a port by its name.",
+  },
+  {
+    difference: "A pod that a Job stops itself, as when it is suspended, never matches a `FailJob` rule of its `podFailurePolicy`.",
+    reason: "Upstream fails the Job only if it happens to sync between the pod's exit and its removal.",
+  },
+  {
+    difference: "A ResourceQuota's usage includes an object that is created while the quota is recounted.",
+    reason: "Upstream counts from a cache that may lack the object, and stays too low until its next full recount, 5 minutes by default.",
+  },
+  {
+    difference: "In 1.38 too, a ResourceQuota counts a pod's CPU and memory limits even if some of its containers have none.",
+    reason: "So it is upstream until 1.37. In 1.38, it charges such a pod no limit at all.",
+  },
+  {
+    difference: "A pod named `web-01` does not belong to the StatefulSet `web` in any version.",
+    reason: "Before 1.38, upstream takes it for `web-1`.",
+  },
+  {
+    accepts: [
+      {
+        kind: "ReplicaSet",
+        field: /^$/,
+        ours: /"spec":\{"replicas":[1-9]/,
+        upstream: ABSENT,
+        when: isPausedWithoutHistory,
+        isFinal: true,
+        follows: /^(Pod|deletedPods|Deployment|Endpoint|ResourceQuota)/,
+      },
+    ],
+    difference:
+      "A `Recreate` Deployment with `revisionHistoryLimit: 0` that is paused while its old pods terminate gets pods of the old ReplicaSet again.",
+    reason: "Upstream scales that ReplicaSet up too, but then deletes it as unused, judging by a copy from before. That leaves no pods.",
+  },
+  {
+    accepts: [
+      {
+        kind: "PersistentVolumeClaim",
+        field: /^metadata\.ownerReferences/,
+        ours: OWNERS,
+        upstream: OWNERS,
+        when: (side) => side.hasWaitingStatefulSet,
+        isFinal: true,
+      },
+    ],
+    difference: "The owners of a StatefulSet's PVCs follow its retention policy at once, even while an ordered set waits for a pod.",
+    reason:
+      "Upstream stops at the first pod that is not ready, so after a change to `Retain` it can still delete that pod's PVCs and later ones.",
+  },
+  {
+    difference: "A StatefulSet that is being deleted in the foreground gets no new ControllerRevision.",
+    reason: "Upstream recreates the one that the garbage collector has just deleted.",
+  },
+  {
+    accepts: [{ kind: "ResourceClaim", field: /^metadata\.ownerReferences\.blockOwnerDeletion$/, ours: ABSENT, upstream: /^true$/ }],
+    difference: "A ResourceClaim does not block the deletion of its pod.",
+    reason: "CHANGELOG-1.35.md, pull request 134956.",
+    onlyAgainst: "1.34",
+  },
+];
+
+export const schedulerDifferences: readonly Row<Pattern>[] = [
+  {
+    accepts: [
+      {
+        kind: "Pod",
+        field: MESSAGE,
+        ours: UNSCHEDULABLE,
+        upstream: UNSCHEDULABLE,
+        when: (side, { upstream }) => side.predatesNodeChange(upstream),
+        isFinal: true,
+      },
+    ],
+    difference: "After a node is cordoned or tainted, the message of an unschedulable pod can show that sooner.",
+    reason: "The message changes only when the pod is tried again, and the two schedulers do not retry after exactly the same events.",
+  },
+  {
+    accepts: [
+      {
+        kind: "Pod",
+        field: MESSAGE,
+        ours: /persistentvolumeclaim \S+ not found/,
+        upstream: ABSENT,
+        isFinal: true,
+        follows: /^Pod\.status\.nominatedNodeName$/,
+      },
+    ],
+    difference: "A pod whose PVC is deleted while it waits for the volume loses its `nominatedNodeName`.",
+    reason: "Upstream means to clear it too, but compares with a copy of the pod from before the nomination, and writes nothing.",
+  },
+];
+
+/** The pattern that accepts a difference, if any. @param side upstream's */
+export function patternFor(difference: Difference, side: Side, version: string): Pattern | undefined {
+  const [kind, ...field] = difference.path.split(".");
+  const text = (value: unknown): string => JSON.stringify(value) ?? "absent";
+  return [...controllerDifferences, ...schedulerDifferences]
+    .flatMap(({ accepts = [], onlyAgainst }) => ((onlyAgainst ? [onlyAgainst] : comparedVersions).includes(version) ? accepts : []))
+    .find(
+      (pattern) =>
+        pattern.kind === kind &&
+        pattern.field.test(field.join(".")) &&
+        pattern.ours.test(text(difference.ours)) &&
+        pattern.upstream.test(text(difference.upstream)) &&
+        pattern.when?.(side, difference) !== false,
+    );
+}
