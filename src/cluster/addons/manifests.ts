@@ -9,6 +9,7 @@ import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { remedy } from "../model/remedy.ts";
 import type { PlaneContext } from "./addon.ts";
 
@@ -64,9 +65,7 @@ export class Manifests implements Component {
   async start(): Promise<void> {
     const first = this.sync(true);
     void first.then(() => this.#follow());
-    const waited = new AbortController();
-    await Promise.race([first, wait(this.#clock, START_TIMEOUT, waited.signal)]);
-    waited.abort();
+    await waitAtMost(first, START_TIMEOUT, this.#clock);
   }
 
   notReady(): string | undefined {

@@ -1,10 +1,8 @@
-// A component of which one instance works at a time, in a process that goes on
-// when it loses the lead: it stands for election again.
-import { setTimeout as delay } from "node:timers/promises";
 import { LeaderElector } from "../../client/leaderelection.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 
 /** Milliseconds that giving the lease back may take. */
 const RELEASE = 1000;
@@ -66,7 +64,7 @@ export class LeaderElected implements Component {
     await this.#component?.stop();
     this.#stop.abort();
     // Without a quorum the lease can't be given back, and runs out.
-    if (this.#running) await Promise.race([this.#running, delay(RELEASE)]);
+    await waitAtMost(this.#running, RELEASE);
   }
 
   async #run(Elector: typeof import("../../client/leaderelection.ts").LeaderElector, identity: string): Promise<void> {

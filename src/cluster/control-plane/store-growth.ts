@@ -2,9 +2,9 @@
 // adds the others one by one, each as a learner until it has caught up.
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { syncDirectory, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import { retry } from "../../platform/wait.ts";
 import type { Store } from "../../store/mod.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
@@ -68,16 +68,12 @@ export async function joinStore(make: () => Store, signal: AbortSignal): Promise
 
 /** Tries until it works, and says why it does not yet; rejects with that. */
 async function eventually(what: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
-  let said = "";
-  for (const deadline = performance.now() + PATIENCE; ; await delay(RETRY)) {
-    try {
-      return await work();
-    } catch (error) {
-      if (signal.aborted || performance.now() > deadline)
-        throw new Error(`etcd failed ${what}: ${(error as Error).message}`, { cause: error });
-      const { message } = error as Error;
-      if (message !== said) log.info(`etcd failed ${what}; retrying`, { error: message });
-      said = message;
-    }
-  }
+  let logged = "";
+  const attempt = () =>
+    work().catch((cause: Error) => {
+      if (cause.message !== logged) log.info(`etcd failed ${what}; retrying`, { error: cause.message });
+      logged = cause.message;
+      throw new Error(`etcd failed ${what}: ${cause.message}`, { cause });
+    });
+  await retry(attempt, { interval: RETRY, timeout: PATIENCE, signal });
 }

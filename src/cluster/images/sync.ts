@@ -6,14 +6,14 @@ import { isReady } from "../../api/rules/conditions.ts";
 import { Informer } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { Backoff } from "../../platform/backoff.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { REAL_NODES } from "./real-nodes.ts";
 
 /** Milliseconds before another attempt: at first, and at most. */
-const FIRST_RETRY = 2000;
-const MAX_RETRY = 300_000;
+const retryBackoff = { initial: 2000, max: 300_000 };
 
 const log = logger("image-sync");
 
@@ -26,7 +26,7 @@ export class ImageSync implements Component {
   #isDue = false;
   readonly #stop = new AbortController();
   #retry: ReturnType<typeof setTimeout> | undefined;
-  #delay = FIRST_RETRY;
+  readonly #backoff = new Backoff(retryBackoff);
 
   constructor(api: ApiTransport, dataDir: string, firstNode: string) {
     this.#nodes = new Informer<core.Node>(api, nodes, { labelSelector: REAL_NODES, log });
@@ -71,12 +71,11 @@ export class ImageSync implements Component {
         const [program, ...args] = selfCommand("image", "sync", `--data-dir=${this.#dataDir}`);
         const { stdout } = await promisify(execFile)(program!, args, { signal, maxBuffer: Number.POSITIVE_INFINITY });
         for (const line of stdout.split("\n").filter(Boolean)) log.info("Copied an image", { copy: line });
-        this.#delay = FIRST_RETRY;
+        this.#backoff.reset();
       } catch (error) {
         if (signal.aborted) return;
         log.warn("Failed to copy imported images to a node; will retry", { err: (error as { stderr?: string }).stderr?.trim() || error });
-        this.#retry = setTimeout(() => this.#request(), this.#delay);
-        this.#delay = Math.min(2 * this.#delay, MAX_RETRY);
+        this.#retry = setTimeout(() => this.#request(), this.#backoff.next());
       }
     }
   }

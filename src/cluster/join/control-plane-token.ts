@@ -2,9 +2,9 @@
 
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { pollUntil } from "../../platform/wait.ts";
 import { CROSS_SIGNED_FILE } from "../certificates/pki.ts";
 import { COPIES } from "../components/model/paths.ts";
 import type { Bundle } from "../control-plane/machines/bundle.ts";
@@ -52,15 +52,10 @@ export function checkGrowable({ controlPlanes = 1, etcd, podCidr }: ClusterFile)
 /** Has the running control plane open etcd to peers and stand for election. Idempotent. */
 export async function prepareForPeers(dir: DataDir, cluster: ClusterFile, api: ApiTransport): Promise<void> {
   if (!readMembership(dir)) writeMembership(dir, newMembership());
-  const deadline = performance.now() + READY_TIMEOUT;
-  while (!(await readRecords(api)).has(nodeName(cluster, 0))) {
-    if (performance.now() > deadline) {
-      throw new Error(
-        `the control plane did not get ready for more machines: see ${remedy("logs")}, and restart it if an earlier version of kubun runs it`,
-      );
-    }
-    await delay(POLL);
-  }
+  if (await pollUntil(async () => (await readRecords(api)).has(nodeName(cluster, 0)), { interval: POLL, timeout: READY_TIMEOUT })) return;
+  throw new Error(
+    `the control plane did not get ready for more machines: see ${remedy("logs")}, and restart it if an earlier version of kubun runs it`,
+  );
 }
 
 function filesBelow(dir: DataDir, name: string): string[] {

@@ -1,8 +1,7 @@
-// Takes a worker machine out of its cluster.
-import { setTimeout as delay } from "node:timers/promises";
 import { LEAVING } from "../../api/rules/node-join.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import { pollUntil } from "../../platform/wait.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { orStored } from "../model/offline.ts";
 import { openSession, type WorkerFile } from "./worker-dir.ts";
@@ -27,11 +26,9 @@ export async function deregister(dir: DataDir, cluster: WorkerFile): Promise<voi
   const { kubelet, nodeName } = session.identity;
   const all = resource(kubelet, nodes);
   await all.patch(nodeName, "merge", { metadata: { annotations: { [LEAVING]: "true" } } }).catch(ignoreMissing);
-  const deadline = performance.now() + REMOVAL_TIMEOUT;
-  while (await all.get(nodeName).catch(ignoreMissing)) {
-    if (performance.now() > deadline) throw new Error(`the control plane has not deleted node ${nodeName}: check 'kubun status' there`);
-    await delay(POLL);
-  }
+  const isDeleted = async () => !(await all.get(nodeName).catch(ignoreMissing));
+  if (await pollUntil(isDeleted, { interval: POLL, timeout: REMOVAL_TIMEOUT })) return;
+  throw new Error(`the control plane has not deleted node ${nodeName}: check 'kubun status' there`);
 }
 
 /** For a node that goes in any case. Returns what is left for the user to do. */

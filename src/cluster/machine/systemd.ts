@@ -2,12 +2,12 @@
 // shutdown it waits 90 seconds for containers, which belong to no unit. Both units here are transient.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { readText, writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { mustRun, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { shellWord } from "../../platform/shell-word.ts";
+import { pollUntil } from "../../platform/wait.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { isRoot } from "../model/owner.ts";
 
@@ -48,11 +48,8 @@ export async function leaveSession(cluster: Cluster): Promise<void> {
   const args = ["ssa(sv)a(sa(sv))", scope, "fail", String(properties.length), ...properties.flat(), "0"];
   try {
     await mustRun(["busctl", "call", ...method, ...args], { timeout: TIMEOUT });
-    const deadline = performance.now() + TIMEOUT;
-    while (!readText("/proc/self/cgroup")?.includes(scope)) {
-      if (performance.now() > deadline) throw new Error("systemd did not move the process");
-      await delay(5);
-    }
+    const isMoved = await pollUntil(() => readText("/proc/self/cgroup")?.includes(scope), { interval: 5, timeout: TIMEOUT });
+    if (!isMoved) throw new Error("systemd did not move the process");
   } catch (error) {
     log.warn("Failed to create a systemd scope; the cluster may stop with this login session", { scope, err: error });
   }

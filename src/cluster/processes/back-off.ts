@@ -1,4 +1,5 @@
 // When a process that exited is started again.
+import { backoffDelay } from "../../platform/backoff.ts";
 
 /** Milliseconds after which a process counts as working, so that its next restart is immediate. */
 export const SETTLED = 30_000;
@@ -6,4 +7,4 @@ export const SETTLED = 30_000;
 export const CRASH_LOOP = 3;
 
 /** Milliseconds before a restart, after so many restarts in a row. */
-export const restartDelay = (restarts: number): number => Math.min(100 * 2 ** restarts, 30_000);
+export const restartDelay = (restarts: number): number => backoffDelay({ initial: 100, max: 30_000 }, restarts);

@@ -1,8 +1,7 @@
-// Finds a cluster's processes by their command lines, whoever started them, and stops them.
-import { setTimeout as delay } from "node:timers/promises";
 import { logger } from "../../platform/log.ts";
 import { alive, identify, type ProcessId, signal } from "../../platform/process.ts";
 import { allPids, argumentsOf } from "../../platform/process-table.ts";
+import { pollUntil } from "../../platform/wait.ts";
 
 const log = logger("kubun");
 
@@ -20,8 +19,7 @@ export function findProcesses<T extends object>(match: (args: readonly string[])
 }
 
 async function exited(list: readonly ProcessId[], timeout: number): Promise<void> {
-  const deadline = performance.now() + timeout;
-  while (list.some(alive) && performance.now() < deadline) await delay(10);
+  await pollUntil(() => !list.some(alive), { interval: 10, timeout });
 }
 
 /**

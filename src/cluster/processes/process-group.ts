@@ -10,6 +10,7 @@ import { logger } from "../../platform/log.ts";
 import { alive, identify, type ProcessId } from "../../platform/process.ts";
 import { codeOnDisk } from "../../platform/program-files.ts";
 import { isSamePath } from "../../platform/real-path.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { caFingerprint } from "../certificates/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";
@@ -235,7 +236,7 @@ export class ProcessGroup {
     const told = process.stdout ? readMessages(process.stdout, (message) => this.#heard(index, child, message)) : undefined;
     process.on("exit", async (code, signal) => {
       // Its last words may come after its end, and somebody else may hold its output open.
-      await Promise.race([told, delay(LAST_WORDS)]);
+      await waitAtMost(told, LAST_WORDS);
       ended(child.failure?.message ?? `exited with ${signal ?? `exit code ${code}`}`);
     });
     return child;

@@ -3,12 +3,12 @@
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { readText } from "../../platform/files.ts";
 import { cgroupPids, cgroups, createCgroup } from "../../platform/linux/cgroup.ts";
 import { alive, identify, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { shellWord } from "../../platform/shell-word.ts";
+import { pollUntil } from "../../platform/wait.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { ROOTLESS_VARIABLE } from "../model/owner.ts";
@@ -91,16 +91,10 @@ async function connect(dir: DataDir, { runDir }: ClusterFile, cgroup: string, pi
   const log = dir.openLog(LOG);
   spawn(argv[0]!, argv.slice(1), { cwd: "/", env: { ...process.env, ...env }, detached: true, stdio: ["ignore", log, log] }).unref();
   closeSync(log);
-  const deadline = performance.now() + START_TIMEOUT;
-  for (;;) {
-    const isRouted = hasDefaultRoute(readText(`/proc/${pid}/net/route`) ?? "");
-    if (isRouted && existsSync(forwarderSocket(runDir))) return;
-    if (performance.now() > deadline) {
-      const said = (readText(dir.file("log", LOG)) ?? "").trim().split("\n").at(-1);
-      throw new Error(`${isRouted ? "the port forwarder" : helper} did not start: ${said}`);
-    }
-    await delay(10);
-  }
+  const isRouted = () => hasDefaultRoute(readText(`/proc/${pid}/net/route`) ?? "");
+  if (await pollUntil(() => isRouted() && existsSync(forwarderSocket(runDir)), { interval: 10, timeout: START_TIMEOUT })) return;
+  const lastLine = (readText(dir.file("log", LOG)) ?? "").trim().split("\n").at(-1);
+  throw new Error(`${isRouted() ? "the port forwarder" : helper} did not start: ${lastLine}`);
 }
 
 /** Creates them, and puts them on record first, so that `down` finds them after a crash. */

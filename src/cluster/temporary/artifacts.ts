@@ -12,6 +12,7 @@ import { builtin, pods } from "../../client/resources.ts";
 import { connectServices } from "../../client/services.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
 import { columns } from "../../platform/text-table.ts";
+import { withTimeout } from "../../platform/wait.ts";
 import { giveTree, makeDirectories, sudoUser } from "../model/owner.ts";
 import type { Started } from "./protocol.ts";
 
@@ -99,9 +100,8 @@ export async function saveArtifacts(cluster: Started, parent: string, isRunning:
   const dir = mkdtempSync(join(parent, `${new Date().toISOString().replace(/[-:]|\.\d+/g, "")}-`));
   const problems: string[] = [];
   const note: Note = (what) => (error) => void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
-  const late = new Promise((_, reject) => setTimeout(reject, TIMEOUT, new Error(`no result after ${TIMEOUT / 1000} s`)).unref());
-  late.catch(() => undefined);
-  if (isRunning) await Promise.race([saveState(cluster, dir, note), late]).catch(note("API server"));
+  const timedOut = () => new Error(`no result after ${TIMEOUT / 1000} s`);
+  if (isRunning) await withTimeout(saveState(cluster, dir, note), TIMEOUT, timedOut).catch(note("API server"));
   cpSync(logs, join(dir, "logs"), { recursive: true });
   if (problems.length > 0) writeFileSync(join(dir, "errors.txt"), problems.join(""));
   await giveTree(dir, sudoUser());

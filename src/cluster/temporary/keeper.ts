@@ -2,9 +2,9 @@
 // standard input ends, which the kernel sees to however `kubun run` ends.
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { setTimeout as delay } from "node:timers/promises";
 import { type ProcessId, run, signal } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { upCommand } from "../lifecycle/launch-options.ts";
 import { decodeValues } from "../model/spec-values.ts";
 import { stepEnvironment } from "../model/typed-words.ts";
@@ -64,7 +64,7 @@ export async function keep(): Promise<number> {
     const code = await Promise.race([starting, input.outcome]);
     if (typeof code !== "number") {
       do await scratch.down().catch(() => undefined);
-      while ((await Promise.race([starting, delay(STOP_INTERVAL)])) === undefined);
+      while ((await waitAtMost(starting, STOP_INTERVAL)) === undefined);
       return 0;
     }
     const started: Started = { dataDir: scratch.dataDir, kubeconfig: join(scratch.dataDir, "admin.kubeconfig") };

@@ -1,6 +1,5 @@
 // `kubun token create`: the line that adds another machine to the cluster.
 
-import { setTimeout as delay } from "node:timers/promises";
 import { duration } from "../../api/options/option.ts";
 import { familyOf, joinHostPort } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
@@ -23,6 +22,7 @@ import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secre
 import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
 import { closedChains } from "../../network/firewall/firewall.ts";
+import { pollUntil } from "../../platform/wait.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, optionalText, text, UsageError } from "../model/flags.ts";
 import { openAdmin } from "./api.ts";
@@ -59,14 +59,8 @@ const answers = (config: RestConfig, server: string): Promise<boolean> =>
   );
 
 async function untilAnswering(config: RestConfig, server: string): Promise<void> {
-  const deadline = performance.now() + LISTEN_TIMEOUT;
-  while (!(await answers(config, server))) {
-    if (performance.now() > deadline)
-      throw new Error(
-        `the API server does not answer at ${server}: see ${remedy("logs")}, or start the cluster with --bind-address 0.0.0.0`,
-      );
-    await delay(POLL);
-  }
+  if (await pollUntil(() => answers(config, server), { interval: POLL, timeout: LISTEN_TIMEOUT })) return;
+  throw new Error(`the API server does not answer at ${server}: see ${remedy("logs")}, or start the cluster with --bind-address 0.0.0.0`);
 }
 
 /** kubun opens no port to machines that have not joined. */

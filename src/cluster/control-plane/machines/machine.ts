@@ -12,6 +12,7 @@ import type { Component } from "../../../platform/component.ts";
 import { trusting } from "../../../platform/crypto/trust.ts";
 import { logger } from "../../../platform/log.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
+import { waitAtMost } from "../../../platform/wait.ts";
 import type { Store } from "../../../store/mod.ts";
 import { DNS, type DnsEndpoint } from "../../model/dns-slice.ts";
 import type { Problem } from "../../model/problems.ts";
@@ -192,7 +193,7 @@ export class ControlPlaneMachine implements Component {
 
   async #stop(): Promise<void> {
     clearTimeout(this.#poll);
-    await Promise.race([this.#keeper?.withdrawDns(), delay(WITHDRAW_TIMEOUT, undefined, { ref: false })]);
+    await waitAtMost(this.#keeper?.withdrawDns(), WITHDRAW_TIMEOUT);
     await this.#keeper?.stop();
   }
 }
