@@ -54,6 +54,7 @@ const runtimeIndependent: readonly string[] = [
   "join-problems",
   "bad-input",
   "certificates",
+  "churn",
   "commands",
   "components",
   "console",

@@ -6,7 +6,7 @@ import { seed, seeded } from "../../src/testing/seed.ts";
 import { ChangingCluster, type Shape } from "./support/changing/cluster.ts";
 import type { Machine } from "./support/changing/machine.ts";
 
-const SEEDS = Number(process.env.KUBUN_CASES ?? (isExhaustive ? 30 : 1));
+const seedCount = Number(process.env.KUBUN_CASES ?? (isExhaustive ? 30 : 1));
 const DISTURBANCES_PER_SEED = 4;
 
 const ROUTE_REFLECTOR = `kubectl annotate node two projectcalico.org/RouteReflectorClusterID=224.0.0.1
@@ -107,7 +107,7 @@ for (const [i, [title, shape]] of Object.entries(networks).entries())
     `${i > 0 ? "in test:all, " : ""}three machines heal on ${title}`,
     async () => {
       await using cluster = await ChangingCluster.create(shape);
-      for (let n = seed; n < seed + SEEDS; n++) {
+      for (let n = seed; n < seed + seedCount; n++) {
         const history: string[] = [];
         const story = (): string => `${title}, seed ${n} (${history.join(", ")})`;
         const seconds = await play(cluster, seeded(n), history).catch(({ message }: Error) => {
@@ -116,5 +116,5 @@ for (const [i, [title, shape]] of Object.entries(networks).entries())
         console.log(`${story()}: healed in ${seconds} s`);
       }
     },
-    300_000 * (SEEDS + 1),
+    300_000 * (seedCount + 1),
   );
