@@ -3,6 +3,7 @@ import { gatesOf } from "../api/features/gates.ts";
 import type { Kind } from "../api/kinds/model/kind.ts";
 import { type Network, parseNetwork } from "../api/rules/ip.ts";
 import type { StoreClient } from "../client/etcd.ts";
+import type { Component } from "../platform/component.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
 import { Admission } from "./admission/mod.ts";
 import { AvailabilityController } from "./aggregation/controller.ts";
@@ -54,7 +55,7 @@ export interface Parts {
 }
 
 /** @param serverAddress HOST:PORT at which others reach this server, once it listens */
-export function createParts(options: CompleteOptions, serverAddress: () => string): Parts {
+export function createParts(options: CompleteOptions, serverAddress: () => string, colocated: readonly Component[]): Parts {
   const clientTls = { kubelet: { ...options.kubeletClient }, proxy: { ...options.proxyClient } };
   const { storePrefix = "/registry", storageMediaType: mediaType, leaseReuse } = options;
   const { encryption } = options;
@@ -138,7 +139,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     authorizer,
     virtual: [
       ...reviews({ authorizer, authenticator, gates: registry.gates }),
-      ...components(registry, options.store),
+      ...components(registry, options.store, colocated),
       ...usage(resources, clientTls.kubelet),
     ],
     arrival: (target) => customResources.arrival(target),

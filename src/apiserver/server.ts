@@ -33,6 +33,8 @@ const loop = (name: string, part: Pick<Member, "start" | "stop">): Member => ({ 
 
 export class ApiServer implements Component {
   readonly name = "kube-apiserver";
+  /** The other components in this process, whose health `componentstatuses` reports. */
+  readonly colocated: Component[] = [];
   readonly #options: CompleteOptions;
   readonly #parts: Parts;
   readonly #serving: Serving;
@@ -48,7 +50,7 @@ export class ApiServer implements Component {
     const options = { ...given, ...withDefaults(apiServerOptions, given) };
     this.#options = options;
     this.#clientCa = options.tls.clientCa;
-    this.#parts = createParts(options, () => this.#reachable);
+    this.#parts = createParts(options, () => this.#reachable, this.colocated);
     if (this.#hasPeers) peerLeases(this.#parts.registry);
     const health = healthChecks(options, this.#parts.storages, () => this.#problem);
     this.#serving = new Serving(options, this.#parts, health, () => this.transport(loopback));

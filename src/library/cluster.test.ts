@@ -19,6 +19,12 @@ const web = (replicas: number) => `
       spec: {containers: [{name: web, image: web}]}
 `;
 
+test("componentstatuses report etcd, the controller manager and the scheduler", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, simulated: true });
+  for (const name of ["etcd-0", "controller-manager", "scheduler"])
+    expect((await cluster.in("v1/ComponentStatus").get(name)).conditions).toEqual([{ type: "Healthy", status: "True", message: "ok" }]);
+});
+
 test("a deployment runs on simulated nodes, and follows what is applied", async () => {
   await using cluster = await Cluster.start({ nodes: 3, simulated: true });
   await cluster.apply(web(3));

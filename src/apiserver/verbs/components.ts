@@ -5,22 +5,32 @@ import { kindNamed } from "../../api/kinds/mod.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { badRequest } from "../../api/status.ts";
 import type { StoreClient } from "../../client/etcd.ts";
+import type { Component } from "../../platform/component.ts";
 import type { Registry } from "../registry/registry.ts";
 import { Entry } from "../storage/entry.ts";
 import { binding } from "../subresources/binding.ts";
 import type { VirtualResource } from "./virtual.ts";
 
-export function components(registry: Registry, store: StoreClient): VirtualResource[] {
+const health = (problem: string | undefined) => ({ status: problem ? "False" : "True", message: problem ?? "ok" });
+const elsewhere = { status: "Unknown", message: "does not run in the API server's process" };
+
+function entryOf(name: string, condition: { status: string; message: string }): Entry {
+  const object = { kind: "ComponentStatus", apiVersion: "v1", metadata: { name }, conditions: [{ type: "Healthy", ...condition }] };
+  return new Entry(name, 0, object as KubeObject);
+}
+
+/** @param colocated the components in this process. Upstream probes their default ports, which here may be another cluster's. */
+export function components(registry: Registry, store: StoreClient, colocated: readonly Component[]): VirtualResource[] {
   const list = async () => {
-    let problem: string | undefined;
-    try {
-      problem = (await store.status()).errors[0];
-    } catch (error) {
-      problem = (error as Error).message;
-    }
-    const condition = { type: "Healthy", status: problem ? "False" : "True", message: problem ?? "ok" };
-    const object = { kind: "ComponentStatus", apiVersion: "v1", metadata: { name: "etcd-0" }, conditions: [condition] };
-    return { entries: [new Entry("etcd-0", 0, object as KubeObject)], resourceVersion: "" };
+    const entries = ["controller-manager", "scheduler"].map((name) => {
+      const component = colocated.find((c) => c.name === `kube-${name}`);
+      return entryOf(name, component ? health(component.notReady()) : elsewhere);
+    });
+    const problem = await store.status().then(
+      ({ errors }) => errors[0],
+      (error: Error) => error.message,
+    );
+    return { entries: [entryOf("etcd-0", health(problem)), ...entries], resourceVersion: "" };
   };
   return [
     { info: kindNamed("v1/ComponentStatus"), list },

@@ -88,6 +88,7 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
     ...(spec.network?.name === "calico" ? { "calico-kube-controllers": await calicoControllersOf(transport, place) } : {}),
   }).map(([name, make]) => new LeaderElected({ name, lease: name, identity: candidate, transport: transport(`system:${name}`), make }));
   await group.startTogether(elected);
+  api.colocated.push(...elected);
   for (const port of await monitoring.ports(spec, pki, place, elected, transport)) {
     group.adopt(port);
     await port.start();
