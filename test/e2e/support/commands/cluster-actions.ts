@@ -68,9 +68,13 @@ export async function start(step: Step, part: Part, line?: string): Promise<bool
     if (!conflictOf(model, part)?.test(stderr)) part.fate ??= "superseded";
     return false;
   }
-  const { code } = await step.run(part, command, { mayFail: conflictOf(model, part), isAtomic: true });
-  part.isRunning ||= code === 0;
-  return code === 0;
+  const others = model.planesOf(part.cluster).filter((other) => other !== part && other.isRunning);
+  // Without a quorum, the start goes on in the background.
+  const wasDone = part.role !== "worker" && others.length + 1 <= part.cluster.members.size / 2 ? /is still starting/ : undefined;
+  const { code, stderr } = await step.run(part, command, { mayFail: conflictOf(model, part), wasDone, isAtomic: true });
+  const hasStarted = code === 0 || Boolean(wasDone?.test(stderr));
+  part.isRunning ||= hasStarted;
+  return hasStarted;
 }
 
 export async function stop(step: Step, part: Part, line = `kubun down ${part.flag}`): Promise<void> {

@@ -8,6 +8,9 @@ import { checkClusters, recordOf } from "./checks.ts";
 import { type Machine, PROJECT } from "./machine.ts";
 import type { Model, Place } from "./model.ts";
 
+/** The detached process of a killed command goes on, and etcd loses its leader on a machine that is too busy. */
+const TRANSIENT = /is (still )?starting|etcdserver: request timed out/;
+
 export type Fault = ({ kind: "kill" } & Kill) | { kind: "full disk"; free: number } | { kind: "busy port" };
 
 export interface World {
@@ -93,12 +96,11 @@ export class Step {
     const fault = this.#fault;
     this.#fault = undefined;
     let result = await this.#tryWith(fault, place, line);
-    if (fault && result.code !== 0) {
-      if (isAtomic && fault.kind !== "kill") await checkClusters(this.model);
+    if (result.code !== 0 && (fault || TRANSIENT.test(result.stderr))) {
+      if (isAtomic && fault?.kind !== "kill") await checkClusters(this.model);
       result = await eventually(async () => {
         const again = await this.try(place, line);
-        // The detached process of a killed command goes on.
-        assert(!/is (still )?starting/.test(again.stderr), again.stderr);
+        assert(wasDone?.test(again.stderr) || !TRANSIENT.test(again.stderr), again.stderr);
         return again;
       });
       if (wasDone?.test(result.stderr)) return result;
