@@ -14,6 +14,7 @@ import { keepRotatingLogs } from "./log-rotation.ts";
 import { leaveSession } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import { type DataDir, isRunning } from "./model/data-dir.ts";
+import { explainFullDisk } from "./model/full-disk.ts";
 import { remedy } from "./model/remedy.ts";
 import { SpecError } from "./model/spec-error.ts";
 import { impatient } from "./node/end-programs.ts";
@@ -169,14 +170,6 @@ function ended(): Promise<NodeJS.Signals> {
   });
 }
 
-/** A full disk is found by whatever writes first, which can't tell what to do. */
-function inWords(error: Error, dataDir: string, isNew: boolean): Error {
-  if (!/\b(ENOSPC|EDQUOT|no space left on device|database space exceeded)\b/.test(error.message)) return error;
-  return new UsageError(
-    `the disk of ${dataDir} is full: free some space${isNew ? ", or choose another --data-dir" : ""} (${error.message})`,
-  );
-}
-
 const nouns = { up: "cluster", join: "node" } as const;
 
 async function announce(server: string, { command, onReady }: MainProcess, progress: Progress): Promise<void> {
@@ -214,7 +207,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   const [, { startMachine }] = await Promise.all([left, import("./start.ts")]);
   const running = await startMachine(dir, plan, progress, interrupt.signal).catch((error: Error) => {
     if (interrupt.signal.aborted) return undefined;
-    throw inWords(error, dir.path, stored.server === undefined);
+    throw explainFullDisk(error, dir.path, stored.server === undefined ? "choose another --data-dir" : "");
   });
   markReady();
   if (progress instanceof Checklist) progress.close();

@@ -10,6 +10,7 @@ import { Bucket, type S3Settings } from "../../platform/runtime/s3.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { isS3, parseBackupLocation } from "../model/backup-settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import { explainFullDisk } from "../model/full-disk.ts";
 import { giveToSudoUser, makeDirectories, sudoUser } from "../model/owner.ts";
 import { SYSTEM_STATE_DIR } from "../model/state-dir.ts";
 
@@ -33,6 +34,8 @@ function directory(dir: string): Location {
         // The scheduled backups in root's state directory are the machine's.
         if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) giveToSudoUser(file.fd);
         for await (const piece of content) await file.writeFile(piece);
+      }).catch((error: unknown) => {
+        throw explainFullDisk(error, path);
       });
     },
     read: (name) => createReadStream(join(dir, name), { highWaterMark: 2 ** 20 }),

@@ -14,6 +14,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeV6, rangesOf } from "../model/dual-stack.ts";
+import { explainFullDisk } from "../model/full-disk.ts";
 import { isClusterFile } from "../model/layout.ts";
 import { nodeName, podCidrOf, RUNTIME_FS } from "../model/node-layout.ts";
 import { makeDirectories } from "../model/owner.ts";
@@ -134,7 +135,7 @@ export async function createCluster(dir: DataDir, prepare: () => Promise<Draft>)
   } catch (error) {
     await removeUnfinished(dir);
     if (isNew && readdirSync(dir.path).length === 0) rmdirSync(dir.path);
-    throw error;
+    throw explainFullDisk(error, dir.path);
   }
 }
 

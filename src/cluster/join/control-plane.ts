@@ -26,6 +26,7 @@ import { freePort } from "../machine/free-port.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { machinesProblem } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { explainFullDisk } from "../model/full-disk.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
@@ -125,7 +126,7 @@ export async function enrollControlPlane(dir: DataDir, invitation: Invitation, c
     writeMembership(dir, membership);
   } catch (error) {
     await dir.purge({ keepsVolumes: true });
-    throw error;
+    throw explainFullDisk(error, dir.path);
   }
 }
 

@@ -12,6 +12,7 @@ import { chooseAddress, uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type ClusterSettings, machinesProblem } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { explainFullDisk } from "../model/full-disk.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import type { NodeFlags } from "../model/node-spec.ts";
 import { orStored } from "../model/offline.ts";
@@ -76,7 +77,7 @@ export async function enroll(
     return { isNewNode: node !== undefined };
   } catch (error) {
     await dir.purge({ keepsVolumes: true });
-    throw error;
+    throw explainFullDisk(error, dir.path);
   }
 }
 
