@@ -38,7 +38,7 @@ const refusal = async (s: Sequence, part: Part, line: string): Promise<string> =
   (await s.step(line, (step) => step.refused(part, line))).stderr;
 
 /** Runs `uninstall` where the node has a service file, and the real machine's installation is out of sight. */
-const UNINSTALL = `unshare --mount sh -ec 'mount -t tmpfs tmpfs /etc; mount -t tmpfs tmpfs /usr/local
+const uninstall = `unshare --mount sh -ec 'mount -t tmpfs tmpfs /etc; mount -t tmpfs tmpfs /usr/local
   mkdir /etc/init.d; echo "$0" >/etc/init.d/kubun-join; kubun uninstall join --init openrc' ${shellWord(MARK)}`;
 
 describe.skipIf(lacks(...containers, ...hosts, "kubectl", "nft"))("several machines:", () => {
@@ -47,8 +47,8 @@ describe.skipIf(lacks(...containers, ...hosts, "kubectl", "nft"))("several machi
     ["control-plane", "worker"],
     async (s, one, [two, three]) => {
       expect(await refusal(s, two, `kubun down --purge ${two.flag}`)).toContain("two shares a control plane with one");
-      expect(await refusal(s, two, UNINSTALL)).toContain("two shares a control plane with one");
-      expect(await refusal(s, three, UNINSTALL)).toContain("three holds the data of the PersistentVolumes");
+      expect(await refusal(s, two, uninstall)).toContain("two shares a control plane with one");
+      expect(await refusal(s, three, uninstall)).toContain("three holds the data of the PersistentVolumes");
       expect(await refusal(s, one, "kubun machines remove three")).toContain("three holds the data of the PersistentVolumes");
       expect(await refusal(s, two, `kubun join https://${three.machine.address}:6443 --detach`)).toContain("no API server");
       await s.step("restore", (step) => replace(step, one, one.machine));
