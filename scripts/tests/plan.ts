@@ -102,6 +102,7 @@ const needingCpu: readonly string[] = [
   "control-plane-machines",
   "generations",
   "rotation",
+  "machine-changes",
 ];
 
 /** Started first, so that no long job is left to run alone at the end. */

@@ -94,8 +94,17 @@ async function examine({ nodeName, kubelet }: NodeIdentity): Promise<Pick<Cluste
   return { nodes: nodeRows([node], items), problems: nodeProblems([node], items, []) };
 }
 
-async function statusOf(dir: DataDir, cluster: WorkerFile, identity: NodeIdentity, members: readonly Component[]): Promise<ClusterStatus> {
-  const answer = withTimeout(examine(identity), STATUS_TIMEOUT, () => new Error("timed out"));
+async function statusOf(
+  dir: DataDir,
+  cluster: WorkerFile,
+  identity: NodeIdentity,
+  members: readonly Component[],
+  isDown: boolean,
+): Promise<ClusterStatus> {
+  // `join NEW-URL` waits for this answer, and must not take the node for hung.
+  const answer = isDown
+    ? Promise.reject(new Error("connections to it fail"))
+    : withTimeout(examine(identity), STATUS_TIMEOUT, () => new Error("timed out"));
   const { nodes, problems = [] } = await answer.catch((error: Error) => ({
     nodes: [],
     problems: [
@@ -146,6 +155,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
   const end = new AbortController();
   const unwatch = followAddress(cluster);
   let rotation: RotationParticipant | undefined;
+  let monitor: ApiMonitor;
   let node: RunningNode | undefined;
   const stop = async (): Promise<void> => {
     end.abort();
@@ -155,7 +165,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     await group.stop();
     await session[Symbol.asyncDispose]();
   };
-  const run = async (reporter: Progress, monitor: ApiMonitor): Promise<void> => {
+  const run = async (reporter: Progress): Promise<void> => {
     await prepareForPods(dir, cluster, await podNetwork(cluster), reporter);
     const host = await machineHost(dir, cluster, cluster.worker.address);
     const agent = withLastKnown(identity.agent, { dir: join(host.dir, "last-known"), isDown: () => monitor.isDown });
@@ -170,12 +180,12 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     await group.start(identity);
     session.servers.follow(identity.agent);
     await group.start(new ApiTunnel({ pool: session.servers.pool, ca: identity.ca, certificate: () => identity.agentCertificate.current }));
-    const monitor = new ApiMonitor(identity.agent, session.servers.pool, end.signal);
+    monitor = new ApiMonitor(identity.agent, session.servers.pool, end.signal);
     const reporter = new Observed();
     reporter.observer = progress;
     const current = await orStored(fetchNodeSettings(identity.agent), null);
     if (current) cluster = withSettings(cluster, current);
-    const started = run(reporter, monitor);
+    const started = run(reporter);
     const check = () => started.then(() => checkNode(node!, identity, reporter)).then(() => true);
     if (!current || !(await progress.interruptible(Promise.race([check(), monitor.wentDown])))) {
       reporter.observer = undefined;
@@ -195,7 +205,13 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
   return {
     server: cluster.server,
     status: () =>
-      statusOf(dir, { ...cluster, server: session.servers.pool.current }, identity, [...group.members, ...(node?.components ?? [])]),
+      statusOf(
+        dir,
+        { ...cluster, server: session.servers.pool.current },
+        identity,
+        [...group.members, ...(node?.components ?? [])],
+        monitor.isDown,
+      ),
     stop,
   };
 }
