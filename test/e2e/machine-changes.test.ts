@@ -56,6 +56,7 @@ describe.skipIf(lacks(exhaustive))("on machines that change", () => {
       const before = two.processOf("two");
       await stopProcess(two);
       await two.host.sh(`nft flush ruleset; ip link del kb-${two.record.id}; kubun join --detach`);
+      // This also stalls its connections to the API server, whose segments are now too large.
       await three.host.sh("ip link set eth0 mtu 1400");
       await cluster.eventually(async () =>
         expect(await three.host.sh("cat /var/lib/kubun/join/node/cni/net.d/*")).toContain('"mtu": 1350'),

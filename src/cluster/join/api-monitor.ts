@@ -16,22 +16,24 @@ const log = logger("kubun");
 
 /** Milliseconds between checks. */
 const intervals = { up: 5000, down: 1000 } as const;
-/** Milliseconds for an answer, and then for a new connection. A server that accepts one is only slow. */
+/** Milliseconds for an answer, and then for a new connection. */
 const TIMEOUT = 4000;
+/** Further milliseconds for a server that accepts one. It may be slow, or the old connection may be stuck, as after a change of the MTU. */
+const STALL_TIMEOUT = 15_000;
 /** Checks after an outage that cut back-offs short. A watch may have to fail once more before it lists again. */
 const RECOVERY_CHECKS = 3;
 
 export class ApiMonitor {
-  readonly #api: Pick<ApiTransport, "raw">;
+  readonly #apis: readonly Pick<ApiTransport, "raw">[];
   readonly #pool: Pick<ServerPool, "current">;
   readonly #down = Promise.withResolvers<undefined>();
   /** Resolves at the first outage. */
   readonly wentDown: Promise<undefined> = this.#down.promise;
   #successes = Number.POSITIVE_INFINITY;
 
-  /** Runs until the signal aborts. */
-  constructor(api: Pick<ApiTransport, "raw">, pool: Pick<ServerPool, "current">, signal: AbortSignal) {
-    this.#api = api;
+  /** Runs until the signal aborts. Each of `apis` has a connection of its own. */
+  constructor(apis: readonly Pick<ApiTransport, "raw">[], pool: Pick<ServerPool, "current">, signal: AbortSignal) {
+    this.#apis = apis;
     this.#pool = pool;
     void pollUntil(() => this.#check(signal), {
       interval: () => (this.#successes < RECOVERY_CHECKS ? intervals.down : intervals.up),
@@ -44,11 +46,14 @@ export class ApiMonitor {
   }
 
   async #check(signal: AbortSignal): Promise<undefined> {
-    const request = this.#api.raw("/version").then(Boolean, (error: unknown) => error instanceof StatusError);
+    const request = Promise.all(this.#apis.map((api) => api.raw("/version"))).then(
+      Boolean,
+      (error: unknown) => error instanceof StatusError,
+    );
     const hasAnswered = await waitAtMost(request, TIMEOUT);
     const server = this.#pool.current;
     const [host, port] = [hostOf(server), Number(new URL(server).port || 443)];
-    if (hasAnswered ?? (await canConnect({ host, port }, TIMEOUT))) {
+    if (hasAnswered ?? ((await canConnect({ host, port }, TIMEOUT)) && (await waitAtMost(request, STALL_TIMEOUT)))) {
       if (this.isDown) log.info("The API server is reachable again", { server });
       if (this.#successes++ < RECOVERY_CHECKS) retryNow();
     } else if (!signal.aborted && server === this.#pool.current) {

@@ -180,7 +180,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     await group.start(identity);
     session.servers.follow(identity.agent);
     await group.start(new ApiTunnel({ pool: session.servers.pool, ca: identity.ca, certificate: () => identity.agentCertificate.current }));
-    monitor = new ApiMonitor(identity.agent, session.servers.pool, end.signal);
+    monitor = new ApiMonitor([identity.agent, identity.kubelet], session.servers.pool, end.signal);
     const reporter = new Observed();
     reporter.observer = progress;
     const current = await orStored(fetchNodeSettings(identity.agent), null);
