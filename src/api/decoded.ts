@@ -1,9 +1,9 @@
-// What decoding JSON takes and gives, whatever the shape.
+// The options and the result of decoding JSON, for built-in and custom kinds.
 
 export interface DecodeOptions {
   /** A custom resource keeps the nulls that its schema does not allow, so that validation rejects them. */
   keepsNulls?: boolean;
-  /** Paths from parseJsonStrict, passed on in the result's words. */
+  /** Duplicate paths from parseJsonStrict, to be reported in the result. */
   duplicates?: readonly string[];
 }
 

@@ -43,7 +43,7 @@ test("values are equal exactly when their sorted JSON is", () => {
   );
 });
 
-test("a value that is frozen like another has the parts of that one which are equal", () => {
+test("deepFreezeLike shares the equal parts of the other value", () => {
   const like = deepFreeze({ name: "a", spec: { ports: [{ port: 80 }, { port: 81 }], env: [{ name: "X" }] } });
   const value = deepFreezeLike({ name: "b", spec: { added: {}, ports: [{ port: 80 }, { port: 82 }], env: [{ name: "X" }] } }, like);
   expect(value.spec.env).toBe(like.spec.env);
@@ -52,7 +52,7 @@ test("a value that is frozen like another has the parts of that one which are eq
   expect(deepFreezeLike(copy(like), like)).toBe(like);
 });
 
-test("whatever a value is frozen like, all of it is frozen and its JSON stays the same", () => {
+test("deepFreezeLike freezes the whole value and preserves its JSON", () => {
   // Few names and values, so that parts are often equal, or differ only in their order.
   const { tree } = fc.letrec((tie) => ({
     tree: fc.oneof(

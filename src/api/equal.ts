@@ -28,9 +28,8 @@ export function deepEqual(a: unknown, b: unknown): boolean {
 }
 
 /**
- * Whether arrays are frozen too: JavaScriptCore keeps frozen ones in a form that makes
- * an object half as large again, and its JSON take nearly three times as long. So who
- * changes a list that is not his is found by tests, as upstream's mutation detector does.
+ * Arrays are frozen only in tests, to catch mutations of shared lists as upstream's mutation detector does. In
+ * JavaScriptCore, frozen arrays make an object 50% larger and nearly three times slower to serialize.
  */
 const freezesArrays = process.env.NODE_ENV === "test";
 
@@ -46,8 +45,8 @@ export function deepFreeze<T>(value: T): T {
 }
 
 /**
- * As `deepFreeze`, but each part that is the same in `like`, which is frozen, is replaced by that one and so held once.
- * The same means the same JSON text: the order of members counts.
+ * Like `deepFreeze`, but reuses the equal parts of the frozen value `like`. Parts are equal if their JSON is, including
+ * the order of keys.
  */
 export function deepFreezeLike<T>(value: T, like: unknown): T {
   if (typeof value !== "object" || value === null || value === like || Object.isFrozen(value)) return value;
@@ -56,7 +55,7 @@ export function deepFreezeLike<T>(value: T, like: unknown): T {
   let isSame: boolean;
   if (Array.isArray(value)) {
     isSame = value.length === other.length;
-    for (let i = 0; i < value.length; i++) isSame = takeOver(own, i, other[i]) && isSame;
+    for (let i = 0; i < value.length; i++) isSame = shareMember(own, i, other[i]) && isSame;
     if (!isSame && !freezesArrays) return value;
   } else {
     const [keys, others] = [Object.keys(own), Object.keys(other)];
@@ -64,21 +63,21 @@ export function deepFreezeLike<T>(value: T, like: unknown): T {
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i]!;
       const isInPlace = key === others[i];
-      isSame = takeOver(own, key, isInPlace || Object.hasOwn(other, key) ? other[key] : undefined) && isInPlace && isSame;
+      isSame = shareMember(own, key, isInPlace || Object.hasOwn(other, key) ? other[key] : undefined) && isInPlace && isSame;
     }
   }
   return isSame ? (like as T) : Object.freeze(value);
 }
 
-/** Freezes a member like another value; returns whether it is that value then. */
-function takeOver(holder: Record<string | number, unknown>, key: string | number, like: unknown): boolean {
+/** Freezes a member, and replaces it with `like` if they are equal. Returns whether it did. */
+function shareMember(holder: Record<string | number, unknown>, key: string | number, like: unknown): boolean {
   if (deepFreezeLike(holder[key], like) !== like) return false;
-  // Equal strings are two in memory as well.
+  // Equal strings can still be separate copies in memory.
   holder[key] = like;
   return true;
 }
 
-/** What a copy of a frozen object may be changed into. */
+/** The type of a writable copy of a frozen object. */
 export type Mutable<T> = T extends object ? { -readonly [K in keyof T]: Mutable<T[K]> } : T;
 
 /** A deep, unfrozen copy of a JSON value. */

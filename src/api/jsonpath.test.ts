@@ -34,7 +34,7 @@ test.each([
   expect(parsePath(path).find(value)).toEqual([...found]);
 });
 
-test("what is no path, or does not fit the value, is refused", () => {
+test("an invalid path or a type mismatch is an error", () => {
   for (const path of [".a[", ".a[x]", ".a[?(@.b]", "#"]) expect(() => parsePath(path)).toThrow(PathError);
   for (const path of [".spec.ports[7]", ".spec.replicas[0]", ".spec.replicas[?(@.a==1)]", ".spec.ports[?(@.port==1.5)]"])
     expect(() => parsePath(path).find(object)).toThrow(PathError);

@@ -1,11 +1,10 @@
-// JSONPath as kubectl and the columns of definitions have it
-// (k8s.io/client-go/util/jsonpath): one action, without range, end and text around it.
+// JSONPath for kubectl and CRD printer columns (k8s.io/client-go/util/jsonpath): a single action, without range, end or literal text.
 //
-// Libraries follow RFC 9535, which reads filters, unions and escapes otherwise.
+// Libraries follow RFC 9535, whose filters, unions and escapes differ.
 import { isObject } from "./equal.ts";
 
 type Json = unknown;
-/** From some values to what the step finds in them. Throws a PathError where a value does not fit. */
+/** Maps values to their matches. Throws a PathError on a type mismatch. */
 type Step = (values: readonly Json[]) => Json[];
 
 /** A path that can't be read, or that a value doesn't fit. */
@@ -210,7 +209,7 @@ function filter(left: Step, operator: string | undefined, right: Step): Step {
     if (a === undefined || b === undefined) return false;
     const compare = comparisons[operator];
     if (!compare) throw new PathError(`unrecognized filter operator ${operator}`);
-    // Whole numbers and fractions are two types there.
+    // Go treats integers and floats as different types.
     if (typeof a !== typeof b || typeof a === "object" || Number.isInteger(a) !== Number.isInteger(b))
       throw new PathError("incompatible types for comparison");
     return compare(a as string, b as string);

@@ -1,5 +1,4 @@
-// What proto/ says of the kinds that come with kubun: their names, and the message
-// that has the shape of each.
+// The names and messages of the built-in kinds, generated from proto/.
 import rows from "./gen/kinds.json" with { type: "json" };
 import { type GroupVersionKind, nameOfKind } from "./object.ts";
 
@@ -9,7 +8,7 @@ export const kindRows: ReadonlyMap<string, (typeof rows)[number]> = new Map(rows
 /** Options and watch events of meta/v1, which are known in every group and version. */
 const everywhere = new Set(["DeleteOptions", "CreateOptions", "PatchOptions", "UpdateOptions", "ListOptions", "GetOptions", "WatchEvent"]);
 
-/** The name of the row that describes a kind; it may be in no row. */
+/** A kind's key in `kindRows`. The row may not exist. */
 export function rowName(gvk: GroupVersionKind): string {
   const name = nameOfKind(gvk);
   return !kindRows.has(name) && everywhere.has(gvk.kind) ? `v1/${gvk.kind}` : name;

@@ -1,17 +1,17 @@
-const MOST = 2000;
-/** Longer texts hardly come twice, and clients could fill the memory with them. */
-const LONGEST = 512;
+const MAX_ENTRIES = 2000;
+/** Longer strings rarely repeat, and clients could fill the memory with them. */
+const MAX_LENGTH = 512;
 
-/** Remembers a bounded number of answers, for texts of which a cluster uses few: quantities, keys of labels, images. */
+/** Caches a bounded number of results, for strings with few distinct values: quantities, label keys, images. */
 export function memo<T>(compute: (text: string) => T): (text: string | number) => T {
   const known = new Map<string, T>();
   return (text) => {
     const key = typeof text === "string" ? text : String(text);
-    if (key.length > LONGEST) return compute(key);
+    if (key.length > MAX_LENGTH) return compute(key);
     let value = known.get(key);
     if (value === undefined) {
       value = compute(key);
-      if (known.size >= MOST) known.clear();
+      if (known.size >= MAX_ENTRIES) known.clear();
       known.set(key, value);
     }
     return value;

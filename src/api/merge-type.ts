@@ -6,9 +6,9 @@ export type Scalar = "string" | "numeric" | "boolean" | "any scalar";
 export interface LeafType {
   readonly kind: "leaf";
   readonly scalar?: Scalar;
-  /** Of an atomic map or struct: what it would be otherwise. */
+  /** The underlying type of an atomic map or struct. */
   readonly inside?: MergeType;
-  /** Of an atomic list. */
+  /** The element type of an atomic list. */
   readonly element?: MergeType;
 }
 /** Any JSON: objects merge member by member, the rest is a leaf. */
@@ -29,12 +29,12 @@ export interface SetType {
   readonly kind: "set";
   readonly element?: MergeType;
 }
-/** A list of objects that some of their fields tell apart. */
+/** An associative list: objects that are identified by key fields. */
 export interface ListType {
   readonly kind: "list";
   /** Sorted. */
   readonly keys: readonly string[];
-  /** What an absent key field stands for. */
+  /** The defaults of absent key fields. */
   readonly defaults: Readonly<Record<string, unknown>>;
   readonly element: MergeType;
 }

@@ -1,6 +1,5 @@
-// Which names and label values are well formed (k8s.io/apimachinery/pkg/util/validation),
-// with upstream's sentences for those that are not. Each function returns the
-// sentences, empty when the value is fine.
+// Validates names and label values (k8s.io/apimachinery/pkg/util/validation). Each function returns upstream's error
+// messages, or none for a valid value.
 import { memo } from "./memo.ts";
 
 const example = (message: string, regex: string, ...examples: string[]) =>
@@ -110,7 +109,7 @@ export function labelValue(text: string): string[] {
   return errors;
 }
 
-/** Names of kinds that allow all that can stand in a path of the API. */
+/** Any name that can be a segment of an API path. */
 export function pathSegment(name: string): string[] {
   if (name === "." || name === "..") return [`may not be '${name}'`];
   return ["/", "%"].filter((c) => name.includes(c)).map((c) => `may not contain '${c}'`);

@@ -35,7 +35,7 @@ export function apiVersion(gv: { group: string; version: string }): string {
   return gv.group === "" ? gv.version : `${gv.group}/${gv.version}`;
 }
 
-/** "v1/Pod" or "apps/v1/Deployment": how a kind is called where a text has to name it. */
+/** A kind's full name, such as "v1/Pod" or "apps/v1/Deployment". */
 export const nameOfKind = (gvk: GroupVersionKind): string => `${apiVersion(gvk)}/${gvk.kind}`;
 
 /** The inverse of apiVersion. Throws a RangeError on more than one slash. */
@@ -45,7 +45,7 @@ export function parseApiVersion(text: string): { group: string; version: string 
   return parts.length === 2 ? { group: parts[0]!, version: parts[1]! } : { group: "", version: text };
 }
 
-/** The value of a field by its path, such as "spec.replicas"; undefined where there is none. */
+/** The value at a path such as "spec.replicas"; undefined if it is absent. */
 export function fieldAt(object: object, path: string): unknown {
   let value: unknown = object;
   for (const name of path.split(".")) value = (value as Record<string, unknown> | undefined)?.[name];

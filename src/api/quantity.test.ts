@@ -42,7 +42,7 @@ test("quantities take upstream's canonical form", () => {
   for (const [text, want] of cases) expect(`${text} ${canonicalQuantity(text)}`).toBe(`${text} ${want}`);
 });
 
-test("what is no quantity is refused in upstream's words", () => {
+test("an invalid quantity is rejected with upstream's message", () => {
   expect(() => canonicalQuantity("abc")).toThrow("quantities must match the regular expression");
   expect(() => canonicalQuantity("")).toThrow("quantities must match the regular expression");
   expect(() => canonicalQuantity("1Kib")).toThrow("quantities must match the regular expression");

@@ -117,17 +117,17 @@ export const canonicalQuantity = memo((text) => {
   return q.keep ? text : formatQuantity(q);
 });
 
-const away = (nano: bigint, unit: bigint): bigint => {
+const divideAwayFromZero = (nano: bigint, unit: bigint): bigint => {
   const rest = nano % unit;
   const whole = nano / unit;
   return rest === 0n ? whole : nano > 0n ? whole + 1n : whole - 1n;
 };
 
 /** Whole units, rounded away from zero, as upstream's Value(): bytes of memory, cores of CPU. */
-export const valueOfQuantity = (q: Quantity): number => Number(away(q.nano, NANO));
+export const valueOfQuantity = (q: Quantity): number => Number(divideAwayFromZero(q.nano, NANO));
 export const toValue = memo((text) => valueOfQuantity(parseText(text)));
 /** Thousandths, rounded away from zero, of any size. */
-export const thousandths = (q: Quantity): bigint => away(q.nano, 1_000_000n);
+export const thousandths = (q: Quantity): bigint => divideAwayFromZero(q.nano, 1_000_000n);
 /** Thousandths, rounded away from zero, as upstream's MilliValue(): millicores. */
 export const milliOfQuantity = (q: Quantity): number => Number(thousandths(q));
 export const toMilli = memo((text) => milliOfQuantity(parseText(text)));

@@ -1,7 +1,5 @@
-// The shapes of messages. Those of proto/ come from a table that
-// scripts/generate.ts makes; it is parsed on first use, and each message is
-// linked when it is first looked into.
-// Taken as text: parsing waits until the first message is asked for.
+// Message schemas. Built-in ones come from a table that scripts/generate.ts derives from proto/. The table is imported
+// as text and parsed on first use, and each message is linked on first access.
 
 import type { Decoded, DecodeOptions } from "./decoded.ts";
 import schemaJson from "./gen/schema.json" with { type: "text" };
@@ -41,7 +39,7 @@ export interface FieldSchema extends Lifetime {
   readonly json: string;
   /** The protobuf field number. */
   readonly number: number;
-  /** Set unless `message` is; of the value, where the field is a map. */
+  /** The scalar type, unless `message` is set. For a map, the type of its values. */
   readonly type?: ScalarName;
   /** The field's (element's, value's) message. */
   readonly message?: MessageSchema;
@@ -68,7 +66,7 @@ export interface FieldSchema extends Lifetime {
   readonly any?: boolean;
 }
 
-/** What a shape does by itself, where fields can't say it: that of a CustomResourceDefinition drops, keeps and fills in as its schema has it. */
+/** Custom behavior that replaces the field list. A CRD uses it to prune, preserve and default by its own schema. */
 export interface OwnShape {
   /** As decodeJson. */
   decode(value: unknown, options: DecodeOptions): Decoded;
@@ -78,9 +76,9 @@ export interface OwnShape {
   document(dialect: 2 | 3): Record<string, unknown>;
 }
 
-/** What a message says of itself. */
+/** The input from which a MessageSchema is built. */
 export interface MessageDefinition {
-  /** "OBJECT" unless it says otherwise. */
+  /** Defaults to "OBJECT". */
   readonly json?: JsonForm;
   readonly structType?: "atomic" | "granular";
   /** Carries apiVersion and kind. */
@@ -91,47 +89,46 @@ export interface MessageDefinition {
 }
 
 /**
- * The shape of a message, which codecs, patches, apply, validation and OpenAPI
- * go by. It is handed on as a value; what is made of it is kept in WeakMaps, and
- * goes with it.
+ * The schema of a message, for codecs, patches, apply, validation and OpenAPI. Derived data is cached in WeakMaps, so
+ * it is collected with the schema.
  */
 export class MessageSchema {
   /** Full name, as "k8s.io.api.core.v1.Pod". */
   readonly name: string;
-  /** Where `schemaIn` made this one: the message with the fields of all Kubernetes versions. */
+  /** For a result of `schemaIn`: the message with the fields of all Kubernetes versions. */
   readonly whole: MessageSchema | undefined;
   readonly #define: () => MessageDefinition;
   #definition: MessageDefinition | undefined;
   #jsonFields: readonly FieldSchema[] | undefined;
   #byJsonName: ReadonlyMap<string, FieldSchema> | undefined;
 
-  /** @param define called when the message is first looked into, so that messages can hold each other */
+  /** @param define called on first access, so that messages can be recursive */
   constructor(name: string, define: () => MessageDefinition, whole?: MessageSchema) {
     this.whole = whole;
     this.name = name;
     this.#define = define;
   }
 
-  get #said(): MessageDefinition {
+  get #resolved(): MessageDefinition {
     this.#definition ??= this.#define();
     return this.#definition;
   }
   get json(): JsonForm {
-    return this.#said.json ?? "OBJECT";
+    return this.#resolved.json ?? "OBJECT";
   }
   get own(): OwnShape | undefined {
-    return this.#said.own;
+    return this.#resolved.own;
   }
   get structType(): "atomic" | "granular" | undefined {
-    return this.#said.structType;
+    return this.#resolved.structType;
   }
   /** Carries apiVersion and kind. */
   get isKind(): boolean {
-    return this.#said.kind ?? false;
+    return this.#resolved.kind ?? false;
   }
   /** In Go's order. */
   get fields(): readonly FieldSchema[] {
-    return this.#said.fields ?? [];
+    return this.#resolved.fields ?? [];
   }
   /** The fields of the JSON object, inlined messages flattened, in Go's order; without apiVersion and kind. */
   get jsonFields(): readonly FieldSchema[] {
@@ -144,7 +141,7 @@ export class MessageSchema {
   }
 }
 
-/** As the generated table has it: messages and string types by their names. */
+/** A field in the generated table, which refers to types by name. */
 type FieldRow = Omit<FieldSchema, "message" | "values"> & { readonly message?: string; readonly values?: string };
 
 interface Table {
@@ -158,7 +155,7 @@ const table = (): Table => (parsed ??= JSON.parse(schemaJson as unknown as strin
 const messages = new Map<string, MessageSchema>();
 const stringTypes = new Map<string, StringType>();
 
-/** A message of proto/ by its full name. Throws a RangeError, when it is first looked into, where there is none. */
+/** A built-in message by its full name. For an unknown name, the first access throws a RangeError. */
 export function messageSchema(name: string): MessageSchema {
   let schema = messages.get(name);
   if (!schema) {
@@ -174,13 +171,13 @@ const views = new Map<KubernetesVersion, WeakMap<MessageSchema, MessageSchema>>(
 export function schemaIn(version: KubernetesVersion, schema: MessageSchema): MessageSchema {
   if (schema.own || schema.json !== "OBJECT") return schema;
   if (!views.has(version)) views.set(version, new WeakMap());
-  const made = views.get(version)!;
-  if (!made.has(schema)) {
+  const view = views.get(version)!;
+  if (!view.has(schema)) {
     const fields = () => schema.fields.filter((field) => existsIn(version, field)).map((field) => fieldIn(version, field));
     const define = () => ({ structType: schema.structType, kind: schema.isKind, fields: fields() });
-    made.set(schema, new MessageSchema(schema.name, define, schema));
+    view.set(schema, new MessageSchema(schema.name, define, schema));
   }
-  return made.get(schema)!;
+  return view.get(schema)!;
 }
 
 function fieldIn(version: KubernetesVersion, field: FieldSchema): FieldSchema {

@@ -5,7 +5,7 @@ import { truncated } from "./limits.ts";
 
 export type Status = metaV1.Status;
 
-/** A refusal by the apiserver, as it travels on the wire. */
+/** An API error with its metav1.Status. */
 export class StatusError extends Error {
   readonly status: Status;
   constructor(status: Status, options?: ErrorOptions) {
@@ -26,12 +26,12 @@ export function isReason(error: unknown, reason: string): boolean {
 }
 export const isNotFound = (e: unknown) => isReason(e, "NotFound");
 export const isForbidden = (e: unknown) => isReason(e, "Forbidden");
-/** The object has changed, or another has its name by now: a patch that names the UID of before is called invalid then. */
+/** Whether the object was changed or recreated. A patch with the old UID fails as Invalid rather than Conflict. */
 export const isConflict = (e: unknown) =>
   isReason(e, "Conflict") ||
   (isReason(e, "Invalid") && ((e as StatusError).status.details?.causes ?? []).some((c) => c.field === "metadata.uid"));
 export const isAlreadyExists = (e: unknown) => isReason(e, "AlreadyExists");
-/** Nothing can be created in a namespace that is on its way out. */
+/** Whether a create failed because the namespace is terminating. */
 export const isNamespaceTerminating = (e: unknown) =>
   e instanceof StatusError && (e.status.details?.causes ?? []).some((c) => c.reason === "NamespaceTerminating");
 export const isGone = (e: unknown) => isReason(e, "Expired") || isReason(e, "Gone");
@@ -94,14 +94,14 @@ export const unsupportedMediaType = (types: string[]) =>
 export const tooManyRequests = (why: string, seconds: number) => failure(429, "TooManyRequests", why, { retryAfterSeconds: seconds });
 export const internalError = (why: string) =>
   failure(500, "InternalError", `Internal error occurred: ${why}`, { causes: [{ message: why }] });
-/** An error that the API has no reason for: its text as it is. */
+/** A 500 error without a reason, and with the message unchanged. */
 export const unknown = (why: string) => failure(500, "", why);
 export const serviceUnavailable = (why: string) => failure(503, "ServiceUnavailable", why);
 export const timeout = (why: string, seconds = 0) => failure(504, "Timeout", `Timeout: ${why}`, { retryAfterSeconds: seconds });
 
 const reasons: Readonly<Record<number, string>> = { 400: "BadRequest", 403: "Forbidden", 404: "NotFound" };
 
-/** What a kubelet or a runtime refuses in plain words, which clients read as no Status; without what gRPC puts before them. */
+/** Wraps a plain-text error of a kubelet or a runtime in a Status, without gRPC's prefix. */
 export const spoken = (code: number, text: string): StatusError =>
   failure(code, reasons[code] ?? "InternalError", text.trim().replace(/^(rpc error: code = \w+ desc = )+/, "") || `HTTP ${code}`);
 

@@ -99,7 +99,7 @@ test("a create owns what it sets, as upstream records it", () => {
   ]);
 });
 
-test("of list elements with the same key nobody owns single fields", () => {
+test("list elements with duplicate keys have no individually owned fields", () => {
   const ports = [{ containerPort: 80 }, { containerPort: 80, hostPort: 80 }];
   const live = updated(undefined, canonical(config(pod({ name: "a", ports }))), "kubectl");
   const key = 'k:{"containerPort":80,"protocol":"TCP"}';
@@ -115,7 +115,7 @@ test("an update takes the fields it changes from the others, and changes no time
   expect(next.metadata.managedFields?.map((e) => e.time)).toEqual([T1, T2]);
 });
 
-test("a member without a value counts as none where one comes", () => {
+test("an undefined member counts as absent when it is set", () => {
   const live = updated(undefined, config({ replicas: 1 }), "a");
   const hollow = deepFreeze({ ...live, metadata: { ...live.metadata, labels: undefined } });
   const next = updated(hollow, config({ replicas: 1 }, { labels: { a: "1" } }), "b", { time: T2 });
@@ -134,14 +134,14 @@ test("a client that sends no managedFields does not delete them, an empty entry 
   expect(updated(live, config({ replicas: 1 }, { managedFields: [{}] }), "b").metadata.managedFields).toBeUndefined();
 });
 
-test("managedFields that are none are as good as not sent", () => {
+test("invalid managedFields are ignored", () => {
   const live = updated(undefined, config({ replicas: 1 }), "a");
   const [entry] = live.metadata.managedFields!;
   const managedFields = [{ ...entry, fieldsV1: { "f:spec": { "f:replicas": 1.5 } } }] as never;
   expect(updated(live, config({ replicas: 1 }, { managedFields }), "b").metadata.managedFields).toEqual(live.metadata.managedFields);
 });
 
-test("a status update is an entry of its own", () => {
+test("a status update gets a separate entry", () => {
   const live = updated(undefined, config({ replicas: 1 }), "a");
   const next = updated(live, { ...copy(live), status: { replicas: 1 } }, "controller", { subresource: "status", time: T2 });
   expect(next.metadata.managedFields?.[1]).toEqual({
@@ -175,7 +175,7 @@ test("apply owns the fields of the configuration and no more", () => {
   ]);
 });
 
-test("what a manager no longer applies goes, unless someone else manages it", () => {
+test("a field that is no longer applied is removed, unless another manager owns it", () => {
   let live = applied(
     undefined,
     config({ replicas: 3, paused: true, ...pod({ name: "a" }, { name: "b" }) }, { labels: { x: "1", y: "1" } }),
@@ -316,7 +316,7 @@ test("whatever two managers apply, each field of a configuration is live and own
   );
 });
 
-test("what a new object sets is what comparing it with an empty one finds", () => {
+test("the fast path for new objects agrees with a comparison against an empty object", () => {
   const objects = readFileSync(join(import.meta.dir, "../validation/testdata/upstream.txt"), "utf8")
     .trimEnd()
     .split("\n");
@@ -332,7 +332,7 @@ test("what a new object sets is what comparing it with an empty one finds", () =
     const empty = deepFreeze(decodeJson(schema, {}).object) as Record<string, unknown>;
     const type = mergeTypeOf(schema);
     const found = createdFields(type, empty, object, []);
-    // What is there anew is found by another way than what is gone.
+    // Added and removed fields take different code paths.
     const { removed, modified } = compare(type, object, empty);
     const both = union(removed, modified) as Record<string, FieldSet>;
     const { added } = compare(type, empty, object);
@@ -367,7 +367,7 @@ test("a set inside an atomic list may not have an entry twice", () => {
   );
 });
 
-test("an element whose key comes twice loses its fields, and has them again when it is alone", () => {
+test("an element loses its fields while its key is duplicated, and regains them afterwards", () => {
   const volumes = (...names: string[]) => config({ template: { spec: { volumes: names.map((name) => ({ name, emptyDir: {} })) } } });
   const ofVolumes = (object: Object, manager: string) => JSON.stringify(fieldsOf(object, manager)?.["f:spec" as never] ?? {});
   const twice = updated(updated(undefined, volumes("a"), "first"), volumes("a", "a"), "second");

@@ -1,5 +1,5 @@
-// What is in a set of fields below a value that nobody had before, as text. Most new values
-// set what others have set before them, so the text leads to a set that is there.
+// Serializes the field set of a newly added value. Most new values have the same fields as earlier ones, so the text
+// serves as the key of a shared set.
 
 import { deepEqual, isObject } from "../equal.ts";
 import { memo } from "../memo.ts";
@@ -9,12 +9,12 @@ import { jsonOf, keyOf } from "./types.ts";
 type Json = Record<string, unknown>;
 
 const MEMBER = '".":{}';
-/** The name of a field as a member of a set, with the colon behind it. */
+/** A field name as a JSON key of a set, including the colon. */
 export const quoted = memo((field) => `${JSON.stringify(`f:${field}`)}:`);
 
 const leaf: MergeType = { kind: "leaf" };
 
-/** What is in the set below a value, with braces; "" where the value says no more than `empty`. */
+/** The field set below a value, with braces; "" if the value adds nothing to `empty`. */
 export function below(type: MergeType, empty: unknown, value: unknown): string {
   if (value === undefined || value === empty) return "";
   const parts = inside(type, empty, value);
@@ -53,7 +53,7 @@ function elements(type: ListType | SetType, list: readonly unknown[]): string {
   const texts = new Map<string, string>();
   for (let i = 0; i < list.length; i++) {
     const key = keyOf(type, list[i]) ?? `i:${i}`;
-    // Nothing tells the fields of two with the same key apart.
+    // Elements with duplicate keys have no individually owned fields.
     texts.set(key, texts.has(key) ? "{}" : below(element, undefined, list[i]));
   }
   let parts = "";

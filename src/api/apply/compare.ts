@@ -1,5 +1,4 @@
-// Which field paths two objects differ in. Subtrees that are the same object
-// are not looked at, so that a small change to a shared object costs little.
+// Finds the field paths in which two objects differ. Identical subtrees are skipped, so a small change to a shared object is cheap.
 import { valueOfJson } from "../codec/raw-json.ts";
 import { deepEqual, isObject } from "../equal.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
@@ -55,7 +54,7 @@ class Walker implements Comparison {
     else if (!deepEqual(a, b)) insert(this.modified, this.path);
   }
 
-  /** What nobody had before comes as a whole. */
+  /** Records a new value with all its fields. */
   #add(type: MergeType, b: unknown): void {
     const text = below(type, undefined, b);
     insert(this.added, this.path, text === "{}" ? emptySet : (valueOfJson(text) as FieldSet));
@@ -69,7 +68,7 @@ class Walker implements Comparison {
     else if (b === undefined) insert(this.removed, this.path);
   }
 
-  /** Compares below a and b; true when there is no below. */
+  /** Compares the children of a and b. Returns true for a leaf. */
   #descend(type: MergeType, a: unknown, b: unknown): boolean {
     switch (type.kind) {
       case "leaf":
@@ -88,7 +87,7 @@ class Walker implements Comparison {
         return false;
       default:
         if (isEmptyList(a) && isEmptyList(b)) return true;
-        // Most are as they were, which is told sooner than what their keys are.
+        // Most lists are unchanged, and comparing them is faster than computing their keys.
         if (!deepEqual(a, b)) this.elements(type, a as unknown[], b as unknown[]);
         return false;
     }
@@ -101,7 +100,7 @@ class Walker implements Comparison {
       for (const key in a) {
         const x = a[key];
         const y = b && Object.hasOwn(b, key) ? b[key] : undefined;
-        // A member without a value is none; the loop below adds what the other has there.
+        // An undefined member counts as absent. The next loop adds it if `b` has it.
         if (x === undefined || x === y || skip.has(key)) continue;
         this.path.push(`f:${key}`);
         this.value(typeOf(key), x, y);
@@ -117,13 +116,13 @@ class Walker implements Comparison {
   }
 
   elements(type: ListType | SetType, a: unknown[] | null | undefined, b: unknown[] | null | undefined): void {
-    const typeOf = (value: unknown) => (type.kind === "list" && !(value instanceof Several) ? type.element : leaf);
+    const typeOf = (value: unknown) => (type.kind === "list" && !(value instanceof Duplicates) ? type.element : leaf);
     const right = index(type, b ?? []);
     for (const [key, x] of index(type, a ?? [])) {
       const y = right.get(key);
       right.delete(key);
       this.path.push(key);
-      if (x instanceof Several === y instanceof Several) this.value(typeOf(x), x, y);
+      if (x instanceof Duplicates === y instanceof Duplicates) this.value(typeOf(x), x, y);
       else {
         // One element that becomes several, or the reverse, is replaced with all its fields.
         this.value(typeOf(x), x, undefined);
@@ -139,30 +138,30 @@ class Walker implements Comparison {
   }
 }
 
-/** Elements of one key, which belong to whoever sets them as a whole: nothing tells their fields apart. */
-class Several {
+/** Elements with the same key. They are owned as a whole, because their field paths would be ambiguous. */
+class Duplicates {
   readonly elements: unknown[];
   constructor(elements: unknown[]) {
     this.elements = elements;
   }
 }
 
-/** Elements by key; one without a key, by its place. */
+/** Indexes elements by key, or by position if they have no key. */
 function index(type: ListType | SetType, list: unknown[]): Map<string, unknown> {
   const out = new Map<string, unknown>();
   for (let i = 0; i < list.length; i++) {
     const key = keyOf(type, list[i]) ?? `i:${i}`;
     const before = out.get(key);
     if (!out.has(key)) out.set(key, list[i]);
-    else if (before instanceof Several) before.elements.push(list[i]);
-    else out.set(key, new Several([before, list[i]]));
+    else if (before instanceof Duplicates) before.elements.push(list[i]);
+    else out.set(key, new Duplicates([before, list[i]]));
   }
   return out;
 }
 
 /**
- * How `next` differs from `previous`, by the type of both.
- * @param ignored names of members that need no look
+ * Compares two objects of one type.
+ * @param ignored names of members to skip
  */
 export function compare(type: MergeType, previous: unknown, next: unknown, ignored: readonly string[] = []): Comparison {
   const walker = new Walker(ignored);

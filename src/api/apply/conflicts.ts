@@ -1,10 +1,10 @@
-// The refusal of an apply that would take fields from others, as upstream words it.
+// The error for an apply that would take fields from other managers.
 import { truncated } from "../limits.ts";
 import { MAX_CAUSE_LENGTH, MAX_CAUSES, StatusError } from "../status.ts";
 import type { Manager } from "./managers.ts";
 import { type FieldSet, forEachPath, formatPath } from "./sets.ts";
 
-/** What an apply would take, and from whom. */
+/** The conflicting fields of one manager. */
 export interface Conflict {
   manager: Manager;
   set: FieldSet;

@@ -1,5 +1,4 @@
-// The fields that a new object sets, as text: the same as compare() finds beside
-// an object that has been given nothing.
+// A fast path for the field set of a new object. It gives the same result as compare() against an empty object.
 import { type MergeType, untyped } from "../merge-type.ts";
 import { below, quoted } from "./below.ts";
 import { unowned } from "./compare.ts";
@@ -7,9 +6,9 @@ import { unowned } from "./compare.ts";
 type Json = Record<string, unknown>;
 
 /**
- * A set of fields as JSON; "" where none is set.
- * @param empty an object of the type that has been given nothing
- * @param ignored names of fields that are nobody's here
+ * The field set as JSON; "" if no field is set.
+ * @param empty the zero value of the type
+ * @param ignored names of fields that this write does not manage
  */
 export function createdFields(type: MergeType, empty: Json, object: Json, ignored: readonly string[]): string {
   let parts = "";

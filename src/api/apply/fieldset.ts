@@ -64,7 +64,7 @@ export function fieldSetOf(type: MergeType, object: unknown): FieldSet {
   return walker.set;
 }
 
-/** The set with each struct field that leads to a path made a path itself. */
+/** Adds each struct field on the way to a member as a member itself (upstream's EnsureNamedFieldsAreMembers). */
 export function withNamedFields(type: MergeType | undefined, set: FieldSet): FieldSet {
   const out: Record<string, FieldSet> = {};
   let own = false;
@@ -83,7 +83,7 @@ export function withNamedFields(type: MergeType | undefined, set: FieldSet): Fie
   return own ? out : set;
 }
 
-/** The set after a change of the schema: whoever managed a part of what is now atomic manages all of it. */
+/** Adapts a set to a schema change: a manager of part of a value that is now atomic manages all of it. */
 export function reconciled(type: MergeType | undefined, set: FieldSet): FieldSet {
   if (type === undefined || type.kind === "untyped" || isEmpty(set)) return set;
   if (type.kind === "leaf") return emptySet;

@@ -1,4 +1,4 @@
-// The managers of an object's fields, as they stand in metadata.managedFields.
+// Encodes and decodes metadata.managedFields.
 
 import { sharedFields } from "../codec/raw-json.ts";
 import type { ManagedFieldsEntry } from "../gen/meta/v1.ts";
@@ -15,10 +15,10 @@ export interface Manager {
   readonly set: FieldSet;
 }
 
-/** Managers by identity: those who apply keep theirs over API versions. */
+/** Managers by identity. An applier's identity does not depend on the API version. */
 export type Managers = Map<string, Manager>;
 
-/** Most Update entries of an object; older ones are united. */
+/** The maximum number of Update entries of an object. Older ones are merged. */
 const MAX_UPDATE_MANAGERS = 10;
 const ANCIENT_CHANGES = "ancient-changes";
 
@@ -60,7 +60,7 @@ export function encodeManager(m: Manager): ManagedFieldsEntry {
 
 const order = (a: string, b: string) => (a < b ? -1 : a > b ? 1 : 0);
 
-/** The entries in upstream's order: who applies first, then by age. */
+/** The entries in upstream's order: Apply before Update, then oldest first. */
 export function encodeManagers(managers: Managers): ManagedFieldsEntry[] {
   return [...managers.values()]
     .filter((m) => !isEmpty(m.set))
@@ -75,11 +75,11 @@ export function encodeManagers(managers: Managers): ManagedFieldsEntry[] {
     .map(encodeManager);
 }
 
-/** The entries with fields that are kept once for all objects that have the same. */
+/** Interns the entries' field sets, so that objects with equal sets share them. */
 export const withSharedFields = (entries: readonly ManagedFieldsEntry[]): ManagedFieldsEntry[] =>
   entries.map((e) => (e.fieldsV1 ? { ...e, fieldsV1: sharedFields(e.fieldsV1) } : e));
 
-/** Unites the oldest Update entries of a version until no more than ten are left. */
+/** Merges the oldest Update entries of each version until at most ten are left. */
 export function capManagers(managers: Managers): void {
   if (managers.size <= MAX_UPDATE_MANAGERS) return;
   const updaters = [...managers].filter(([, m]) => m.operation === "Update");

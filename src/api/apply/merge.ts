@@ -6,7 +6,7 @@ import { keyOf } from "./types.ts";
 
 type Json = Record<string, unknown>;
 
-/** What `live` becomes when `config` is laid over it. Shares what does not change. */
+/** Merges `config` into `live`. The result shares unchanged parts. */
 export function merge(type: MergeType, live: unknown, config: unknown): unknown {
   if (config === undefined) return live;
   if (live === undefined || live === null || live === config) return config;
@@ -36,7 +36,7 @@ function members(live: Json, config: Json, typeOf: (key: string) => MergeType): 
   return out;
 }
 
-/** Elements of both lists: those of the configuration in its order, the others where they stood between them. */
+/** Merges two lists. Applied elements take the configuration's order, and the others keep their relative positions. */
 function elements(type: ListType | SetType, live: unknown[], config: unknown[]): unknown[] {
   const element: MergeType = type.kind === "list" ? type.element : { kind: "leaf" };
   const liveKeys = live.map((x, i) => keyOf(type, x) ?? `i:${i}`);
@@ -88,7 +88,7 @@ function elements(type: ListType | SetType, live: unknown[], config: unknown[]):
   return out;
 }
 
-/** The object without the paths of the set; what is emptied by it becomes null. */
+/** Removes the set's paths from the object. A container that is left empty becomes null. */
 export function remove(type: MergeType | undefined, value: unknown, set: FieldSet): unknown {
   switch (type?.kind) {
     case "struct":

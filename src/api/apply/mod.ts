@@ -1,5 +1,5 @@
-// Who manages which field of an object, and server-side apply
-// (sigs.k8s.io/structured-merge-diff and apimachinery's managedfields).
+// Field management and server-side apply (sigs.k8s.io/structured-merge-diff and apimachinery's managedfields). Start at
+// `updateManagedFields` and `apply`.
 import { decodeJson } from "../codec/json.ts";
 import { valueOfJson } from "../codec/raw-json.ts";
 import { deepEqual, deepFreeze } from "../equal.ts";
@@ -45,7 +45,7 @@ type Json = Record<string, unknown>;
 export interface ManagerOptions extends Version {
   /** The field manager, as in the request or guessed from its user agent. */
   manager: string;
-  /** Of the change, RFC 3339. */
+  /** The time of the change, in RFC 3339. */
   time: string;
   /** As in the request's path; absent or "" for the object itself. */
   subresource?: string;
@@ -87,7 +87,7 @@ function resetSet(paths: readonly string[] | undefined): FieldSet {
 
 const empties = new WeakMap<MessageSchema, Json>();
 
-/** What an object of the message is before it has been given anything. */
+/** The zero value of a message. */
 function emptyObject(schema: MessageSchema): Json {
   let object = empties.get(schema);
   if (!object) {
@@ -109,7 +109,7 @@ function managersOf(
   const fromLive = () => ({ managers: decodeManagers(liveEntries) ?? new Map<string, Manager>(), entries: liveEntries });
   if (options.subresource) return fromLive();
   const entries = metadataOf(next)?.managedFields;
-  // One empty entry is how a client says: forget all managers.
+  // A single empty entry resets the managers.
   if (entries?.length === 1 && isEmpty(entries[0] as FieldSet)) return { managers: new Map() };
   const managers = decodeManagers(entries);
   return managers === undefined || managers.size === 0 ? fromLive() : { managers, entries };
@@ -169,7 +169,7 @@ function changesByVersion(live: Versioned | undefined, next: Json, own: Changes,
   };
 }
 
-/** Takes changed paths from every manager but one; those left with nothing go. */
+/** Removes the changed paths from all managers but `except`, and drops managers that have no paths left. */
 function takeFrom(managers: Managers, changesFor: ChangesFor, except?: string): void {
   for (const [id, m] of managers) {
     if (id === except) continue;
@@ -190,7 +190,7 @@ export function updateManagedFields(live: object | undefined, next: object, opti
   if (live === undefined && !metadataOf(next as Json)?.managedFields?.length && resetFields.every((path) => !path.includes(".")))
     return createdBy(next as Json, options, resetFields);
   const { managers, entries } = managersOf(live as Json | undefined, next as Json, options);
-  // An object that nobody has been tracked on stays so, until someone applies.
+  // An object without managers stays untracked until its first apply.
   if (live !== undefined && managers.size === 0) return undefined;
   try {
     update(managers, live && versioned(live as Json, options), next as Json, options);
@@ -365,7 +365,7 @@ function sameManagers(a: Managers, b: Managers): boolean {
   return true;
 }
 
-/** Whether two versions of an object are the same but for the times of its managers, and so their order: not worth a write. */
+/** Whether two versions of an object differ only in their managers' timestamps and order, which is not worth a write. */
 export function differsOnlyInManagerTimes(a: object, b: object): boolean {
   const [x, y] = [metadataOf(a as Json), metadataOf(b as Json)];
   const [ours, theirs] = [x?.managedFields ?? [], y?.managedFields ?? []];

@@ -28,7 +28,7 @@ export function prune(object: Versioned, last: VersionedSet, managed: readonly V
   const lastFirst = managed.toSorted((a, b) => isLast(b) - isLast(a));
   const owned = during("failed add back owned items", () => addBackOwned(merged, without(version, merged, lastPaths), lastFirst));
   const pruned = during("failed add back dangling items: failed to convert pruned object to last applied version", () => owned.in(version));
-  // What was never this manager's stays too.
+  // Keep fields that this manager never owned.
   return without(version, merged, intersection(difference(pathsOf(version, merged), pathsOf(version, pruned)), lastPaths));
 }
 

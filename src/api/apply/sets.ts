@@ -19,11 +19,11 @@ export function isEmpty(set: FieldSet): boolean {
 
 /** Shared sets that were checked lately. */
 const sets = new Set<object>();
-const MOST_KNOWN = 2000;
+const MAX_CACHED_SETS = 2000;
 
 /**
- * The set that a value stands for, which is usually the value itself; undefined if it is none, as clients may send anything.
- * Older versions of kubun wrote keys without Go's escapes.
+ * Parses a client's FieldsV1, usually without copying; undefined if it is invalid. Older versions of kubun wrote keys
+ * without Go's escapes.
  */
 export function readFieldSet(value: unknown): FieldSet | undefined {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
@@ -39,7 +39,7 @@ export function readFieldSet(value: unknown): FieldSet | undefined {
     delete (set as Record<string, FieldSet>)[element];
     (set as Record<string, FieldSet>)[spelled] = child;
   }
-  if (sets.size >= MOST_KNOWN) sets.clear();
+  if (sets.size >= MAX_CACHED_SETS) sets.clear();
   if (set === given && isShared(given)) sets.add(given);
   return set;
 }
@@ -59,7 +59,7 @@ function node(member: boolean, children: Record<string, FieldSet>): FieldSet | u
 
 /**
  * Adds a path to a set under construction.
- * @param below what the set has there, at a path that is not in it yet; nothing may be inserted below that
+ * @param below the subtree for a new path; nothing may be inserted into it later
  */
 export function insert(set: FieldSet, path: readonly string[], below?: FieldSet): void {
   let at = set as Record<string, FieldSet>;
@@ -107,14 +107,14 @@ export function union(a: FieldSet, b: FieldSet): FieldSet {
   return out;
 }
 
-/** The paths of a that are not paths of b. Returns a itself when nothing goes. */
+/** The paths of a that are not in b. Returns a itself if none is removed. */
 export function difference(a: FieldSet, b: FieldSet): FieldSet {
   if (!intersects(a, b)) return a;
   const child: Merge = (x, y) => node(isMember(x) && !isMember(y), combine(x, y, child));
   return combine(a, b, child);
 }
 
-/** The paths of a that are neither paths of b nor below one. Returns a itself when nothing goes. */
+/** The paths of a that are neither in b nor below a path of b. Returns a itself if none is removed. */
 export function recursiveDifference(a: FieldSet, b: FieldSet): FieldSet {
   if (isEmpty(b)) return a;
   const child: Merge = (x, y) => (isMember(y) ? undefined : node(isMember(x), combine(x, y, child)));
@@ -165,7 +165,7 @@ export function equalSets(a: FieldSet, b: FieldSet): boolean {
   return count === 0;
 }
 
-/** What a set says of one element: whether it is a path itself, and the paths below it. */
+/** Looks up a path element: whether it is a member, and the paths below it. */
 export function look(set: FieldSet, element: string): { member: boolean; below?: FieldSet } {
   const found = set[element];
   if (found === undefined) return { member: false };

@@ -1,5 +1,4 @@
-// How values merge, by type: what structured-merge-diff's schema says of the
-// Kubernetes API, taken from the schema table.
+// Derives structured-merge-diff's types from the schema table.
 
 import { goJson } from "../codec/go-json.ts";
 import { memo } from "../memo.ts";
@@ -65,7 +64,7 @@ function fieldType(f: FieldSchema): MergeType {
       const keys = [...(f.listMapKeys ?? [f.patchMergeKey!])].sort();
       const fields = f.message!.byJsonName;
       const defaults = Object.fromEntries(keys.map((key) => [key, keyDefault(fields.get(key))]));
-      // Elements that are atomic have an owner each, and their fields none.
+      // Each atomic element is owned as a whole.
       return { kind: "list", keys, defaults, element: f.message!.structType === "atomic" ? atomicOf(element) : element };
     }
     return { kind: f.listType === "set" || merges ? "set" : "leaf", element };
@@ -83,13 +82,13 @@ export const mergeTypeOf = (schema: MessageSchema): StructType => schema.own?.me
 
 type Json = Record<string, unknown>;
 
-/** A text as JSON. The names of containers, ports and variables come again with every pod. */
+/** Memoized, because the names of containers, ports and variables repeat in every pod. */
 export const jsonOf = memo((text) => JSON.stringify(text));
 
 /** Path elements are compared as text, so they are spelled as upstream spells them. */
 const keyText = memo((text) => goJson(text));
 
-/** The path element that tells an element of a list apart; undefined when it lacks all keys. */
+/** The path element that identifies a list element; undefined if it lacks all keys. */
 export function keyOf(type: ListType | SetType, element: unknown): string | undefined {
   if (type.kind === "set") return `v:${goJson(element)}`;
   if (typeof element !== "object" || element === null) return undefined;

@@ -1,4 +1,4 @@
-// What an applied configuration has to fulfil before its paths mean something (structured-merge-diff, typed/validate.go).
+// Checks an applied configuration against its type (structured-merge-diff, typed/validate.go).
 import { isObject } from "../equal.ts";
 import type { ListType, MergeType, Scalar, SetType } from "../merge-type.ts";
 import { goText } from "../patch/errors.ts";
@@ -27,7 +27,7 @@ function mismatch(expected: Scalar | "map" | "list", value: unknown): string {
   return `expected string, got &value.valueUnstructured{Value:${literal}}`;
 }
 
-/** Why an element cannot be told from the others. */
+/** Explains why an element has no valid key. */
 function keyProblem(type: ListType | SetType, element: unknown): string {
   if (type.kind === "set") {
     if (Array.isArray(element)) return "not supported: associative list with lists as elements";

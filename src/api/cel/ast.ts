@@ -1,11 +1,11 @@
-// The tree of a CEL expression. Macros such as all() are written out as loops
-// over a range, so that checks, costs and programs know few forms.
+// The syntax tree of a CEL expression. Macros such as all() are expanded to comprehensions, so the checker, the cost
+// estimator and the compiler handle few node types.
 import type { Value } from "./model/values.ts";
 
 interface Node {
-  /** Unlike for every node of a tree. */
+  /** Unique within a tree. */
   readonly id: number;
-  /** Where it stands in the text: an operator's place, the bracket of a call. */
+  /** The offset in the source of the operator, or of a call's parenthesis. */
   readonly at: number;
 }
 
@@ -16,7 +16,7 @@ export type Select = Node & { readonly kind: "select"; readonly operand: Expr; r
 export type Call = Node & { readonly kind: "call"; readonly name: string; readonly target?: Expr; readonly args: readonly Expr[] };
 export interface Element {
   readonly value: Expr;
-  /** Left out where the value is an optional without one. */
+  /** The element is omitted if its value is an empty optional. */
   readonly optional: boolean;
 }
 export interface Entry extends Element {
@@ -58,13 +58,13 @@ export function qualifiedName(e: Expr): string | undefined {
 /** The accumulator of a macro's loop; no expression can name it. */
 export const ACCUMULATOR = "@result";
 
-/** What is wrong with an expression, and where. */
+/** A compilation error and its offset. */
 export interface Issue {
   readonly at: number;
   readonly message: string;
 }
 
-/** As upstream prints them: each with its line and a mark below the place. */
+/** Formats issues as upstream does: each with its source line and a caret. */
 export function formatIssues(source: string, issues: readonly Issue[]): string {
   return issues
     .map(({ at, message }) => {

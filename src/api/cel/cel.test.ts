@@ -46,7 +46,7 @@ function evaluate(source: string, limit?: number) {
   return { value, spent: meter.spent, most: compiled.mostCost };
 }
 
-// What upstream's apiserver says of the same rules: what each spent, and the most that it could.
+// The runtime and estimated costs that kube-apiserver reports for the same rules.
 test.each<[rule: string, spent: number, most: number]>([
   ["self.replicas > 2 && self.name.size() == 5", 7, 7],
   ["self.hosts.all(h, h.host__dash__name != '')", 13, 28],
@@ -59,8 +59,8 @@ test.each<[rule: string, spent: number, most: number]>([
   ["[1, 2].exists(x, 1 / (x - 1) == 1)", 17, 27],
   ["[3, 1, 2].sort() == [1, 2, 3] && ['bb', 'a'].sortBy(s, s.size()) == ['a', 'bb']", 81, 141],
   ["type(self.limit) == string ? self.limit == '5%' : self.limit == 5", 7, 7],
-])("%s costs %d of at most %d", (rule, spent, most) => {
-  expect(evaluate(rule)).toEqual({ value: true, spent, most });
+])("%s costs %d of at most %d", (rule, spent, max) => {
+  expect(evaluate(rule)).toEqual({ value: true, spent, most: max });
 });
 
 test.each([
@@ -89,7 +89,7 @@ test.each([
   expect(evaluate(rule).value).toBe(true);
 });
 
-test("lists that a schema calls maps are the same in any order", () => {
+test("lists of type map are equal in any order", () => {
   const host = (name: string) => ({ "host-name": name });
   const compiled = compileExpression("a == b && (a + b).size() == 2", {
     variables: { a: variables.self.fields!.get("hosts")!, b: variables.self.fields!.get("hosts")! },
@@ -131,18 +131,18 @@ test.each([
   expect(() => evaluate(rule)).toThrow(CelError);
 });
 
-test("what costs too much is ended, and no other side of an or makes it good", () => {
+test("exceeding the cost limit aborts evaluation, even inside ||", () => {
   const many = "lists.range(1000)";
   expect(() => evaluate(`${many}.all(x, ${many}.all(y, x + y >= 0)) || true`, CALL_LIMIT)).toThrow(CostExceeded);
 });
 
-test("a pattern that is dear to other engines takes no longer than its text is long", () => {
-  const began = performance.now();
+test("a pattern that makes other engines backtrack matches in linear time", () => {
+  const startedAt = performance.now();
   expect(evaluate(`'${"a".repeat(40)}'.matches('^(a+)+$') && !'${"a".repeat(40)}!'.matches('^(a+)+$')`).value).toBe(true);
-  expect(performance.now() - began).toBeLessThan(2000);
+  expect(performance.now() - startedAt).toBeLessThan(2000);
 });
 
-test("variables are typed by whoever declares them", () => {
+test("variables have their declared types", () => {
   const compiled = compileExpression("request.user.name + x", { variables: { x: types.stringType, request: types.dynType } });
   if ("error" in compiled) throw new Error(compiled.error);
   expect(compiled.type.kind).toBe("string");

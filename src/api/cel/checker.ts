@@ -1,5 +1,4 @@
-// Finds the type of every part of an expression, and which functions its calls
-// may mean. What does not fit is said in upstream's words.
+// The type checker: infers the type of each node and resolves overloads, with upstream's error messages.
 import { type Call, type Expr, type Issue, type Loop, qualifiedName, type Select, type Struct } from "./ast.ts";
 import type { Functions, Overload } from "./model/functions.ts";
 import {
@@ -33,9 +32,9 @@ export interface Declarations {
 export interface Checked {
   readonly expr: Expr;
   typeOf(expr: Expr): Type;
-  /** What a call may mean, by its arguments' types. */
+  /** The overloads that match a call's argument types. */
   overloadsOf(call: Call): readonly Overload[];
-  /** The name of a variable or function that a path of fields turned out to be. */
+  /** The variable or function that a qualified name resolved to. */
   nameOf(expr: Expr): string | undefined;
 }
 
@@ -59,7 +58,7 @@ class Checker {
   readonly #bindings = new Bindings();
   #scope: Scope | undefined;
   #fresh = 0;
-  /** Inside format(), whose list has whatever there is to say. */
+  /** True inside format(), whose argument list may mix types. */
   #formatted = false;
 
   constructor(declarations: Declarations) {
@@ -256,7 +255,7 @@ class Checker {
     return unwrapOptional(found);
   }
 
-  /** The one type of what stands in a list or a map. */
+  /** The common type of the elements of a list or map literal. */
   #join(parts: readonly (readonly [Expr, Type])[]): Type {
     let joined: Type | undefined;
     for (const [e, t] of parts) {

@@ -6,7 +6,7 @@ const said = (source: string): string => {
   return "error" in compiled ? compiled.error : isTooCostly(compiled) ? "too costly" : "fine";
 };
 
-// As upstream's apiserver takes or refuses them.
+// The expected results are kube-apiserver's.
 test.each([
   ["device.driver == 'a.example.com'", "fine"],
   ["device.attributes['a.b'].c == 'x' && device.capacity['a.b'].mem.compareTo(quantity('1Gi')) >= 0", "fine"],

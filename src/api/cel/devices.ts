@@ -5,27 +5,28 @@ import { toQuantity, toSemver } from "./library/kubernetes.ts";
 import { CALL_LIMIT, type Compiled, compileExpression, formatType, Meter, quantityType, types, type Value } from "./mod.ts";
 import { CelError, Entries, List, type MapValue, runtimeType } from "./model/values.ts";
 
-/** Characters, or entries, that a ResourceSlice has room for. */
-const LONGEST_DOMAIN = 63;
-const LONGEST_NAME = 32;
-const LONGEST_VALUE = 64;
-const MOST_ENTRIES = 32;
+/** The size limits of a ResourceSlice, in characters or entries. */
+const MAX_DOMAIN_LENGTH = 63;
+const MAX_NAME_LENGTH = 32;
+const MAX_VALUE_LENGTH = 64;
+const MAX_ENTRIES = 32;
 
-const text = (most: number): types.Type => ({ ...types.stringType, most });
+const text = (max: number): types.Type => ({ ...types.stringType, most: max });
 /** By domain, then by name. */
-const byDomain = (value: types.Type) => types.map(text(LONGEST_DOMAIN), types.map(text(LONGEST_NAME), value, MOST_ENTRIES), MOST_ENTRIES);
+const byDomain = (value: types.Type) =>
+  types.map(text(MAX_DOMAIN_LENGTH), types.map(text(MAX_NAME_LENGTH), value, MAX_ENTRIES), MAX_ENTRIES);
 
 const fields: [name: string, type: types.Type][] = [
-  ["driver", text(LONGEST_DOMAIN)],
-  ["attributes", byDomain({ ...types.dynType, most: LONGEST_VALUE, isSizedAsField: true })],
+  ["driver", text(MAX_DOMAIN_LENGTH)],
+  ["attributes", byDomain({ ...types.dynType, most: MAX_VALUE_LENGTH, isSizedAsField: true })],
   ["capacity", byDomain(quantityType)],
 ];
 const deviceType = (shared: boolean) =>
   types.object("kubernetes.DRADevice", new Map([...fields, ...(shared ? [["allowMultipleAllocations", types.boolType] as const] : [])]));
 
 /**
- * Compiles a selector, or says what is wrong with it.
- * @param shared devices may say whether several claims can have them
+ * Compiles a device selector, or returns the error.
+ * @param shared whether devices have the field allowMultipleAllocations
  */
 export function compileSelector(source: string, shared = false): Compiled | { error: string } {
   const compiled = compileExpression(source, { variables: { device: deviceType(shared) }, hasBind: true });
@@ -39,7 +40,7 @@ export const isTooCostly = ({ mostCost }: Compiled): boolean => mostCost > CALL_
 
 const none = new Entries();
 
-/** Attributes or capacities by domain. One that the device has nothing of is empty, so that looking there is no error. */
+/** Attributes or capacities by domain. An unknown domain gives an empty map instead of an error. */
 class Domains extends Entries {
   override get(domain: Value): Value {
     return super.get(domain) ?? none;
@@ -58,7 +59,7 @@ function attributeValue({ int, bool, string, version, ...lists }: resource.Devic
   return value;
 }
 
-/** A name without a domain is one of the driver's own. */
+/** An unqualified name belongs to the driver's domain. */
 function byDomainOf<T>(driver: string, properties: Readonly<Record<string, T>>, convert: (property: T) => Value): MapValue {
   const domains = new Map<string, Entries>();
   for (const [name, property] of Object.entries(properties)) {
@@ -87,7 +88,7 @@ export function deviceValue(
     );
 }
 
-/** Whether the selector wants the device. Throws what a CEL expression throws. */
+/** Whether the selector matches the device. Throws on an evaluation error. */
 export function selects({ program }: Compiled, device: MapValue): boolean {
   const result = program((name) => (name === "device" ? device : undefined), new Meter(CALL_LIMIT));
   if (typeof result !== "boolean")

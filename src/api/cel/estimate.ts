@@ -1,5 +1,5 @@
-// What an expression costs at most, from what the schema says of its input:
-// decides whether a definition may have the rule. Follows cel-go to the unit.
+// Estimates an expression's worst-case cost from the schema of its input, exactly as cel-go does. The estimate decides
+// whether a CRD may have the rule.
 import type { Call, Expr, Loop } from "./ast.ts";
 import type { Checked } from "./checker.ts";
 import {
@@ -18,9 +18,9 @@ import {
 import { dynType, isOptional, type Type } from "./model/types.ts";
 import { sizeOf } from "./model/values.ts";
 
-/** What is known of a variable or a part of one. */
+/** Size information about a variable or one of its fields. */
 interface Known {
-  /** What the schema says, for what can be reached from the input. */
+  /** Set for values that are reachable from the input. */
   readonly schema?: Type;
   readonly size?: Range;
   readonly entries?: Entries;
@@ -36,9 +36,9 @@ interface Entries {
 const scalars: ReadonlySet<Type["kind"]> = new Set(["bool", "double", "duration", "int", "timestamp", "uint"]);
 const isScalar = (t: Type): boolean => scalars.has(t.kind) || (isOptional(t) && isScalar(t.params[0]!));
 const none = exactly(0);
-/** Upstream takes names of types, and elements of what an expression made, for values without a size. */
+/** Upstream gives no size to type names, or to the elements of computed values. */
 const sizeless: Type = { ...dynType, leastBytes: 0 };
-/** Before the first element of a union. */
+/** The identity element of `union`. */
 const nothing: Range = { min: Number.POSITIVE_INFINITY, max: 0 };
 
 export function estimateCost(checked: Checked): Range {
@@ -120,7 +120,7 @@ class Estimator {
     return parts.reduce((sum, part) => add(sum, this.cost(part)), none);
   }
 
-  /** From the smallest to the largest of them. */
+  /** The union of the parts' size ranges. */
   #span(parts: readonly Expr[]): Range {
     return parts.length === 0 ? none : parts.reduce((span, part) => union(span, this.#size(part) ?? unknown), nothing);
   }
@@ -170,7 +170,7 @@ class Estimator {
     if (name === "_&&_" || name === "_||_") return { min: costs[0]!.min, max: sum.max };
     if (name === "_?_:_") return this.#ternary(e, costs);
     if (name === "_?._") return add(sum, exactly(1));
-    // Values of a library are compared at one go.
+    // Comparing opaque values has a constant cost.
     const compared = name === "_==_" ? this.#checked.typeOf(parts[0]!) : undefined;
     if (compared?.kind === "opaque" && !isOptional(compared)) return add(sum, exactly(1));
     const estimates = this.#checked.overloadsOf(e).map((o) => o.cost.estimate(this.#sizesOf(parts)));
@@ -205,7 +205,7 @@ class Estimator {
     };
   }
 
-  /** Where a call leads within the input, and what is known of the elements of its result. */
+  /** Tracks the schema and the element sizes of a call's result. */
   #follow(e: Call, name: string, parts: readonly Expr[], { size }: Estimate): void {
     const [container, other] = parts;
     if (name === "_[_]" && container) {
@@ -227,12 +227,12 @@ class Estimator {
     const variables = e.second === undefined ? { [e.variable]: isMap ? keys : values } : { [e.variable]: keys, [e.second]: values };
     const accumulated: Known = { size: this.#size(e.init), entries: this.#entriesOf(e.init) };
     return this.#with({ [e.result]: accumulated }, () => {
-      const turn = this.#with(variables, () => add(this.cost(e.condition), this.cost(e.step)));
+      const iteration = this.#with(variables, () => add(this.cost(e.condition), this.cost(e.step)));
       const then = this.cost(e.last);
-      const turns = this.#size(e.range) ?? unknown;
+      const iterations = this.#size(e.range) ?? unknown;
       if (e.init.kind === "literal") this.#keep(e, this.#size(e.init));
-      else this.#keep(e, turns, this.#entriesOf(e.step));
-      return add(add(before, then), multiply(turns, turn));
+      else this.#keep(e, iterations, this.#entriesOf(e.step));
+      return add(add(before, then), multiply(iterations, iteration));
     });
   }
 }

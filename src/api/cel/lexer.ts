@@ -1,4 +1,4 @@
-// The words of CEL.
+// Splits a CEL expression into tokens.
 import type { Issue } from "./ast.ts";
 import { Uint, type Value } from "./model/values.ts";
 

@@ -1,12 +1,11 @@
-// Makes the nodes of a tree, and writes macros out: all(), exists(), map() and
-// the like become loops, as in cel-go, so that they cost the same.
+// Creates syntax nodes and expands macros. As in cel-go, all(), exists() and map() become comprehensions, so their costs match.
 import { ACCUMULATOR, type Element, type Entry, type Expr, type Field } from "./ast.ts";
 import { SyntaxIssue } from "./lexer.ts";
 import type { Value } from "./model/values.ts";
 
-export class Maker {
+export class ExprFactory {
   #id = 0;
-  /** Whether cel.bind() gives names to values. */
+  /** Whether cel.bind() is available. */
   readonly hasBind: boolean;
 
   constructor(hasBind = false) {
@@ -46,19 +45,19 @@ export class Maker {
   }
 }
 
-interface Use {
-  make: Maker;
+interface MacroCall {
+  make: ExprFactory;
   at: number;
   target: Expr;
   /** Names of the loop's variables. */
   variables: readonly string[];
-  /** What follows them. */
+  /** The arguments after the variables. */
   args: readonly Expr[];
 }
 
-const accumulator = ({ make, at }: Use) => make.ident(at, ACCUMULATOR);
+const accumulator = ({ make, at }: MacroCall) => make.ident(at, ACCUMULATOR);
 
-function quantifier(use: Use, operator: "_&&_" | "_||_"): Expr {
+function quantifier(use: MacroCall, operator: "_&&_" | "_||_"): Expr {
   const { make, at, target, variables, args } = use;
   const all = operator === "_&&_";
   return make.loop(at, target, variables, {
@@ -69,7 +68,7 @@ function quantifier(use: Use, operator: "_&&_" | "_||_"): Expr {
   });
 }
 
-function existsOne(use: Use): Expr {
+function existsOne(use: MacroCall): Expr {
   const { make, at, target, variables, args } = use;
   return make.loop(at, target, variables, {
     init: make.literal(at, 0n),
@@ -79,8 +78,8 @@ function existsOne(use: Use): Expr {
   });
 }
 
-/** Gathers what `add` makes of each element that passes the filter. */
-function gather(use: Use, init: Expr, filter: Expr | undefined, add: (gathered: Expr) => Expr): Expr {
+/** Accumulates the result of `add` for each element that passes the filter. */
+function gather(use: MacroCall, init: Expr, filter: Expr | undefined, add: (gathered: Expr) => Expr): Expr {
   const { make, at, target, variables } = use;
   const added = add(accumulator(use));
   return make.loop(at, target, variables, {
@@ -91,7 +90,7 @@ function gather(use: Use, init: Expr, filter: Expr | undefined, add: (gathered: 
   });
 }
 
-function toList(use: Use, filter: Expr | undefined, element: Expr): Expr {
+function toList(use: MacroCall, filter: Expr | undefined, element: Expr): Expr {
   const { make, at } = use;
   return gather(use, make.list(at, []), filter, (list) => make.call(at, "_+_", list, make.list(at, [{ value: element, optional: false }])));
 }
@@ -99,7 +98,7 @@ function toList(use: Use, filter: Expr | undefined, element: Expr): Expr {
 const filtered = (args: readonly Expr[]) => [args.length > 1 ? args[0] : undefined, args.at(-1)!] as const;
 
 /** By name and number of arguments. */
-const macros: Readonly<Record<string, { variables: number; expand: (use: Use) => Expr }>> = {
+const macros: Readonly<Record<string, { variables: number; expand: (use: MacroCall) => Expr }>> = {
   "all/2": { variables: 1, expand: (use) => quantifier(use, "_&&_") },
   "all/3": { variables: 2, expand: (use) => quantifier(use, "_&&_") },
   "exists/2": { variables: 1, expand: (use) => quantifier(use, "_||_") },
@@ -119,20 +118,20 @@ const macros: Readonly<Record<string, { variables: number; expand: (use: Use) =>
   "transformMapEntry/4": { variables: 2, expand: toEntries },
 };
 
-function toMap(use: Use): Expr {
+function toMap(use: MacroCall): Expr {
   const { make, at, variables } = use;
   const [filter, value] = filtered(use.args);
   return gather(use, make.map(at, []), filter, (map) => make.call(at, "cel.@mapInsert", map, make.ident(at, variables[0]!), value));
 }
 
-function toEntries(use: Use): Expr {
+function toEntries(use: MacroCall): Expr {
   const { make, at } = use;
   const [filter, entry] = filtered(use.args);
   return gather(use, make.map(at, []), filter, (map) => make.call(at, "cel.@mapInsert", map, entry));
 }
 
-/** An optional's value under a name, where it has one. */
-function withValue(make: Maker, at: number, name: string, target: Expr, args: readonly Expr[]): Expr {
+/** Binds an optional's value to a variable, if it is present. */
+function withValue(make: ExprFactory, at: number, name: string, target: Expr, args: readonly Expr[]): Expr {
   const variable = args[0]!;
   if (variable.kind !== "ident") throw new SyntaxIssue(variable.at, `${name}() variable name must be a simple identifier`);
   const body = make.bind(at, variable.name, make.member(at, "value", target), args[1]!);
@@ -146,14 +145,14 @@ function withValue(make: Maker, at: number, name: string, target: Expr, args: re
 }
 
 /** list.sortBy(e, key): the list, and beside it the keys to order it by. */
-function sortBy(make: Maker, at: number, target: Expr, args: readonly Expr[]): Expr {
+function sortBy(make: ExprFactory, at: number, target: Expr, args: readonly Expr[]): Expr {
   const input = make.ident(at, "@input");
   const keys = expandCall(make, at, "map", input, args);
   return make.bind(at, "@input", target, make.member(at, "@sortByAssociatedKeys", make.ident(at, "@input"), keys));
 }
 
-/** The call, or what its macro stands for. */
-export function expandCall(make: Maker, at: number, name: string, target: Expr | undefined, args: readonly Expr[]): Expr {
+/** Expands a macro, or returns a plain call. */
+export function expandCall(make: ExprFactory, at: number, name: string, target: Expr | undefined, args: readonly Expr[]): Expr {
   if (!target) {
     if (name !== "has" || args.length !== 1) return make.call(at, name, ...args);
     const [tested] = args;

@@ -1,8 +1,7 @@
-// The Common Expression Language as Kubernetes has it: rules of definitions,
-// admission policies, match conditions, selectors of devices.
+// The Common Expression Language of Kubernetes, for CRD validation rules, admission policies, match conditions and
+// device selectors. Start at `compileExpression`.
 //
-// No library for JavaScript has what Kubernetes relies on: a checker that
-// refuses an expression before it is stored, costs that do, optional fields.
+// No JavaScript library has the type checker, cost estimates and optional fields that Kubernetes relies on.
 
 import type { FeatureGates } from "../features/gates.ts";
 import { type Expr, formatIssues, type Issue } from "./ast.ts";
@@ -44,20 +43,20 @@ export { CelError, Optional, type Value } from "./model/values.ts";
 export { CostExceeded, Meter, type Program, type Variables } from "./program.ts";
 export { asResource, escapeName, fromJson, fromPlain, type Schema, typeOfSchema } from "./schema.ts";
 
-/** What one expression may spend. */
+/** The runtime cost limit of one expression. */
 export const CALL_LIMIT = 1_000_000;
-/** What the rules of one object may spend together. */
+/** The runtime cost budget for all rules of one object. */
 export const OBJECT_LIMIT = 10_000_000;
 
 const older: Functions = merge(operators, standard, time, strings, collections, kubernetes);
 const newest: Functions = merge(older, includes);
-/** With what earlier versions of kubun accepted, and upstream does not. */
+/** Includes functions that earlier versions of kubun accepted and upstream does not. */
 const stored: Functions = merge(newest, jsonPatch, { sign: kubernetes.sign!.map((overload) => ({ ...overload, member: true })) });
 
 export interface Compiled {
   readonly program: Program;
   readonly type: Type;
-  /** Units that it costs at most. */
+  /** The estimated worst-case cost. */
   readonly mostCost: number;
   /** Variables that it reads. */
   readonly uses: ReadonlySet<string>;
@@ -65,12 +64,15 @@ export interface Compiled {
 
 export interface Environment {
   readonly variables: Readonly<Record<string, Type>>;
-  /** Those that expressions can name besides the language's own. */
+  /** Resolves type names other than the built-in ones. */
   readonly types?: (name: string) => Type | undefined;
   readonly functions?: Functions;
-  /** Whether cel.bind() gives names to values. */
+  /** Whether cel.bind() is available. */
   readonly hasBind?: boolean;
-  /** It is about to be stored. One that an earlier release has taken with a misspelt duration, time or pattern fails only where it comes to that. */
+  /**
+   * The expression is about to be stored, so its duration, time and pattern literals are validated. In a stored
+   * expression, an invalid literal fails only when it is evaluated.
+   */
   readonly isNew?: boolean;
   /** Limits the functions to those that new expressions can call in this version. Stored expressions have all. */
   readonly gates?: FeatureGates | undefined;
@@ -101,7 +103,7 @@ const failed = (source: string, issues: readonly Issue[]): { error: string } => 
   error: `compilation failed: ${formatIssues(source, issues)}`,
 });
 
-/** Parses, checks and compiles; or says all that is wrong, as upstream prints it. */
+/** Parses, checks and compiles an expression, or returns all errors in upstream's format. */
 export function compileExpression(source: string, environment: Environment): Compiled | { error: string } {
   const parsed = parse(source, environment.hasBind);
   if ("issues" in parsed) return failed(source, parsed.issues);

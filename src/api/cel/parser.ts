@@ -1,14 +1,14 @@
-// From the text of an expression to its tree.
+// A recursive descent parser for CEL.
 import type { Element, Entry, Expr, Field, Issue } from "./ast.ts";
 import { qualifiedName } from "./ast.ts";
 import { SyntaxIssue, type Token, tokenize } from "./lexer.ts";
-import { expandCall, Maker } from "./macros.ts";
+import { ExprFactory, expandCall } from "./macros.ts";
 
-/** As deep as upstream lets expressions nest. */
+/** Upstream's nesting limit. */
 const MAX_DEPTH = 250;
 const MAX_CODE_POINTS = 100_000;
 
-/** Binary operators, weakest first, each row with the names of their functions. */
+/** Binary operators and their function names, lowest precedence first. */
 const levels: readonly Readonly<Record<string, string>>[] = [
   { "||": "_||_" },
   { "&&": "_&&_" },
@@ -23,13 +23,13 @@ const reserved = new Set(
 const constants: Readonly<Record<string, boolean | null>> = { true: true, false: false, null: null };
 const OPERAND = "{'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}";
 
-/** @param hasBind whether there is cel.bind() */
+/** @param hasBind whether cel.bind() is available */
 export function parse(source: string, hasBind = false): { expr: Expr } | { issues: Issue[] } {
   const size = [...source].length;
   if (size > MAX_CODE_POINTS)
     return { issues: [{ at: 0, message: `expression code point size exceeds limit: size: ${size}, limit ${MAX_CODE_POINTS}` }] };
   try {
-    return { expr: new Parser(tokenize(source), new Maker(hasBind)).parse() };
+    return { expr: new Parser(tokenize(source), new ExprFactory(hasBind)).parse() };
   } catch (e) {
     if (e instanceof SyntaxIssue) return { issues: [{ at: e.at, message: e.message }] };
     throw e;
@@ -38,11 +38,11 @@ export function parse(source: string, hasBind = false): { expr: Expr } | { issue
 
 class Parser {
   readonly #tokens: readonly Token[];
-  readonly #make: Maker;
+  readonly #make: ExprFactory;
   #next = 0;
   #depth = 0;
 
-  constructor(tokens: readonly Token[], make: Maker) {
+  constructor(tokens: readonly Token[], make: ExprFactory) {
     this.#tokens = tokens;
     this.#make = make;
   }
@@ -62,7 +62,7 @@ class Parser {
     return this.#tokens[this.#next++]!;
   }
 
-  /** Takes the symbol if it is the next word. */
+  /** Consumes the next token if it is this symbol. */
   #try(symbol: string): Token | undefined {
     const token = this.#peek();
     return token.kind === "symbol" && token.text === symbol ? this.#take() : undefined;
@@ -108,7 +108,7 @@ class Parser {
     if (operator === undefined) return this.#member(this.#primary());
     let count = 0;
     while (this.#try(operator)) count++;
-    // Two of them undo each other.
+    // Pairs of unary operators cancel out.
     const odd = count % 2 === 1;
     const token = this.#peek();
     if (operator === "-" && odd && token.kind === "literal" && (typeof token.value === "bigint" || typeof token.value === "number")) {
@@ -188,8 +188,8 @@ class Parser {
     return args;
   }
 
-  /** What stands between commas up to the closing word; one may follow the last. */
-  #several<T>(end: string, one: () => T): T[] {
+  /** Parses items up to the closing token. A trailing comma is allowed. */
+  #commaSeparated<T>(end: string, one: () => T): T[] {
     const found: T[] = [];
     while (!this.#try(end)) {
       found.push(one());
@@ -201,11 +201,11 @@ class Parser {
   }
 
   #elements(): Element[] {
-    return this.#several("]", () => ({ optional: this.#try("?") !== undefined, value: this.#expression() }));
+    return this.#commaSeparated("]", () => ({ optional: this.#try("?") !== undefined, value: this.#expression() }));
   }
 
   #entries(): Entry[] {
-    return this.#several("}", () => {
+    return this.#commaSeparated("}", () => {
       const optional = this.#try("?") !== undefined;
       const key = this.#expression();
       this.#want(":");
@@ -214,7 +214,7 @@ class Parser {
   }
 
   #fields(): Field[] {
-    return this.#several("}", () => {
+    return this.#commaSeparated("}", () => {
       const optional = this.#try("?") !== undefined;
       const name = this.#fieldName();
       const colon = this.#want(":");

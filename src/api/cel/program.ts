@@ -1,5 +1,4 @@
-// Makes a checked expression into functions that call each other, and counts
-// what it costs to run them.
+// Compiles a checked expression into closures that track their runtime cost.
 import { ACCUMULATOR, type Call, type Element, type Entry, type Expr, type Loop } from "./ast.ts";
 import type { Checked } from "./checker.ts";
 import { index, optionalIndex } from "./library/operators.ts";
@@ -20,7 +19,7 @@ import {
   type Value,
 } from "./model/values.ts";
 
-/** Ends an evaluation for good: no "||" takes it for an answer. */
+/** Aborts the evaluation. Unlike a CelError, it is not absorbed by "||" or "&&". */
 export class CostExceeded extends Error {
   override name = "CostExceeded";
   constructor() {
@@ -28,7 +27,7 @@ export class CostExceeded extends Error {
   }
 }
 
-/** What is spent, over all expressions that share it. */
+/** Tracks the total cost of the expressions that share it. */
 export class Meter {
   spent = 0;
   readonly limit: number;
@@ -41,7 +40,7 @@ export class Meter {
   }
 }
 
-/** Gives a variable's value when it is needed; undefined where there is none. */
+/** Resolves a variable lazily; undefined if it is unknown. */
 export type Variables = (name: string) => Value | undefined;
 
 interface Frame {
@@ -55,9 +54,9 @@ type Run = (frame: Frame) => Value;
 /** A part of an expression, ready to run. */
 interface Node {
   readonly run: Run;
-  /** What it always is, which costs nothing. */
+  /** The value of a constant node, which costs nothing. */
   readonly constant?: Value;
-  /** For a path to a value: the same for one unit less, as an index or a branch pays for it. */
+  /** For an attribute path: `run` at one cost unit less, because the enclosing index or branch is charged for it. */
   readonly path?: Run;
 }
 
@@ -79,7 +78,7 @@ const path = (run: Run): Node => ({
   },
 });
 
-/** Functions whose result for a constant is one too. */
+/** Functions that are folded if their argument is a constant. */
 const conversions = new Set("bool bytes double duration dyn int string timestamp type uint".split(" "));
 
 const takesPattern = new Set(["matches", "find", "findAll"]);
@@ -226,14 +225,14 @@ class Compiler {
         const at = second.path ?? second.run;
         return path((frame) => {
           const found = get(container(frame), at(frame));
-          // What is not there was not walked to.
+          // Selecting an absent optional costs nothing.
           if (!(found instanceof Optional) || found.value !== undefined) frame.meter.charge(1);
           return found;
         });
       }
       case "or":
       case "orValue":
-        // The other one is looked at only where it is needed.
+        // The alternative is evaluated lazily.
         return {
           run: (frame) => {
             const value = optionalOf(first.run(frame));
@@ -261,7 +260,7 @@ class Compiler {
     return conversions.has(name) && target.length === 0 ? folded(run, [{ value: first, optional: false }], this.constantErrors) : { run };
   }
 
-  /** What a macro's loop adds to its own result needs no copy. */
+  /** Appends to a comprehension's accumulator in place. */
   #gather(name: string, parts: readonly Expr[], args: readonly Node[]): Run | undefined {
     const [into, added] = parts;
     if (name !== "_+_" || into?.kind !== "ident" || into.name !== ACCUMULATOR || added?.kind !== "list") return undefined;
@@ -291,7 +290,7 @@ class Compiler {
       const items = all instanceof List ? all.items : isMap(all) ? all.keys() : undefined;
       if (!items) throw new CelError(`got '${runtimeType(all).name}', expected iterable type`);
       const { locals } = frame;
-      // Lists and maps are gathered in place, so each run has its own.
+      // Accumulators are mutated, so each evaluation needs a new one.
       const initial = init.kind === "literal" ? init.value : init.kind === "list" ? new List([]) : new Entries();
       locals[result] = initial;
       // all() and exists() go on after an error: a later element may decide.
@@ -319,7 +318,7 @@ interface Part {
   readonly optional: boolean;
 }
 
-/** What is made of constants alone is made once, and costs nothing. */
+/** Constant folding: a node with only constant operands is evaluated once, and costs nothing. */
 function folded(run: Run, parts: readonly Part[], errors?: CelError[]): Node {
   if (!parts.every(({ value, optional }) => value.constant !== undefined && !optional)) return { run };
   const value = attempt(run, { variables: () => undefined, locals: [], meter: new Meter() });
@@ -350,7 +349,7 @@ function ternary(condition: Run, yes: Run, no: Run): Run {
   };
 }
 
-/** The value, or the error as one. What costs too much is not an answer. */
+/** Returns the value or the CelError. CostExceeded is rethrown. */
 function attempt(run: Run, frame: Frame): Value | CelError {
   try {
     return run(frame);
@@ -360,7 +359,7 @@ function attempt(run: Run, frame: Frame): Value | CelError {
   }
 }
 
-/** "&&" and "||": one side that decides makes the other one's error not matter. */
+/** "&&" and "||": if one operand decides the result, an error in the other is ignored. */
 function logic(left: Run, right: Run, decides: boolean): Run {
   return (frame) => {
     const a = attempt(left, frame);
@@ -385,7 +384,7 @@ function fieldOf(v: Value, field: string): Value | undefined {
   return isMap(v) ? v.get(field) : undefined;
 }
 
-/** Whether a function that wants this type takes the value. */
+/** Whether a value matches a parameter's type. */
 function takes(t: Type, v: Value): boolean {
   if (t.kind === "param" || t.kind === "dyn") return true;
   const given = runtimeType(v);
@@ -405,7 +404,7 @@ function dispatch(overloads: readonly Overload[], args: readonly Run[]): Run {
       frame.meter.charge(overload.cost.spent(values, result));
       return result;
     } catch (e) {
-      // A call that came to nothing is counted all the same.
+      // A failed call is charged too.
       if (e instanceof CelError) frame.meter.charge(1);
       throw e;
     }

@@ -1,5 +1,4 @@
-// Objects of the API in expressions: the types that a schema gives them, and
-// their JSON as values, looked into only where an expression goes.
+// Derives CEL types from OpenAPI schemas, and converts JSON to CEL values lazily.
 import { deepEqual } from "../equal.ts";
 import { parseDuration, parseTimestamp } from "./library/time.ts";
 import {
@@ -40,8 +39,8 @@ export interface Schema {
   readonly "x-kubernetes-list-map-keys"?: readonly string[];
 }
 
-/** Bytes of the largest request that upstream reckons with. */
-const REQUEST = 3 * 1024 * 1024;
+/** The request size that upstream assumes for cost estimates. */
+const MAX_REQUEST_BYTES = 3 * 1024 * 1024;
 const escapes: Readonly<Record<string, string>> = { __: "underscores", ".": "dot", "-": "dash", "/": "slash" };
 
 /** A field's name as expressions write it; undefined where they can't. */
@@ -58,7 +57,7 @@ const resource: Readonly<Record<string, Schema>> = {
   metadata: { type: "object", properties: { name: stringSchema, generateName: stringSchema } },
 };
 
-/** Of an object of its own kind, expressions always see what it is and its name. */
+/** Adds the fields that expressions can always read on a resource: its type and its name. */
 export function asResource(schema: Schema): Schema {
   const { kind, apiVersion, metadata } = schema.properties ?? {};
   // A schema that declares all of these keeps the rest of its metadata too.
@@ -66,16 +65,16 @@ export function asResource(schema: Schema): Schema {
   return isDeclared ? schema : { ...schema, properties: { ...schema.properties, ...resource } };
 }
 
-const sized = (t: Type, leastBytes: number, most?: number): Type => ({
+const sized = (t: Type, leastBytes: number, max?: number): Type => ({
   ...t,
   leastBytes,
-  ...(most !== undefined && { most: Math.max(0, most) }),
+  ...(max !== undefined && { most: Math.max(0, max) }),
 });
 
 function typeOfString({ format, maxLength, enum: values }: Schema): Type {
   switch (format) {
     case "byte":
-      return sized(bytesType, 2, maxLength ?? REQUEST - 2);
+      return sized(bytesType, 2, maxLength ?? MAX_REQUEST_BYTES - 2);
     case "duration":
       return sized(durationType, 3, 32);
     case "date":
@@ -83,19 +82,22 @@ function typeOfString({ format, maxLength, enum: values }: Schema): Type {
     case "date-time":
       return sized(timestampType, 21, 32);
   }
-  const longest = values?.length ? Math.max(...values.map((v) => (typeof v === "string" ? Buffer.byteLength(v) : 0))) : REQUEST - 2;
+  const longest = values?.length
+    ? Math.max(...values.map((v) => (typeof v === "string" ? Buffer.byteLength(v) : 0)))
+    : MAX_REQUEST_BYTES - 2;
   // A character takes up to four bytes.
   return sized(stringType, 2, maxLength === undefined ? longest : maxLength * 4);
 }
 
-/** The type that expressions see; undefined for what they can't look into. */
+/** The CEL type of a schema; undefined if expressions cannot access the value. */
 export function typeOfSchema(given: Schema, isResource = given["x-kubernetes-embedded-resource"] === true): Type | undefined {
-  if (given["x-kubernetes-int-or-string"]) return sized(dynType, 1, given.maxLength === undefined ? REQUEST - 2 : given.maxLength * 4);
+  if (given["x-kubernetes-int-or-string"])
+    return sized(dynType, 1, given.maxLength === undefined ? MAX_REQUEST_BYTES - 2 : given.maxLength * 4);
   const schema = isResource ? asResource(given) : given;
   switch (schema.type) {
     case "array": {
       const element = schema.items && typeOfSchema(schema.items);
-      return element && sized(list(element), 2, schema.maxItems ?? Math.floor((REQUEST - 2) / (element.leastBytes! + 1)));
+      return element && sized(list(element), 2, schema.maxItems ?? Math.floor((MAX_REQUEST_BYTES - 2) / (element.leastBytes! + 1)));
     }
     case "object":
       return typeof schema.additionalProperties === "object" ? mapType(schema, schema.additionalProperties) : objectType(schema);
@@ -115,7 +117,9 @@ export function typeOfSchema(given: Schema, isResource = given["x-kubernetes-emb
 function mapType({ maxProperties }: Schema, values: Schema): Type | undefined {
   const value = typeOfSchema(values);
   // A pair has a key, quotes, a colon and a comma besides the value.
-  return value && sized(map(sized(stringType, 2), value), 2, maxProperties ?? Math.floor((REQUEST - 2) / (value.leastBytes! + 6)));
+  return (
+    value && sized(map(sized(stringType, 2), value), 2, maxProperties ?? Math.floor((MAX_REQUEST_BYTES - 2) / (value.leastBytes! + 6)))
+  );
 }
 
 function objectType({ properties = {}, required = [] }: Schema): Type {
@@ -126,13 +130,13 @@ function objectType({ properties = {}, required = [] }: Schema): Type {
     if (!type) continue;
     const escaped = escapeName(name);
     if (escaped !== undefined) fields.set(escaped, type);
-    // Defaults are filled in here, and not sent.
+    // A field with a default can be omitted from the request.
     if (required.includes(name) && property.default === undefined) leastBytes += name.length + type.leastBytes! + 4;
   }
   return sized(object("object", fields), leastBytes);
 }
 
-/** Tells elements of a list apart by what its schema says makes them one. */
+/** The key function for a list of type set or map. */
 function identityOf(schema: Schema): Identity | undefined {
   if (schema["x-kubernetes-list-type"] === "set") return (v) => identityText(v);
   if (schema["x-kubernetes-list-type"] !== "map") return undefined;
@@ -153,7 +157,7 @@ function goType(json: unknown): string {
 
 const wrong = (what: string) => new CelError(`invalid data, expected ${what}`);
 
-/** A value of JSON as its schema has it. Lists and objects are converted when they are looked into. */
+/** Converts JSON according to its schema. Lists and objects are converted on first access. */
 export function fromJson(json: unknown, schema: Schema): Value {
   if (json === null || json === undefined) {
     if (schema.nullable) return null;
@@ -233,7 +237,7 @@ export function fromPlain(json: unknown): Value {
   return json as string | boolean | bigint;
 }
 
-/** An object of JSON. Its fields are converted once, and only those that are asked for. */
+/** A JSON object. Each field is converted once, on first access. */
 class ObjectValue implements MapValue {
   readonly isMap = true;
   readonly #json: Readonly<Record<string, unknown>>;
@@ -261,7 +265,7 @@ class ObjectValue implements MapValue {
     return this.#seen.get(key);
   }
 
-  /** Fields that the schema doesn't know were kept as they came. */
+  /** Compares the preserved unknown fields. */
   restEquals(other: MapValue): boolean {
     const { properties } = this.#schema;
     if (!properties || !(other instanceof ObjectValue)) return true;
@@ -276,7 +280,7 @@ class ObjectValue implements MapValue {
     if (name === undefined || !Object.hasOwn(this.#json, name)) return undefined;
     const json = this.#json[name];
     if (!properties) return typeof additionalProperties === "object" ? fromJson(json, additionalProperties) : fromPlain(json);
-    // A field that is null is one that is not there.
+    // A null field counts as absent.
     return json === null || !Object.hasOwn(properties, name) ? undefined : fromJson(json, properties[name]!);
   }
 }

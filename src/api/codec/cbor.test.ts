@@ -18,7 +18,7 @@ test("a sequence holds one event after the other", () => {
   expect(decodeCborSequence(bytes)).toEqual([{ type: "ADDED" }, { type: "DELETED" }]);
 });
 
-test("what is no CBOR of ours is refused", () => {
+test("invalid and unsupported CBOR is rejected", () => {
   expect(() => decodeCbor(hex("a1 01 02"))).toThrow("the keys of a CBOR map must be strings");
   expect(() => decodeCbor(hex("a2 61"))).toThrow();
   expect(() => decodeCbor(hex("d8 64 01"))).toThrow("unexpected CBOR tag 100");

@@ -1,12 +1,12 @@
-// application/cbor as Kubernetes uses it (KEP-4222): one self-described item a
-// body, strings as text or bytes. Import lazily: few clients speak it.
+// application/cbor as Kubernetes uses it (KEP-4222): one self-described item per body, with strings as text or bytes.
+// Import it lazily: few clients use it.
 
 import { Decoder, Encoder, Tag } from "../../platform/cbor.ts";
 import { setKey } from "../equal.ts";
 import { timestamp } from "../rules/time.ts";
 import { MAX_DEPTH } from "./strict.ts";
 
-/** Bytes that are no CBOR, or hold what JSON can't say. */
+/** The input is invalid CBOR, or has a value that JSON cannot represent. */
 export class CborError extends Error {
   override name = "CborError";
 }
@@ -54,11 +54,11 @@ function plain(value: unknown, budget: Budget, depth = 1): unknown {
 
 /** The JSON value of a body. Throws a CborError. */
 export function decodeCbor(bytes: Uint8Array): unknown {
-  return refusing(() => plain(decoder.decode(bytes), { bytes: bytes.length }));
+  return withCborErrors(() => plain(decoder.decode(bytes), { bytes: bytes.length }));
 }
 
-/** Whatever goes wrong is the bytes' fault, such as a time that no calendar has. */
-function refusing<T>(read: () => T): T {
+/** Reports any failure, such as an invalid date, as a CborError. */
+function withCborErrors<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
@@ -69,7 +69,7 @@ function refusing<T>(read: () => T): T {
 
 /** The JSON values of a sequence (application/cbor-seq), as a watch sends them. Throws a CborError. */
 export function decodeCborSequence(bytes: Uint8Array): unknown[] {
-  return refusing(() => ((decoder.decodeMultiple(bytes) ?? []) as unknown[]).map((item) => plain(item, { bytes: bytes.length })));
+  return withCborErrors(() => ((decoder.decodeMultiple(bytes) ?? []) as unknown[]).map((item) => plain(item, { bytes: bytes.length })));
 }
 
 /** A JSON value as one self-described item. */

@@ -1,6 +1,5 @@
-// Whole numbers that JavaScript would round. Objects of custom kinds keep them
-// to the last digit, as Go's 64 bits do: they stand in the object as BigInts,
-// which JSON.stringify writes as the numbers they are.
+// Integers beyond 2^53. Custom resources keep all 64 bits, as in Go, so these integers are held as BigInts, which
+// JSON.stringify writes as plain numbers.
 
 import { setKey } from "../equal.ts";
 
@@ -21,16 +20,16 @@ if (hasExactJson)
 
 /** Shorter ones fit into a double. */
 const LONG = /\d{16}/;
-const WHOLE = /^-?\d+$/;
-/** Beyond these Go takes a number for a float, too. */
-const [LEAST, MOST] = [-(2n ** 63n), 2n ** 63n - 1n];
+const INTEGER = /^-?\d+$/;
+/** Outside this range, Go also decodes a number as a float. */
+const [MIN_INT64, MAX_INT64] = [-(2n ** 63n), 2n ** 63n - 1n];
 
 /** Whether a text may hold such a number. */
 export const hasLong = (text: string): boolean => LONG.test(text);
 
-const fits = (whole: bigint) => whole >= LEAST && whole <= MOST;
+const fits = (integer: bigint) => integer >= MIN_INT64 && integer <= MAX_INT64;
 
-/** A value that a parser has made with BigInts alone: those are kept that a double would round. */
+/** Converts a parser's BigInts to numbers, except for int64 values that a double would round. */
 export function settled(value: unknown): unknown {
   if (typeof value === "bigint") return fits(value) && !Number.isSafeInteger(Number(value)) ? value : Number(value);
   if (Array.isArray(value)) return value.map(settled);
@@ -43,8 +42,8 @@ export function settled(value: unknown): unknown {
 export function parseExact(text: string): unknown {
   if (!hasLong(text)) return JSON.parse(text);
   return json.parse(text, (_, value, { source }) => {
-    if (typeof value !== "number" || Number.isSafeInteger(value) || !WHOLE.test(source)) return value;
-    const whole = BigInt(source);
-    return fits(whole) ? whole : value;
+    if (typeof value !== "number" || Number.isSafeInteger(value) || !INTEGER.test(source)) return value;
+    const integer = BigInt(source);
+    return fits(integer) ? integer : value;
   });
 }

@@ -1,5 +1,4 @@
-// Bodies that somebody has damaged: each is read, or refused with an error that
-// says so. The seed stays, so that what fails once fails again.
+// Each corrupted body must decode or fail with a decoding error. The seed is fixed, so failures are reproducible.
 import { expect, test } from "bun:test";
 import { damaged } from "../../testing/damaged.ts";
 import { rounds, seeded } from "../../testing/seed.ts";
@@ -40,7 +39,7 @@ const rows: [name: string, good: Uint8Array, read: (bytes: Uint8Array) => unknow
   ["YAML", Buffer.from(encodeYaml(pod)), (b) => decodeJson(schema, decodeYaml(b).value), [YamlError, DecodeError]],
 ];
 
-test("levels without end and aliases of aliases are refused", () => {
+test("unbounded nesting and alias bombs are rejected", () => {
   const open = "[".repeat(500_000);
   expect(() => parseJsonStrict(open)).toThrow(JsonSyntaxError);
   expect(() => parseJsonStrict(`${open}${"]".repeat(500_000)}`)).toThrow("exceeded max depth");
@@ -57,11 +56,11 @@ test("an object may be as deep as Go's are, and no deeper", () => {
   }
 });
 
-test("YAML that is too deep is refused at once, and brackets in its texts are none", () => {
-  const began = performance.now();
+test("deeply nested YAML is rejected early, and brackets in strings do not count", () => {
+  const startedAt = performance.now();
   for (const open of ["[", "{a: ", "- "])
     expect(() => decodeYaml(`${open === "- " ? "" : "a: "}${open.repeat(300_000)}`)).toThrow("exceeded max depth");
-  expect(performance.now() - began).toBeLessThan(5000);
+  expect(performance.now() - startedAt).toBeLessThan(5000);
   const text = "\u001b[31m".repeat(12_000);
   expect(decodeYaml(`a: |\n  ${"[".repeat(12_000)}\nb: "${"[".repeat(12_000)}"`).value).toEqual({
     a: `${"[".repeat(12_000)}\n`,
@@ -72,7 +71,7 @@ test("YAML that is too deep is refused at once, and brackets in its texts are no
   expect(decodeYaml(encodeYaml({ list })).value).toEqual({ list });
 });
 
-test("a time that no calendar has is refused", () => {
+test("an invalid date is rejected", () => {
   expect(() => decodeCbor(Uint8Array.from([0xc1, 0xfb, 0x7e, 0x37, 0xe4, 0x3c, 0x88, 0, 0x75, 0x9c]))).toThrow(CborError);
 });
 

@@ -3,7 +3,7 @@ import { messageSchema } from "../schema.ts";
 import { goJson } from "./go-json.ts";
 import { builtinSchema, decodeProtobuf, encodeProtobuf } from "./protobuf.ts";
 
-test("what a page could take for markup is escaped, and numbers as names keep their place in a map", () => {
+test("HTML characters are escaped, and integer keys sort as strings", () => {
   expect(goJson({ args: ["a && b < c > d\u2028", 'é"\n'], n: [1, 0.5, null, true] })).toBe(
     '{"args":["a \\u0026\\u0026 b \\u003c c \\u003e d\\u2028","é\\"\\n"],"n":[1,0.5,null,true]}',
   );

@@ -1,5 +1,4 @@
-// What real kubectl, that is Go's decoder and encoder, makes of the same input:
-// `set image --local` reads an object into Go's types and prints it again.
+// Compares the codec with Go's, through kubectl: `set image --local` decodes an object into Go's types and prints it again.
 import { expect, test } from "bun:test";
 import { lacks } from "../../testing/needs.ts";
 import { copy } from "../equal.ts";

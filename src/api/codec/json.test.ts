@@ -105,7 +105,7 @@ test("duplicate members are found at every depth, and only they", () => {
   expect(parseJsonStrict('{"a":"x:y\\\\","b":{"a":1}}')).toEqual({ value: { a: "x:y\\", b: { a: 1 } }, duplicates: [] });
 });
 
-test("text that is no JSON is refused in Go's words", () => {
+test("invalid JSON is rejected with Go's message", () => {
   const cases: [string, string][] = [
     ["", "unexpected end of JSON input"],
     ["{", "unexpected end of JSON input"],

@@ -1,7 +1,6 @@
-// JSON into the form objects have in memory: what Go's decoder followed by its
-// encoder would leave. Unknown members are dropped and reported, quantities and
-// times take their canonical form, empty optional values are left out, and
-// struct fields that Go always writes are there.
+// Converts JSON to the canonical in-memory form, as a round trip through Go's types would. Unknown fields are dropped
+// and reported, quantities and times are canonicalized, empty optional values are omitted, and fields that Go always
+// writes are added.
 
 import type { Decoded, DecodeOptions } from "../decoded.ts";
 import { copy, setKey } from "../equal.ts";
@@ -20,7 +19,7 @@ export class DecodeError extends Error {
 type Json = Record<string, unknown>;
 type Decode = (d: Decoder, value: unknown, field: FieldPlan) => unknown;
 
-/** What stands for a field that is not there. */
+/** How an absent field is represented. */
 enum Absent {
   Omit,
   Value,
@@ -41,7 +40,7 @@ interface FieldPlan {
   /** What null stands for as an element of a list or map. */
   nullElement: unknown;
   message?: MessageSchema;
-  /** Of the message, once it has been asked for: a message can hold itself. */
+  /** Built lazily, because messages can be recursive. */
   plan?: MessagePlan;
 }
 
@@ -142,7 +141,7 @@ const intOrString: Decode = (d, v) => {
   if ((v | 0) !== v) throw new DecodeError(`json: cannot unmarshal number ${v} into Go value of type int32`);
   return v;
 };
-/** Types that decode themselves in Go know nothing of the field they stand in. */
+/** Errors from Go's custom unmarshalers do not name the field. */
 const valueMismatch = (_d: Decoder, v: unknown, type: string) =>
   new DecodeError(`json: cannot unmarshal ${kindOfValue(v)} into Go value of type ${type}`);
 
@@ -186,7 +185,7 @@ const scalars: Record<string, { decode: Decode; zero: unknown; go: string }> = {
   double: { decode: double, zero: 0, go: "float64" },
 };
 
-/** Messages that are no JSON object; `zero` is what Go writes for the zero value. */
+/** Messages whose JSON form is not an object. `zero` is Go's encoding of the zero value. */
 const forms: Record<string, { decode: Decode; zero: unknown }> = {
   TIME: { decode: time, zero: null },
   MICRO_TIME: { decode: microTime, zero: null },
@@ -234,7 +233,7 @@ function planField(owner: MessageSchema, f: FieldSchema): FieldPlan {
     plan.dropZero = true;
     if (!optional) {
       plan.absent = Absent.Value;
-      // Lists of objects are the one place where the apiserver itself sees to "[]".
+      // The API server writes "[]" only for the items of a list kind.
       plan.zero = null;
     }
   } else if (f.pointer) {

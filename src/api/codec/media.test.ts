@@ -3,7 +3,7 @@ import { bodyFormat, metaTransforms, negotiate, patchFormat } from "./media.ts";
 
 const formats = ["json", "yaml", "protobuf", "cbor"] as const;
 
-test("the most wanted format that the endpoint can write is chosen", () => {
+test("the client's preferred supported format is chosen", () => {
   const cases: [string | undefined, string | undefined][] = [
     [undefined, "json"],
     ["", "json"],
@@ -34,7 +34,7 @@ test("a watch may ask for its stream", () => {
   expect(negotiate("application/json;stream=other", { formats })).toBeUndefined();
 });
 
-test("bodies and patches are told by their content type", () => {
+test("the content type selects the body format and the patch type", () => {
   expect(bodyFormat(undefined)).toBe("json");
   expect(bodyFormat("application/json; charset=utf-8")).toBe("json");
   expect(bodyFormat("text/plain")).toBeUndefined();

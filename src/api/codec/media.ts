@@ -1,5 +1,4 @@
-// Which representation a request brings or asks for: Content-Type and Accept
-// with quality, and the parameters that Kubernetes gives them.
+// Content negotiation: the Content-Type and Accept headers, with Kubernetes' parameters.
 
 export type Format = "json" | "yaml" | "protobuf" | "cbor";
 
@@ -54,7 +53,7 @@ export function parseMediaType(text: string): MediaType {
   return { type: type.trim().toLowerCase(), parameters };
 }
 
-/** The clauses of an Accept header, most wanted first; clauses of quality 0 are left out. */
+/** The clauses of an Accept header in order of preference, without those of quality 0. */
 export function parseAccept(header: string): MediaType[] {
   const clauses = split(header, ",")
     .filter((c) => c.trim() !== "")
@@ -73,18 +72,18 @@ export function parseAccept(header: string): MediaType[] {
 
 /** Clients send the same few headers with all of their requests. */
 const parsed = new Map<string, readonly MediaType[]>();
-const KEPT = 100;
+const MAX_CACHED_HEADERS = 100;
 
 function clausesOf(accept: string): readonly MediaType[] {
   let clauses = parsed.get(accept);
   if (!clauses) {
     clauses = parseAccept(accept);
-    if (parsed.size < KEPT) parsed.set(accept, clauses);
+    if (parsed.size < MAX_CACHED_HEADERS) parsed.set(accept, clauses);
   }
   return clauses;
 }
 
-/** A kind that an answer is asked to be turned into, such as Table. */
+/** A kind that the response can be converted to, such as Table. */
 export interface Transform {
   group: string;
   version: string;
@@ -103,11 +102,11 @@ export interface Negotiated {
 }
 
 export interface NegotiateOptions {
-  /** What the endpoint can write, most wanted first. */
+  /** The endpoint's formats, in order of preference. */
   formats: readonly Format[];
-  /** The same of an answer that it has turned into another kind; `formats` by default. */
+  /** The formats of a converted response; `formats` by default. */
   transformed?: readonly Format[];
-  /** Kinds that the endpoint can turn its answer into; by default none. */
+  /** The kinds that the response can be converted to; none by default. */
   transforms?: readonly Transform[];
   /** The endpoint is a watch. */
   stream?: boolean;
@@ -124,7 +123,7 @@ const matches = (pattern: string, type: string) =>
 /** Other names that clients use. */
 const aliases: Record<string, string> = { "application/cbor-seq": "application/cbor", "text/yaml": "application/yaml" };
 
-/** What to answer with; undefined when the client takes nothing that the endpoint can write (406). */
+/** Chooses the response's representation; undefined if none is acceptable (406). */
 export function negotiate(accept: string | null | undefined, options: NegotiateOptions): Negotiated | undefined {
   const { formats, transformed = formats } = options;
   const first = formats[0]!;
@@ -159,7 +158,7 @@ function parametersOf(p: Record<string, string>, format: Format, options: Negoti
 
 const byType = new Map(Object.entries(mediaTypes).map(([format, type]) => [type, format as Format]));
 
-/** The format of a request's body; JSON when it does not say, undefined when it is none of ours (415). */
+/** The format of a request body: JSON by default, undefined if unsupported (415). */
 export function bodyFormat(contentType: string | null | undefined): Format | undefined {
   if (!contentType) return "json";
   const { type } = parseMediaType(contentType);
@@ -177,7 +176,7 @@ const patchTypes = {
 /** The media types of PATCH bodies. */
 export const patchMediaTypes: readonly string[] = Object.keys(patchTypes);
 
-/** Which patch a PATCH request's Content-Type announces, and how its body is written; undefined when it is none (415). */
+/** The patch type and body format for a Content-Type; undefined if unsupported (415). */
 export function patchFormat(
   contentType: string | null | undefined,
 ): { patch: "json" | "merge" | "strategic" | "apply"; format: Format } | undefined {

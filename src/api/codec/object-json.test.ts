@@ -38,7 +38,7 @@ test("an object with managers has the text that JSON.stringify gives it", () => 
   for (const object of objects) expect(objectJson(object)).toBe(JSON.stringify(object));
 });
 
-test("fields that name a pod's address share with those of other pods what does not", () => {
+test("field sets with a pod's IP address share their other subtrees", () => {
   const [a, b] = [sharedFields(status("10.0.0.1")), sharedFields(status("10.0.0.2"))];
   expect(a).not.toEqual(b);
   expect(a["f:status"]["f:conditions"]).toBe(b["f:status"]["f:conditions"]);

@@ -1,14 +1,13 @@
-// JSON.stringify for objects with managers. JavaScriptCore's own is quick until a name
-// needs escapes, as those of managed fields do (`k:{"type":"Ready"}`): then the whole
-// object takes the slow way. So the fields are written apart, and once for all who have them.
+// A faster JSON.stringify for objects with managedFields. JavaScriptCore leaves its fast path for the whole object if a
+// key needs escapes, as `k:{"type":"Ready"}` does. So field sets are serialized separately, and cached.
 import type { KubeObject } from "../object.ts";
 import { fieldsJson } from "./raw-json.ts";
 
-/** Stands for the fields of a manager. Within a string its quotes would have escapes. */
-const GAP = '"fieldsV1":0';
+/** Marks the position of a field set. It cannot occur inside a string, where its quotes would be escaped. */
+const PLACEHOLDER = '"fieldsV1":0';
 
-/** Before metadata, only these tell nothing that could look like a gap. */
-const isFirst = (object: object): boolean => {
+/** Only kind and apiVersion may precede metadata: other fields could contain the placeholder. */
+const isMetadataFirst = (object: object): boolean => {
   for (const key in object) {
     if (key === "metadata") return true;
     if (key !== "kind" && key !== "apiVersion") return false;
@@ -16,10 +15,10 @@ const isFirst = (object: object): boolean => {
   return false;
 };
 
-/** The very text that JSON.stringify makes of an object. */
+/** Returns the same text as JSON.stringify. */
 export function objectJson(object: KubeObject): string {
   const managers = object.metadata?.managedFields;
-  if (!managers?.length || !isFirst(object)) return JSON.stringify(object);
+  if (!managers?.length || !isMetadataFirst(object)) return JSON.stringify(object);
   const fields: string[] = [];
   const managedFields = managers.map((manager) => {
     if (!manager.fieldsV1) return manager;
@@ -30,7 +29,7 @@ export function objectJson(object: KubeObject): string {
   let text = "";
   let from = 0;
   for (const part of fields) {
-    const gap = rest.indexOf(GAP, from) + GAP.length - 1;
+    const gap = rest.indexOf(PLACEHOLDER, from) + PLACEHOLDER.length - 1;
     text += rest.slice(from, gap) + part;
     from = gap + 1;
   }

@@ -1,4 +1,4 @@
-// Kubernetes' protobuf into JSON objects.
+// Decodes Kubernetes' protobuf format into JSON objects.
 
 import { setKey } from "../equal.ts";
 import { kindRows, rowName } from "../kind-rows.ts";
@@ -14,7 +14,7 @@ type Json = Record<string, unknown>;
 
 const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
 
-/** Whether bytes begin as this format does. */
+/** Whether the bytes start with the format's magic number. */
 export const isProtobuf = (bytes: Uint8Array): boolean => bytes.length >= 4 && magic.every((b, i) => bytes[i] === b);
 
 interface ReadPlan {
@@ -61,7 +61,7 @@ function parts(r: Reader, each: (number: number, r: Reader, wire: number) => voi
   }
 }
 
-/** An object has the same few moments many times. */
+/** Caches the last result, because timestamps repeat within an object. */
 let lastSeconds = Number.NaN;
 let lastTime = "";
 
@@ -223,9 +223,9 @@ export const decodeMessage = (schema: MessageSchema, raw: Uint8Array, shares = f
   readFields(new Reader(raw, 0, raw.length, shares), schema);
 
 /**
- * An object in the format as JSON, not canonical yet: pass it through decodeJson.
- * @param schemaOf a kind's message; undefined for a kind that is not known
- * @param shares nobody will change the object: what others have too is one value for all of them
+ * Decodes an object to JSON. Pass the result through decodeJson to make it canonical.
+ * @param schemaOf a kind's message; undefined for an unknown kind
+ * @param shares the object will not be modified, so it may share equal parts with others
  * @throws WireError
  */
 export function decodeProtobuf(

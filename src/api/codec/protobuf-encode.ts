@@ -1,5 +1,5 @@
-// Objects into Kubernetes' protobuf, by gogo's rules as upstream's generated code
-// follows them: values that are no pointer are always there, maps are sorted.
+// Encodes objects in Kubernetes' protobuf format. As in upstream's generated code, non-pointer fields are always
+// written and maps are sorted.
 
 import { type FieldSchema, type MessageSchema, messageSchema, type ScalarName } from "../schema.ts";
 import { textOfJson } from "./raw-json.ts";
@@ -8,7 +8,7 @@ import { BackWriter, Wire } from "./wire.ts";
 
 type Json = Record<string, unknown>;
 
-/** What every object begins with. */
+/** The prefix of every encoded object. */
 export const magic: Uint8Array = new Uint8Array([0x6b, 0x38, 0x73, 0x00]);
 
 /** Writes one value, its length included where it has one. */
@@ -21,16 +21,16 @@ interface FieldPlan {
   isText: boolean;
   wire: Wire;
   write: Write;
-  /** Written when absent, as what. */
+  /** The value to write if the field is absent. */
   zero: unknown;
 }
 
 interface Plan {
-  /** By falling number, as they are written. */
+  /** In descending field number, the order of writing. */
   readonly fields: readonly FieldPlan[];
-  /** Where each stands among them, by its name. */
+  /** The index in `fields`, by name. */
   readonly places: ReadonlyMap<string, number>;
-  /** What is written of each where an object lacks it. */
+  /** Each field's `zero`. */
   readonly zeros: readonly unknown[];
 }
 
@@ -66,7 +66,7 @@ const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiex
 const listMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ListMeta");
 const schemaField = (w: BackWriter, number: number, v: unknown) => w.nested(number, () => writeFields(w, v as Json, planOf(schemaProps)));
 
-/** An object has the same few moments many times. */
+/** Caches the last result, because timestamps repeat within an object. */
 let lastTime = "";
 let lastSeconds = 0;
 
@@ -78,7 +78,7 @@ function secondsOf(text: string): number {
   return lastSeconds;
 }
 
-/** Messages that are no JSON object. */
+/** Messages whose JSON form is not an object. */
 const formWrites: Record<string, Write> = {
   TIME: (w, v: string | null) => {
     const before = w.length;
@@ -178,7 +178,7 @@ function planOf(schema: MessageSchema): Plan {
 }
 
 function writeFields(w: BackWriter, object: Json, { fields, places, zeros }: Plan): void {
-  // An object has few of its message's fields, and asking it for one that it lacks is slow.
+  // Objects are sparse, and looking up a missing property is slow.
   const values = zeros.slice();
   for (const name in object) {
     const at = places.get(name);
@@ -188,7 +188,7 @@ function writeFields(w: BackWriter, object: Json, { fields, places, zeros }: Pla
     const value = values[i];
     if (value === undefined) continue;
     const f = fields[i]!;
-    // Most are texts, for which a call by way of the plan costs as much as the writing.
+    // Most fields are strings, for which an indirect call costs as much as the write.
     if (f.isText) w.stringField(f.number, value as string);
     else if (f.shape === "list") writeList(w, value as unknown[], f);
     else if (f.shape === "map") writeMap(w, value as Json, f);
@@ -218,14 +218,14 @@ function writeMap(w: BackWriter, map: Json, f: FieldPlan): void {
   }
 }
 
-/** The message alone, as it stands in lists and in `raw`. */
+/** Encodes a message without the envelope, as used in lists and in `raw`. */
 export function encodeMessage(schema: MessageSchema, object: object): Uint8Array<ArrayBuffer> {
   const w = new BackWriter();
   writeFields(w, object as Json, planOf(schema));
   return w.finish();
 }
 
-/** What an envelope has before its message. */
+/** Writes the envelope's TypeMeta, which precedes the message. */
 function writeType(w: BackWriter, type: { apiVersion: string; kind: string }): void {
   w.nested(1, () => {
     w.stringField(2, type.kind);
@@ -233,7 +233,7 @@ function writeType(w: BackWriter, type: { apiVersion: string; kind: string }): v
   });
 }
 
-/** And behind it. */
+/** Writes the envelope's contentEncoding and contentType, which follow the message. */
 function writeEncoding(w: BackWriter): void {
   w.stringField(4, "");
   w.stringField(3, "");
@@ -267,7 +267,7 @@ function short(write: (w: BackWriter) => void, prefix?: Uint8Array): Uint8Array 
   return w.finish(prefix);
 }
 
-/** What stands before so many bytes of field 2, which has a list's items, and the message of an envelope. */
+/** The tag and length of field 2, which holds a list's items or an envelope's message. */
 const before = (length: number): Uint8Array =>
   short((w) => {
     w.varint(length);
@@ -275,8 +275,8 @@ const before = (length: number): Uint8Array =>
   });
 
 /**
- * A list from items that are encoded already, in parts: joined, a long one would be in memory once more for each who asks.
- * @param items each as encodeMessage leaves it
+ * Encodes a list as chunks. Joining them would copy a long list for every request.
+ * @param items results of encodeMessage
  */
 export function encodeList(type: { apiVersion: string; kind: string }, metadata: object, items: readonly Uint8Array[]): Uint8Array[] {
   const heads = new Map<number, Uint8Array>();

@@ -101,15 +101,15 @@ test("objects of every kind come back from protobuf as they were", () => {
 });
 
 function descriptors(): FileRegistry {
-  const folder = mkdtempSync(join(tmpdir(), "kubun-protobuf-"));
+  const directory = mkdtempSync(join(tmpdir(), "kubun-protobuf-"));
   try {
     const root = join(import.meta.dirname, "../../..");
-    const out = join(folder, "fds.binpb");
+    const out = join(directory, "fds.binpb");
     const buf = Bun.spawnSync([join(root, "node_modules/.bin/buf"), "build", "-o", out], { cwd: root, stderr: "pipe" });
     if (buf.exitCode !== 0) throw new Error(buf.stderr.toString());
     return createFileRegistry(fromBinary(FileDescriptorSetSchema, readFileSync(out)));
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 
@@ -151,7 +151,7 @@ test("a watch event holds a whole object", () => {
   expect(event).toMatchObject({ type: "ADDED", object: { kind: "Namespace", metadata: { name: "a" } } });
 });
 
-test("bytes that are none of ours are refused", () => {
+test("invalid bytes are rejected", () => {
   expect(() => unwrapMessage(Buffer.from("{}"))).toThrow("provided data does not appear to be a protobuf message");
   expect(() => decodeMessage(namespace, new Uint8Array([0x0a, 0x7f, 1]))).toThrow("unexpected EOF");
   expect(() => decodeProtobuf(encodeProtobuf(namespace, { apiVersion: "v9", kind: "Nope" }), builtinSchema)).toThrow(

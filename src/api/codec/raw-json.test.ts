@@ -12,7 +12,7 @@ const configMap = (name: string) => ({
 });
 type Read = ReturnType<typeof configMap>;
 
-test("objects whose managers have the same fields hold them once, and what a client sends stays its own", () => {
+test("equal field sets are shared, except those that a client sends", () => {
   const read = (name: string) =>
     decodeJson(schema, decodeProtobuf(encodeProtobuf(schema, configMap(name)), builtinSchema)).object as unknown as Read;
   const [a, b] = [read("a"), read("b")];

@@ -1,11 +1,10 @@
-// Fields that managers have, as protobuf holds them: the text of a JSON object.
-// All pods of a Deployment have the same, so each is parsed, written and kept once.
+// Interns FieldsV1 values, which protobuf holds as JSON text. All pods of a Deployment have the same field sets, so
+// each is parsed, serialized and stored once.
 import { deepFreeze } from "../equal.ts";
 import { goJson } from "./go-json.ts";
 
-/** Different ones that are remembered. */
-const MOST = 5000;
-/** Characters of one that is shared, and of all together. Clients choose these texts. */
+const MAX_ENTRIES = 5000;
+/** Length limits for one shared text and for all together, because clients control them. */
 const MAX_SHARED_LENGTH = 32 * 1024;
 const MAX_TOTAL_LENGTH = 16 * 1024 * 1024;
 let totalLength = 0;
@@ -13,7 +12,7 @@ let totalLength = 0;
 interface Texts {
   /** As JSON.stringify writes it. */
   json?: string;
-  /** As protobuf has it, once somebody has asked for it. */
+  /** Go's encoding, for protobuf. Computed on first use. */
   go?: string;
 }
 
@@ -28,7 +27,7 @@ class Plain {
   }
 }
 
-/** Fields of one object alone carry their texts: each garbage collection would read an entry in `texts` for every pod. */
+/** An unshared field set holds its own texts. In `texts`, every garbage collection would visit one entry per pod. */
 class OwnFields extends Plain {
   readonly #texts: Texts;
 
@@ -45,24 +44,24 @@ class OwnFields extends Plain {
 const textsOf = (value: unknown): Texts | undefined =>
   typeof value === "object" && value !== null ? (texts.get(value) ?? OwnFields.texts(value)) : undefined;
 
-/** Those of one object alone have their JSON only while that object is being written: it is large, and nobody else's. */
-const passing: Texts[] = [];
-const MOST_PASSING = 256;
-let passed = 0;
+/** A ring buffer. The JSON of an unshared field set is large, so it is cached only while its object is being written. */
+const recentTexts: Texts[] = [];
+const MAX_RECENT_TEXTS = 256;
+let nextSlot = 0;
 
-function pass(own: Texts): Texts {
-  const before = passing[passed];
+function cacheBriefly(own: Texts): Texts {
+  const before = recentTexts[nextSlot];
   if (before) before.json = undefined;
-  passing[passed] = own;
-  passed = (passed + 1) % MOST_PASSING;
+  recentTexts[nextSlot] = own;
+  nextSlot = (nextSlot + 1) % MAX_RECENT_TEXTS;
   return own;
 }
 
 /** A whole set of fields, or a part of one. */
 const isFields = (text: string) => text.startsWith('{"f:') || text.startsWith('{".":{}');
 
-/** A pod's addresses are in the fields of its status: no other object has the same. */
-const isOfOne = (text: string) => text.includes('"k:{\\"ip\\":');
+/** The field set of a pod's status contains its IP addresses, so it cannot be shared. */
+const isUnique = (text: string) => text.includes('"k:{\\"ip\\":');
 
 /** The value of a JSON text. The fields of managers are shared, and frozen. */
 export function valueOfJson(text: string): unknown {
@@ -82,9 +81,9 @@ const sorted = (value: object): object =>
 
 function keep(text: string, value: object): object {
   if (text.length > MAX_SHARED_LENGTH) return value;
-  if (isOfOne(text)) return withSharedParts(text, value as Fields);
-  // Those that are still in use come back by and by.
-  if (values.size >= MOST || totalLength > MAX_TOTAL_LENGTH) {
+  if (isUnique(text)) return withSharedParts(text, value as Fields);
+  // Entries that are still in use will be added again.
+  if (values.size >= MAX_ENTRIES || totalLength > MAX_TOTAL_LENGTH) {
     values.clear();
     totalLength = 0;
   }
@@ -96,14 +95,14 @@ function keep(text: string, value: object): object {
 
 type Fields = { readonly [element: string]: Fields };
 
-/** Fields that no other object has as a whole, made of parts that others do have. */
+/** Builds a unique field set from shared subtrees. */
 function withSharedParts(json: string, fields: Fields): Fields {
-  const own = new OwnFields(pass({ json })) as object as Record<string, Fields>;
+  const own = new OwnFields(cacheBriefly({ json })) as object as Record<string, Fields>;
   for (const name in fields) own[name] = sharedFields(fields[name]!);
   return deepFreeze(own);
 }
 
-/** The text of a value, which is not written again where it is shared. */
+/** Serializes a value, with a cache for shared ones. */
 export function textOfJson(value: unknown): string {
   const known = textsOf(value);
   if (!known) return goJson(value);
@@ -129,10 +128,10 @@ export function fieldsJson(fields: object): string {
   return `{${text}}`;
 }
 
-/** Whether a value is one that others have too, and that nobody changes. */
+/** Whether a value is interned, and therefore immutable. */
 export const isShared = (value: unknown): boolean => textsOf(value) !== undefined;
 
-/** The value that others with the same content have. */
+/** Returns the interned value with the same content. */
 export function sharedFields<T extends object>(value: T): T {
   if (isShared(value)) return value;
   const text = fieldsJson(value);

@@ -17,7 +17,7 @@ interface Read {
   spec: { containers: { name: string; readinessProbe: object }[] };
 }
 
-test("what objects of the store have alike is one frozen value, and a client's object is its own", () => {
+test("stored objects share equal messages as frozen values, and a client's object shares none", () => {
   const read = (name: string, shares: boolean) =>
     decodeJson(schema, decodeProtobuf(bytes(name), builtinSchema, shares)).object as unknown as Read;
   const [a, b] = [read("a", true), read("b", true)];

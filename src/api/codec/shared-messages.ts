@@ -1,13 +1,13 @@
-// Small messages that many objects have alike, such as the probes and tolerations of
-// pods: those with the same bytes are one value, before and after decodeJson.
+// Interns small messages that repeat across objects, such as probes and tolerations. Equal bytes give the same value,
+// before and after decodeJson.
 import { deepFreeze } from "../equal.ts";
 
 /** Longer messages are hardly ever the same. */
 export const SHARED_BYTES = 400;
-/** Different ones that are remembered, of each field. */
-const MOST = 500;
+/** The cache size for each field. */
+const MAX_ENTRIES = 500;
 
-/** What decodeJson makes of a shared message. */
+/** The result of decodeJson for each shared message. */
 const canonical = new WeakMap<object, object>();
 
 export class SharedMessages {
@@ -18,14 +18,14 @@ export class SharedMessages {
   }
 
   keep(text: string, value: object): object {
-    if (this.#values.size >= MOST) this.#values.clear();
+    if (this.#values.size >= MAX_ENTRIES) this.#values.clear();
     this.#values.set(text, value);
     canonical.set(value, value);
     return value;
   }
 }
 
-/** The canonical form of a message, made once where it is shared, and frozen then. */
+/** The canonical form of a message. For a shared message, it is computed once and frozen. */
 export function canonicalOnce(value: unknown, make: () => object): object {
   const known = typeof value === "object" && value !== null ? canonical.get(value) : undefined;
   if (known === undefined) return make();

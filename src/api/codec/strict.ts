@@ -3,10 +3,10 @@
 // JSON.parse; only the rest is walked by hand.
 import { MAX_STRICT_ERRORS } from "../limits.ts";
 
-/** Text that is no JSON, in the words of Go's encoding/json. */
+/** Invalid JSON, with the message of Go's encoding/json. */
 export class JsonSyntaxError extends SyntaxError {
   override name = "JsonSyntaxError";
-  /** Index of the character that has no place there, or the text's length where it ends too early. */
+  /** The index of the unexpected character, or the length of a truncated text. */
   readonly at: number;
   constructor(message: string, at: number, options?: ErrorOptions) {
     super(message, options);
@@ -16,7 +16,7 @@ export class JsonSyntaxError extends SyntaxError {
 
 export interface StrictJson {
   value: unknown;
-  /** Paths of members that stand twice, such as "spec.replicas" or "items[0].name"; the last one wins. */
+  /** Paths of duplicate keys, such as "spec.replicas" or "items[0].name". The last value wins. */
   duplicates: string[];
 }
 
@@ -28,7 +28,7 @@ export function parseJsonStrict(text: string, read: (text: string) => unknown = 
   try {
     return parse(text, read);
   } catch (error) {
-    // Deeper ones still, the stack can't hold.
+    // Very deep nesting overflows the stack.
     if (error instanceof RangeError) throw new JsonSyntaxError(`exceeded max depth of ${MAX_DEPTH}`, 0, { cause: error });
     throw error;
   }
@@ -40,7 +40,7 @@ function parse(text: string, read: (text: string) => unknown): StrictJson {
     value = read(text);
   } catch (error) {
     new Walker(text).run();
-    // What JSON.parse refuses and the walker takes would be a bug of the walker.
+    // Reached only if the walker has a bug and accepts text that JSON.parse rejects.
     throw new JsonSyntaxError(error instanceof Error ? error.message : String(error), 0, { cause: error });
   }
   if (colons(text) === members(value)) return { value, duplicates: [] };
@@ -49,7 +49,7 @@ function parse(text: string, read: (text: string) => unknown): StrictJson {
   return { value, duplicates: walker.duplicates };
 }
 
-/** Colons outside strings: one a member. The text is valid JSON. */
+/** Counts the colons outside strings: one per member. The text must be valid JSON. */
 function colons(text: string): number {
   let count = 0;
   let at = 0;
@@ -69,10 +69,10 @@ function colons(text: string): number {
   }
 }
 
-/** Levels of lists and objects in each other, as in Go. */
+/** Go's nesting limit. */
 export const MAX_DEPTH = 10_000;
 
-/** Throws a RangeError for a value that is too deep: whoever handles it later has less of the stack. */
+/** Counts members. Throws a RangeError if the value is too deep, because later code has less stack left. */
 function members(value: unknown, depth = 1): number {
   if (typeof value !== "object" || value === null) return 0;
   if (depth > MAX_DEPTH) throw new RangeError("too deep");

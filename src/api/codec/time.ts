@@ -31,7 +31,7 @@ const elements: Element[] = [
   { layout: "Z07:00", match: /^(?:Z|[+-]\d\d:\d\d)/ },
 ];
 
-/** Go asks for as many digits as a layout has. */
+/** Go requires exactly as many digits as the layout has. */
 const microElements: Element[] = elements.flatMap((element) =>
   element.layout === "05"
     ? [
@@ -41,7 +41,7 @@ const microElements: Element[] = elements.flatMap((element) =>
     : [element],
 );
 
-/** The text of Go's time.ParseError for what its layout does not fit. */
+/** The message of Go's time.ParseError for text that does not match the layout. */
 function explain(text: string, layouts = elements): string {
   let rest = text;
   for (const { layout, match } of layouts) {
@@ -93,7 +93,7 @@ const PLAIN_MICRO = /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):
 /** A metav1.Time in its stored form: UTC, whole seconds. Throws a RangeError with Go's text. */
 export const canonicalTime = (text: string): string => (PLAIN.test(text) ? text : formatTime(parseInstant(text).seconds));
 
-/** A metav1.MicroTime in its stored form: UTC, six digits of fraction, without which it is none. Throws a RangeError with Go's text. */
+/** A metav1.MicroTime in its stored form, in UTC. Six fractional digits are required. Throws a RangeError with Go's text. */
 export function canonicalMicroTime(text: string): string {
   if (PLAIN_MICRO.test(text)) return text;
   if (!MICRO.test(text)) throw new RangeError(explain(text, microElements));

@@ -8,12 +8,12 @@ export enum Wire {
   Fixed32 = 5,
 }
 
-/** A buffer that no writer has now. What it grew to serves the next. */
+/** The last writer's buffer, for the next writer to reuse. */
 let spare: Buffer | undefined;
-/** More than this is given back to the system. */
-const KEPT = 1 << 20;
-/** Strings up to this are shorter to copy here than to hand over. */
-const SHORT = 64;
+/** Larger buffers are not reused. */
+const MAX_SPARE_BYTES = 1 << 20;
+/** Up to this length, a copy loop is faster than a native call. */
+const SHORT_STRING_LENGTH = 64;
 
 /** Writes backwards into a buffer that grows at its front. Its last call is finish(). */
 export class BackWriter {
@@ -37,12 +37,12 @@ export class BackWriter {
     const out = new Uint8Array(before + this.length);
     if (prefix) out.set(prefix);
     out.set(this.#buffer.subarray(this.#at), before);
-    if (this.#buffer.length <= KEPT) spare = this.#buffer;
+    if (this.#buffer.length <= MAX_SPARE_BYTES) spare = this.#buffer;
     return out;
   }
 
-  /** Makes room and returns where it begins; the buffer may be another one afterwards. */
-  #room(size: number): number {
+  /** Reserves space and returns its offset. May replace the buffer. */
+  #reserve(size: number): number {
     if (this.#at < size) this.#grow(size);
     this.#at -= size;
     return this.#at;
@@ -59,14 +59,14 @@ export class BackWriter {
   /** A non-negative safe integer. */
   varint(value: number): void {
     if (value < 128) {
-      // First the room: it may be in another buffer.
-      const at = this.#room(1);
+      // Reserve first, because that may replace the buffer.
+      const at = this.#reserve(1);
       this.#buffer[at] = value;
       return;
     }
     let size = 2;
     for (let rest = Math.floor(value / 128); rest >= 128; rest = Math.floor(rest / 128)) size++;
-    let at = this.#room(size);
+    let at = this.#reserve(size);
     while (value >= 128) {
       this.#buffer[at++] = (value % 128) | 128;
       value = Math.floor(value / 128);
@@ -81,19 +81,19 @@ export class BackWriter {
       return;
     }
     let rest = BigInt.asUintN(64, BigInt(value));
-    let at = this.#room(10);
+    let at = this.#reserve(10);
     for (let i = 0; i < 9; i++, rest >>= 7n) this.#buffer[at++] = Number(rest & 127n) | 128;
     this.#buffer[at] = Number(rest);
   }
 
   double(value: number): void {
-    const at = this.#room(8);
+    const at = this.#reserve(8);
     this.#buffer.writeDoubleLE(value, at);
   }
 
   /** Bytes without their length. */
   raw(value: Uint8Array): void {
-    const at = this.#room(value.length);
+    const at = this.#reserve(value.length);
     this.#buffer.set(value, at);
   }
 
@@ -104,8 +104,8 @@ export class BackWriter {
 
   string(value: string): void {
     const { length } = value;
-    if (length <= SHORT) {
-      const at = this.#room(length);
+    if (length <= SHORT_STRING_LENGTH) {
+      const at = this.#reserve(length);
       const buffer = this.#buffer;
       let i = 0;
       for (; i < length; i++) {
@@ -117,14 +117,14 @@ export class BackWriter {
       this.#at += length;
     }
     const size = Buffer.byteLength(value);
-    const at = this.#room(size);
+    const at = this.#reserve(size);
     this.#buffer.write(value, at, size, "utf8");
     this.varint(size);
   }
 
   base64(value: string): void {
     const size = Buffer.byteLength(value, "base64");
-    const at = this.#room(size);
+    const at = this.#reserve(size);
     this.#buffer.write(value, at, size, "base64");
     this.varint(size);
   }
@@ -147,24 +147,24 @@ export class BackWriter {
   }
 }
 
-/** Bytes that are no protobuf message. */
+/** The input is not a valid protobuf message. */
 export class WireError extends Error {
   override name = "WireError";
 }
 
 const utf8 = new TextDecoder("utf-8", { fatal: false });
 
-/** Strings of up to so many bytes are kept once, as long as no other takes their place. */
-const SHARED = 64;
-const PLACES = 8192;
-const shared: (string | undefined)[] = new Array(PLACES).fill(undefined);
+/** Strings up to this size are interned in a direct-mapped cache. */
+const MAX_INTERNED_BYTES = 64;
+const SLOTS = 8192;
+const shared: (string | undefined)[] = new Array(SLOTS).fill(undefined);
 
-/** Objects of a kind say the same of most things: one string for all of them is a third of their memory. */
+/** Objects of one kind repeat most of their strings, which account for a third of their memory. */
 function sharedString(text: string, hash: number): string {
-  const place = hash & (PLACES - 1);
-  const known = shared[place];
+  const slot = hash & (SLOTS - 1);
+  const known = shared[slot];
   if (known === text) return known;
-  shared[place] = text;
+  shared[slot] = text;
   return text;
 }
 
@@ -175,9 +175,9 @@ export class Reader {
   #asBuffer: Buffer | undefined;
   #at: number;
   readonly #end: number;
-  /** Of the field that next() found. */
+  /** The wire type of the current field. */
   #wire: number | undefined;
-  /** Messages that are the same may be one value: nobody changes what is read. */
+  /** The result will not be modified, so equal messages may share one value. */
   readonly shares: boolean;
 
   constructor(bytes: Uint8Array, start = 0, end = bytes.length, shares = false) {
@@ -231,7 +231,7 @@ export class Reader {
       value += (byte & 127) * factor;
       if (byte < 128) return value;
     }
-    // Beyond 49 bits only a negative number, or one that may be no safe integer, has more.
+    // Only negative numbers and possibly unsafe integers need more than 49 bits.
     this.#at = start;
     return Number(this.#int64());
   }
@@ -293,7 +293,7 @@ export class Reader {
     const buffer = this.#buffer;
     if (size >= 256) return utf8.decode(buffer.subarray(at, at + size));
     const text = buffer.toString("utf8", at, at + size);
-    if (size > SHARED || size === 0) return text;
+    if (size > MAX_INTERNED_BYTES || size === 0) return text;
     const [first, middle, last] = [buffer[at]!, buffer[at + (size >> 1)]!, buffer[at + size - 1]!];
     return sharedString(text, size * 523 + first * 31 + middle * 131 + last * 1031);
   }
@@ -313,13 +313,13 @@ export class Reader {
     return this.#buffer.toString("base64", this.delimited(), this.#at);
   }
 
-  /** All that is left, a character a byte; undefined where it is nothing, or more than `most` bytes. */
-  text(most: number): string | undefined {
+  /** The remaining bytes as Latin-1; undefined if they are empty or exceed the limit. */
+  text(max: number): string | undefined {
     const size = this.#end - this.#at;
-    return size === 0 || size > most ? undefined : this.#buffer.toString("latin1", this.#at, this.#end);
+    return size === 0 || size > max ? undefined : this.#buffer.toString("latin1", this.#at, this.#end);
   }
 
-  /** A reader over the message that stands here. */
+  /** A reader for the nested message at this position. */
   nested(): Reader {
     const reader = new Reader(this.source, this.delimited(), this.#at, this.shares);
     reader.#asBuffer = this.#asBuffer;

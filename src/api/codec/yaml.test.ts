@@ -23,7 +23,7 @@ test("anchors and merge keys are followed", () => {
   expect(decodeYaml("a: &x {b: 1}\nc:\n  <<: *x\n  d: 2").value).toEqual({ a: { b: 1 }, c: { b: 1, d: 2 } });
 });
 
-test("keys that stand twice are reported by path, the last one wins", () => {
+test("duplicate keys are reported by path, and the last one wins", () => {
   expect(decodeYaml("a: 1\nb:\n- c: 1\n  c: 2\n")).toEqual({
     value: { a: 1, b: [{ c: 2 }] },
     duplicates: ["b[0].c"],
@@ -31,7 +31,7 @@ test("keys that stand twice are reported by path, the last one wins", () => {
   });
 });
 
-test("text that is no YAML names the line", () => {
+test("a syntax error names the line", () => {
   expect(() => decodeYaml("a: [1\nb: 2")).toThrow(/^yaml: line \d+: /);
 });
 
@@ -48,14 +48,14 @@ test("bytes are read in the encodings that YAML has, and refused in others", () 
   );
 });
 
-test("lines end as on any system, and what a web page puts around YAML is named", () => {
+test("all line endings are accepted, and a pasted code fence is reported", () => {
   expect(decodeYaml("a: 1\rb:\r  c: 2\r").value).toEqual({ a: 1, b: { c: 2 } });
   expect(decodeYaml("a: |\r\n  x\r\n  y\r\n").value).toEqual({ a: "x\ny\n" });
   expect(() => decodeYaml("```yaml\na: 1\nb: 2\n```\n")).toThrow("yaml: line 1: found ```, a Markdown code fence, which is not YAML");
   expect(decodeYaml("a: |\n  ```\n  b\n").value).toEqual({ a: "```\nb\n" });
 });
 
-test("keys and values that look like a merge are none", () => {
+test("keys and values that resemble a merge key do not merge", () => {
   for (const value of [{ "<<": [] }, { "<<": 0 }, { a: ["<<"] }, { "": { "<<": { "<<": { b: 1 } } } }])
     expect(decodeYaml(encodeYaml(value)).value).toEqual(value as never);
   expect(decodeYaml("a: &a\n  b: 1\nc:\n  <<: *a\n").value).toEqual({ a: { b: 1 }, c: { b: 1 } });

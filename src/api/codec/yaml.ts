@@ -7,16 +7,16 @@ import { JsonSyntaxError, parseJsonStrict } from "./strict.ts";
 import { withGoNumbers } from "./yaml-numbers.ts";
 import { MAX_YAML_DEPTH, YamlConverter, YamlValueError } from "./yaml-value.ts";
 
-/** Text that is no YAML. */
+/** The input is not valid YAML. */
 export class YamlError extends Error {
   override name = "YamlError";
 }
 
 export interface DecodedYaml {
   value: unknown;
-  /** Paths of members that stand twice, as parseJsonStrict gives them; the last one wins. */
+  /** Paths of duplicate keys, as in parseJsonStrict. The last value wins. */
   duplicates: string[];
-  /** What Go's parser says of them, which names lines. */
+  /** Go's error message for the duplicates, with line numbers. */
   repeated?: string;
 }
 
@@ -26,7 +26,7 @@ const customTags = (tags: Tags): Tags =>
     .filter((t) => typeof t === "string" || !("format" in t && t.format === "TIME"))
     .filter((t) => typeof t === "string" || !t.tag.endsWith(":timestamp"));
 
-/** No key that is written merges. */
+/** The tags for encoding, without merge keys. */
 const plainTags = (tags: Tags): Tags => customTags(tags).filter((t) => typeof t === "string" || !t.tag.endsWith(":merge"));
 
 const options = { version: "1.1", customTags, merge: true, prettyErrors: false, logLevel: "silent" } as const;
@@ -50,20 +50,20 @@ function textOf(bytes: Uint8Array): string {
   try {
     return new TextDecoder(name, { fatal: true }).decode(bytes);
   } catch (cause) {
-    // As Latin-1 every byte is a letter, which shows where it stands.
+    // Latin-1 has one character per byte, which preserves offsets.
     const text = Buffer.from(bytes).toString("latin1");
-    const at = name === "utf-8" ? firstWrong(bytes) : 0;
+    const at = name === "utf-8" ? firstInvalidByte(bytes) : 0;
     throw new YamlError(`yaml: line ${lineOf(text, at)}: the text is not ${name.toUpperCase()}; save it in that encoding`, { cause });
   }
 }
 
-/** Where the first byte stands that is no UTF-8: all before it can be read. */
-function firstWrong(bytes: Uint8Array): number {
+/** Finds the offset of the first invalid UTF-8 byte by binary search. */
+function firstInvalidByte(bytes: Uint8Array): number {
   const decoder = new TextDecoder("utf-8");
   let [good, bad] = [0, bytes.length];
   while (bad - good > 1) {
     const middle = (good + bad) >> 1;
-    // A letter that is cut in two at the end counts as read.
+    // A truncated character at the end counts as valid.
     if (decoder.decode(bytes.subarray(0, middle), { stream: true }).includes("\ufffd")) bad = middle;
     else good = middle;
     decoder.decode();
@@ -71,7 +71,7 @@ function firstWrong(bytes: Uint8Array): number {
   return good;
 }
 
-/** A fence of a code block, copied along from a page. */
+/** A Markdown code fence that was pasted with the text. */
 const FENCE = /^[ \t]*(```|~~~)/m;
 
 /** Throws if the text is too deep, or has too many tokens: the parser would take seconds and much memory to find out. */
@@ -98,8 +98,8 @@ function convert(converter: YamlConverter, document: Document.Parsed): unknown {
 }
 
 /**
- * The value of a text that is JSON, as most programs send it, in a hundredth of the time.
- * Undefined for what is none, and where the words for YAML are needed.
+ * A fast path for JSON, which most programs send and which parses 100 times faster. Undefined for other text, or if a
+ * YAML error message is needed.
  */
 function fromJson(text: string, isExact: boolean): DecodedYaml | undefined {
   if (!/^\s*\{/.test(text) || !hasExactJson) return undefined;

@@ -17,7 +17,7 @@ function fill(
 
 const isHuge = (name: string) => name.startsWith("hugepages-");
 
-/** A pod that sets any requests as much as its containers together, or its limits where they request nothing. */
+/** If a pod has pod-level resources, its requests default to its containers' total, or else to its limits. */
 export function defaultPodResources(spec: core.PodSpec, gates: Pick<FeatureGates, "enabled">): void {
   if (Object.keys({ ...spec.resources?.limits, ...spec.resources?.requests }).length === 0) return;
   const whole = { ...spec.resources };

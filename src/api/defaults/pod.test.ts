@@ -12,13 +12,13 @@ const defaulted = (resources: core.ResourceRequirements, ...containers: core.Res
   return made.spec.resources;
 };
 
-test("a pod limited as a whole requests what its containers do, and its limit of what they don't mention", () => {
+test("pod-level requests default to the containers' requests, or else to the pod's limits", () => {
   const limits = { cpu: "2", memory: "1Gi" };
   const resources = defaulted({ limits }, { requests: { cpu: "100m" } }, { limits: { cpu: "200m" } });
   expect(resources).toEqual({ limits, requests: { cpu: "300m", memory: "1Gi" } });
 });
 
-test("a pod that is not limited as a whole requests what it says", () => {
+test("a pod without pod-level limits keeps its requests", () => {
   expect(defaulted({ requests: { cpu: "1" } }, { requests: { memory: "1Gi" } })).toEqual({ requests: { cpu: "1" } });
   expect(defaulted({}, { requests: { memory: "1Gi" } })).toEqual({});
 });
@@ -31,7 +31,7 @@ test("hugepages of containers limit the pod that has them", () => {
   });
 });
 
-test("an image is pulled always where its tag may mean another one tomorrow", () => {
+test("the pull policy defaults to Always for the latest tag", () => {
   const digest = `sha256:${"a".repeat(64)}`;
   const policy = (image: string) => {
     const made: core.Pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c", image }] } };

@@ -8,7 +8,7 @@ import { allContainers, initAndRegularContainers } from "../rules/pods.ts";
 import { defaultPodResources } from "./pod-resources.ts";
 import { defaultVolumeSource } from "./volume.ts";
 
-/** Always for a tag of latest, or none; IfNotPresent for any other, for digests, and for what is no image. */
+/** Always if the tag is latest or absent. IfNotPresent for other tags, digests and invalid references. */
 const pullPolicy = memo((image): core.PullPolicy => {
   try {
     return parseReference(image).tag === "latest" ? "Always" : "IfNotPresent";
@@ -91,14 +91,14 @@ function podSpec(spec: core.PodSpec): void {
   spec.volumes?.forEach(volume);
 }
 
-/** Requests that are not given are the limits. */
+/** Requests default to the limits. */
 function requestsFromLimits(c: { resources?: core.ResourceRequirements }): void {
   const limits = c.resources?.limits;
   if (!limits) return;
   c.resources!.requests = { ...limits, ...c.resources!.requests };
 }
 
-/** The first of several addresses also has a field of its own, which counts where the two differ. */
+/** Syncs podIP with the first of podIPs. If they differ, podIP wins. */
 function addresses(status: core.PodStatus | undefined): void {
   if (!status) return;
   if (status.podIP && status.podIPs?.[0]?.ip !== status.podIP) status.podIPs = [{ ip: status.podIP }];
@@ -109,11 +109,11 @@ export function pod(p: core.Pod, gates: FeatureGates): void {
   addresses(p.status);
   podSpec(p.spec);
   p.spec.enableServiceLinks ??= true;
-  // Older pods have such; they end at once, as far as that goes.
+  // Older pods may have a negative grace period.
   if (p.spec.terminationGracePeriodSeconds! < 0) p.spec.terminationGracePeriodSeconds = 1;
   for (const c of initAndRegularContainers(p.spec)) {
     requestsFromLimits(c);
-    // A template is left as it was written, or it would differ from its source for ever.
+    // Templates do not get this default, or they would always differ from their manifests.
     if (p.spec.hostNetwork) for (const port of c.ports ?? []) port.hostPort ||= port.containerPort;
   }
   // With the fix the registry does it, after admission has given the containers their resources.

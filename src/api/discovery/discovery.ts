@@ -38,7 +38,7 @@ const subresources: Record<string, Subresource> = {
   proxy: { verbs: ["create", "delete", "get", "patch", "update"] },
 };
 
-/** What is served below a resource: the verbs, and the kind of what comes back. */
+/** The verbs and the response kind of a subresource. */
 export function subresourceOf(info: Kind, name: string): { verbs: readonly string[]; kind: GroupVersionKind } {
   const s = subresources[name] ?? { verbs: readWrite };
   return { verbs: s.verbs, kind: info.bodies[name] ?? s.kind ?? { group: info.group, version: info.version, kind: info.kind } };
@@ -85,7 +85,7 @@ export function compareVersions(a: string, b: string): number {
   return y.stage - x.stage || y.major - x.major || y.minor - x.minor;
 }
 
-/** Tells clients whether two resources are one in storage. */
+/** Lets clients detect whether two resources have the same storage version. */
 export function storageVersionHash(info: Kind, version: KubernetesVersion = DEFAULT_VERSION): string {
   const s = info.storedAs ?? info;
   const digest = hash("sha256", `${s.group}/${storageVersionOf(info, version)}/${s.kind}`, "buffer");
@@ -96,7 +96,7 @@ export function storageVersionHash(info: Kind, version: KubernetesVersion = DEFA
 interface Group {
   name: string;
   versions: Map<string, Kind[]>;
-  /** Those of them that other servers serve. */
+  /** The versions that aggregated API servers serve. */
   remote: Map<string, RemoteVersion>;
   priority: number;
 }
@@ -143,13 +143,13 @@ export class Discovery {
     return { kind: "APIGroupList", apiVersion: "v1", groups: this.#groups.filter((g) => g.name !== "").map(describeGroup) };
   }
 
-  /** /apis/GROUP; undefined when there is none. */
+  /** /apis/GROUP; undefined if it is not served. */
   group(name: string): metaV1.APIGroup | undefined {
     const g = name === "" ? undefined : this.#groups.find((x) => x.name === name);
     return g && { kind: "APIGroup", apiVersion: "v1", ...describeGroup(g) };
   }
 
-  /** /api/v1 and /apis/GROUP/VERSION; undefined when there is none. */
+  /** /api/v1 and /apis/GROUP/VERSION; undefined if it is not served. */
   resources(gv: { group: string; version: string }): metaV1.APIResourceList | undefined {
     const served = this.#groups.find((g) => g.name === gv.group)?.versions.get(gv.version);
     if (!served) return undefined;

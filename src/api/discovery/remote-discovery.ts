@@ -1,15 +1,15 @@
-// What is told in discovery of versions that other API servers serve.
+// Discovery for the group versions of aggregated API servers.
 import type * as metaV1 from "../gen/meta/v1.ts";
 
 /** A version behind an APIService. */
 export interface RemoteVersion {
   readonly group: string;
   readonly version: string;
-  /** Groups and versions with a higher one stand first. */
+  /** Higher priorities are listed first. */
   readonly priority: { readonly group: number; readonly version: number };
-  /** As the server told last; none where it never did. */
+  /** From the server's last discovery response; empty before the first. */
   readonly resources: readonly metaV1.APIResource[];
-  /** Where its OpenAPI v3 document is, where the server has one. */
+  /** The location of its OpenAPI v3 document, if any. */
   readonly openapi?: string;
   /** The server does not answer now. */
   readonly stale: boolean;
@@ -24,7 +24,7 @@ interface Described {
   readonly subresources?: object[];
 }
 
-/** Resources of the older form in that of aggregated discovery. */
+/** Converts a legacy resource list to aggregated discovery. */
 export function aggregateRemote({ group, version, resources }: RemoteVersion): Described[] {
   const responseKind = (r: metaV1.APIResource) =>
     r.kind ? { group: r.group || group, version: r.version || version, kind: r.kind } : { group: "", version: "", kind: "" };
@@ -44,7 +44,7 @@ export function aggregateRemote({ group, version, resources }: RemoteVersion): D
   for (const r of resources) {
     const [, parent, subresource] = /^([^/]+)\/(.+)$/s.exec(r.name) ?? [];
     if (!parent) continue;
-    // Servers of metrics have subresources alone.
+    // Metrics servers list subresources without their parent.
     const bare = { resource: parent, responseKind: { group: "", version: "", kind: "" }, scope: scope(r), singularResource: "", verbs: [] };
     const above: Described = found.get(parent) ?? bare;
     const own = { subresource, responseKind: responseKind(r), verbs: r.verbs ?? [] };

@@ -28,7 +28,7 @@ test("a gate that is on keeps its fields, and one that is switched off drops the
   expect(object).toEqual(withContainers(stopped));
 });
 
-test("a reference into another namespace goes as a whole, for half of it would mean another object", () => {
+test("a cross-namespace reference is dropped as a whole", () => {
   const dataSourceRef = { kind: "VolumeSnapshot", name: "s" };
   const object = (ref?: object) => ({ spec: { ...(ref ? { dataSourceRef: ref } : {}), storageClassName: "c" } });
   const there = object({ ...dataSourceRef, namespace: "other" });

@@ -1,16 +1,15 @@
-// Fields of features that are off: a write loses them, unless the object that it
-// replaces has them already, so that a cluster keeps what it was given while the
-// feature was on (dropDisabledFields of upstream's strategies).
+// Drops the fields of disabled features from a write, unless the stored object already has them (dropDisabledFields in
+// upstream's strategies).
 
 import type * as coreV1 from "../gen/core/v1.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
 import type { FeatureGates } from "./gates.ts";
-import { dropFromPodSpec, podSpecLoses } from "./pod-spec.ts";
+import { dropFromPodSpec, hasDisabledPodFeatures } from "./pod-spec.ts";
 import { unimplemented } from "./table.ts";
 
 type Json = Record<string, unknown>;
 
-/** Fields that name a gate and stay whatever it says, by their message, and why. */
+/** Gated fields that are never dropped, each with the reason. */
 export const keptFields: Readonly<Record<string, string>> = {
   "AllocationResult.allocationTimestamp": "upstream drops only the binding conditions",
   "ContainerStatus.allocatedResources": "upstream asks InPlacePodVerticalScaling instead, which can't be off",
@@ -25,7 +24,10 @@ export const keptFields: Readonly<Record<string, string>> = {
   "TokenRequestSpec.attestations": "the request is not stored, and tokens have no attestations",
 };
 
-/** What goes with the field: the whole reference, as half of it would mean another object, or a message that nothing is left of. */
+/**
+ * When the parent is dropped with the field: always for a reference, which would otherwise name another object, or if
+ * it is left empty.
+ */
 const parents: Readonly<Record<string, "always" | "empty">> = {
   "TypedObjectReference.namespace": "always",
   "Lifecycle.stopSignal": "empty",
@@ -39,7 +41,7 @@ const onlyIn: Readonly<Record<string, string>> = {
 /** "ContainerStatus.stopSignal" */
 export const fieldName = (message: MessageSchema, field: FieldSchema): string => `${message.name.split(".").at(-1)}.${field.json}`;
 
-/** What of a message is looked at: fields of gates that are off, and those that lead to some. */
+/** The fields of a message to visit: disabled ones, and those that contain some. */
 interface Plan {
   /** For messages that lose more than single fields. */
   readonly whole?: (object: Json, old: Json | undefined) => void;
@@ -53,18 +55,18 @@ const POD_SPEC = "k8s.io.api.core.v1.PodSpec";
 interface Before {
   /** Fields of features that are off now. */
   readonly fields: Set<FieldSchema>;
-  /** What `whole` is told. A kind has one pod spec at most. */
+  /** The old value to pass to `whole`. A kind has at most one pod spec. */
   whole?: Json;
 }
 
-/** Every message that one leads to, itself first. Messages may hold each other. */
+/** All messages that are reachable from `schema`, starting with itself. Messages can be recursive. */
 export function reachable(schema: MessageSchema): Set<MessageSchema> {
   const found = new Set([schema]);
   for (const message of found) for (const { message: inner } of message.jsonFields) if (inner) found.add(inner);
   return found;
 }
 
-/** What to look at in a message itself. */
+/** Selects the direct fields of a message to check. */
 type Select = (message: MessageSchema, gates: FeatureGates, root: MessageSchema) => Pick<Plan, "off" | "whole">;
 
 const disabled: Select = (message, gates, root) => ({
@@ -75,7 +77,7 @@ const disabled: Select = (message, gates, root) => ({
     return [{ field, ...(parents[name] ? { parent: parents[name] } : {}) }];
   }),
   whole:
-    message.name === POD_SPEC && podSpecLoses(gates)
+    message.name === POD_SPEC && hasDisabledPodFeatures(gates)
       ? (spec, old) => dropFromPodSpec(spec as unknown as coreV1.PodSpec, old as coreV1.PodSpec | undefined, gates)
       : undefined,
 });
@@ -93,7 +95,7 @@ function makePlan(schema: MessageSchema, gates: FeatureGates, select: Select): P
     const { whole, off } = select(message, gates, schema);
     if (whole || off.length > 0) plans.set(message, { whole, off, into: [] });
   }
-  // Those that lead there, from the inside out.
+  // Add the enclosing messages until nothing changes.
   for (let before = -1; before !== plans.size; ) {
     before = plans.size;
     for (const message of all)
@@ -137,18 +139,18 @@ function collect(object: Json, { whole, off, into }: Plan, found: Before): void 
 }
 
 /**
- * Returns whether the object is to go with what it lost.
- * @param old what stood in its place; the parts that both share have nothing to lose
+ * Returns whether the object itself must be dropped too.
+ * @param old the previous value; parts that both share are skipped
  */
 function drop(object: Json, { whole, off, into }: Plan, before: () => Before, old?: Json): boolean {
-  let goes = false;
+  let dropsParent = false;
   whole?.(object, before().whole);
   for (const { field, parent } of off) {
     if (object[field.json] === undefined || before().fields.has(field)) continue;
     // An empty namespace is the object's own, so the reference does not use the feature.
     if (parent === "always" && object[field.json] === "") continue;
     delete object[field.json];
-    goes ||= parent === "always" || (parent === "empty" && Object.keys(object).length === 0);
+    dropsParent ||= parent === "always" || (parent === "empty" && Object.keys(object).length === 0);
   }
   for (const { field, plan } of into) {
     const [value, was] = [object[field.json], old?.[field.json]];
@@ -156,10 +158,10 @@ function drop(object: Json, { whole, off, into }: Plan, before: () => Before, ol
     if (field.list || field.map) for (const inner of messagesIn(field, value)) drop(inner, plan, before);
     else if (typeof value === "object" && drop(value as Json, plan, before, was as Json | undefined)) delete object[field.json];
   }
-  return goes;
+  return dropsParent;
 }
 
-/** Takes from `object` the fields of features that are off, but for those that `old` has somewhere. */
+/** Removes the fields of disabled features from `object`, except for those that `old` uses anywhere. */
 export function dropDisabled(schema: MessageSchema, gates: FeatureGates, object: object, old?: object): void {
   const plan = planOf(schema, gates);
   if (!plan) return;

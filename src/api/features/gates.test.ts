@@ -43,7 +43,7 @@ describe("--feature-gates", () => {
     expect(() => planeGates.parse("kube:HPAScaleToZero=true,ImageVolume=true")).toThrow("do not mix use");
   });
 
-  test("warns of gates that will go", () => {
+  test("warns about gates that will be removed", () => {
     expect(gatesOf("DynamicResourceAllocation=true,GitRepoVolumeDriver=true,ImageVolume=false").warnings).toEqual([
       "Setting GA feature gate DynamicResourceAllocation=true. It will be removed in a future release.",
       "Setting deprecated feature gate GitRepoVolumeDriver=true. It will be removed in a future release.",
@@ -81,7 +81,7 @@ describe("the version", () => {
     expect(kubernetesVersions.map((version) => new FeatureGates({}, version).has("CSINodeStatus"))).toEqual([false, false, true, true]));
 });
 
-test("metrics tell each gate, its stage and whether it is on", () => {
+test("metrics report each gate, its stage and whether it is enabled", () => {
   const lines = gatesOf("ContainerStopSignals=true").metrics().split("\n");
   expect(lines).toContain('kubernetes_feature_enabled{name="ContainerStopSignals",stage="ALPHA"} 1');
   expect(lines).toContain('kubernetes_feature_enabled{name="AllBeta",stage="BETA"} 0');

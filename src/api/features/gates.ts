@@ -1,5 +1,4 @@
-// Which features are on: the defaults of a Kubernetes version, and what --feature-gates says of them
-// (k8s.io/component-base/featuregate).
+// Feature gates: the defaults of a Kubernetes version, overridden by --feature-gates (k8s.io/component-base/featuregate).
 import { MetricSet } from "../../platform/metrics.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../version.ts";
 import { changesIn, type VersionChange } from "./changes.ts";
@@ -16,16 +15,16 @@ export const featuresOf = ({ kubernetesVersion, featureGates }: Features): Featu
 
 const tables = new Map<KubernetesVersion, ReadonlyMap<string, Gate>>();
 
-/** Gates that stand for all of a stage; what is said of a single one counts more. */
+/** Gates that set a whole stage. An individual gate takes precedence. */
 const groups: ReadonlyMap<string, Stage> = new Map([
   ["AllAlpha", "ALPHA"],
   ["AllBeta", "BETA"],
 ]);
 
 /** Several errors as Go's aggregates print them. */
-const together = (errors: readonly string[]) => new Error(errors.length === 1 ? errors[0] : `[${errors.join(", ")}]`);
+const aggregateError = (errors: readonly string[]) => new Error(errors.length === 1 ? errors[0] : `[${errors.join(", ")}]`);
 
-/** What has to hold of each gate by itself. */
+/** Validates each gate in isolation. */
 function check(gates: ReadonlyMap<string, Gate>, given: Iterable<[name: string, on: boolean]>): void {
   const errors: string[] = [];
   for (const [name, on] of given) {
@@ -36,7 +35,7 @@ function check(gates: ReadonlyMap<string, Gate>, given: Iterable<[name: string, 
     }
     if (gate?.locked && gate.on !== on) errors.push(`cannot set feature gate ${name} to ${on}, feature is locked to ${gate.on}`);
   }
-  if (errors.length > 0) throw together(errors);
+  if (errors.length > 0) throw aggregateError(errors);
 }
 
 const words: Partial<Record<Stage, string>> = { "": "GA", DEPRECATED: "deprecated" };
@@ -48,7 +47,7 @@ export class FeatureGates {
   readonly #changes: ReadonlySet<string>;
   readonly #on = new Set<string>();
 
-  /** Throws an Error in upstream's words for a gate that there is not, or that can't be so. */
+  /** Throws upstream's error for an unknown gate or a forbidden value. */
   constructor(given: Readonly<Record<string, boolean>> = {}, version: KubernetesVersion = DEFAULT_VERSION) {
     this.version = version;
     this.#changes = changesIn(version);
@@ -65,7 +64,7 @@ export class FeatureGates {
       const off = (gates.get(name)?.needs ?? []).filter((other) => !this.#on.has(other));
       if (off.length > 0) errors.push(`${name} is enabled, but depends on features that are disabled: [${off.join(" ")}]`);
     }
-    if (errors.length > 0) throw together(errors);
+    if (errors.length > 0) throw aggregateError(errors);
   }
 
   /** What it was constructed with. */
@@ -83,12 +82,12 @@ export class FeatureGates {
     return this.#on.has(feature);
   }
 
-  /** On because somebody asked for it, and not only by default. */
+  /** Whether the user enabled the gate explicitly. */
   requested(feature: Feature): boolean {
     return this.#on.has(feature) && (this.#given.has(feature) || !this.#gates.get(feature)!.on);
   }
 
-  /** Of a field: all that it names, with commas between them. */
+  /** Whether all gates in a field's comma-separated list are enabled. */
   allEnabled(features: string): boolean {
     return features.split(",").every((name) => this.#on.has(name));
   }
@@ -98,7 +97,7 @@ export class FeatureGates {
     return [...this.#given].flatMap(([name, on]) => (this.#gates.get(name)?.on === !on ? [name] : []));
   }
 
-  /** What to say of gates that were given and will go. */
+  /** Warnings for explicitly set gates that will be removed. */
   get warnings(): string[] {
     return [...this.#given].flatMap(([name, on]) => {
       const word = words[this.#gates.get(name)?.stage ?? "ALPHA"];
@@ -106,7 +105,7 @@ export class FeatureGates {
     });
   }
 
-  /** Prometheus' text, as every component of upstream's has it. */
+  /** The kubernetes_feature_enabled metric in Prometheus' text format. */
   metrics(): string {
     const set = new MetricSet();
     const value = set.gauge("kubernetes_feature_enabled", "Whether a feature gate is enabled, by name and stage.");

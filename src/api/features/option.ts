@@ -4,10 +4,10 @@ import type { Option } from "../options/option.ts";
 import { switchOf } from "../options/switch.ts";
 import { DEFAULT_VERSION, type KubernetesVersion, kubernetesVersions, parseKubernetesVersion } from "../version.ts";
 
-/** Gates as they were given. What they have to fulfil together, FeatureGates checks. */
+/** Gates as the user set them. FeatureGates validates the combination. */
 export type GivenGates = Readonly<Record<string, boolean>>;
 
-/** "kube" is the only component of the programs that have several. */
+/** Strips the component prefix. Only "kube" is valid. */
 function withoutComponent(pairs: readonly string[]): string[] {
   const bare = pairs.filter((pair) => !pair.includes(":"));
   for (const pair of pairs) {
@@ -38,9 +38,9 @@ const gates = (help: string, read: (pairs: readonly string[]) => readonly string
 
 const HELP = "feature gates to enable or disable";
 
-/** Of the kubelet and kube-proxy. */
+/** The flag of the kubelet and kube-proxy. */
 export const nodeGates = gates(HELP);
-/** Of the control plane, where gates may name their component: "kube:GATE=BOOL". */
+/** The control plane's flag, in which a gate may name its component: "kube:GATE=BOOL". */
 export const planeGates = gates(`${HELP}; each may have the prefix "kube:"`, withoutComponent);
 
 export const kubernetesVersion: Option<KubernetesVersion> = {

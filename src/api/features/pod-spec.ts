@@ -1,12 +1,12 @@
-// What a pod loses of features that are off besides single fields. Nothing is written where
-// nothing changes: parts of a stored object may stand in the new one, and are frozen.
+// Drops disabled pod features that span several fields. Unchanged parts are never assigned to, because they may be
+// frozen parts of the stored object.
 import type * as coreV1 from "../gen/core/v1.ts";
 import { allContainers } from "../rules/pods.ts";
 import type { FeatureGates } from "./gates.ts";
 
 type Container = Partial<coreV1.Container>;
 
-/** A volume without its source would be refused, so it goes, and so do its mounts. */
+/** Drops the whole volume and its mounts, because a volume without a source is invalid. */
 function dropImageVolumes(spec: coreV1.PodSpec): void {
   const images = new Set((spec.volumes ?? []).filter((volume) => volume.image).map((volume) => volume.name));
   if (images.size === 0) return;
@@ -15,7 +15,7 @@ function dropImageVolumes(spec: coreV1.PodSpec): void {
   for (const container of allContainers(spec)) if (container.volumeMounts) container.volumeMounts = without(container.volumeMounts);
 }
 
-/** Init containers that always restart are older than the feature. */
+/** Sidecars predate this feature. */
 const restartsByRule = (spec: coreV1.PodSpec, container: Container) =>
   container.restartPolicy !== undefined &&
   !(container.restartPolicy === "Always" && spec.initContainers?.includes(container as coreV1.Container));
@@ -28,7 +28,7 @@ const isUnmasked = (container: Container) => (container.securityContext?.procMou
 const losesPodNetwork = (gates: FeatureGates): boolean => gates.has("PodNetworkGated") && !gates.allEnabled("NetworkIsolatedPods");
 
 /** Whether one of these features is off. */
-export const podSpecLoses = (gates: FeatureGates): boolean =>
+export const hasDisabledPodFeatures = (gates: FeatureGates): boolean =>
   !gates.allEnabled("ImageVolume") ||
   !gates.allEnabled("ContainerRestartRules") ||
   !gates.enabled("ProcMountType") ||

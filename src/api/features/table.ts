@@ -12,11 +12,11 @@ export interface Gate {
   readonly on: boolean;
   /** The version of Kubernetes that brought it into this stage. */
   readonly since: string;
-  /** It can't be changed any more. */
+  /** The gate is locked to its default. */
   readonly locked?: boolean;
-  /** What has to be on where this is. Later stages inherit it. */
+  /** The gates that this one depends on. Later stages inherit them. */
   readonly needs?: readonly string[];
-  /** It can't be named any more, and the feature stays as it last was by default. */
+  /** The gate no longer exists, and the feature keeps its last default. */
   readonly removed?: boolean;
 }
 
@@ -380,7 +380,7 @@ export type Feature = keyof typeof table;
 
 const componentBase = ["ComponentFlagz", "ComponentStatusz", "NativeHistograms"] as const;
 
-/** Gates that the code asks, by who does. Those of fields are asked by the apiserver for every write. */
+/** The gates that each component reads. The API server also reads the gates of fields on every write. */
 export const askedBy = {
   apiserver: [
     ...componentBase,

@@ -1,5 +1,4 @@
-// The kinds that come with kubun: their names and shapes from proto/, their
-// rules from the files beside this one.
+// The built-in kinds. Their names and schemas come from proto/, and their rules from one file per kind. Start at model/kind.ts.
 
 import type { Kinds } from "../gen/kinds.ts";
 import { kindRows, rowName } from "../kind-rows.ts";
@@ -8,19 +7,19 @@ import { messageSchema } from "../schema.ts";
 import { rules } from "./gen/rules.ts";
 import { type Kind, makeKind, type Rules } from "./model/kind.ts";
 
-const made = new Map<string, Kind>();
+const cache = new Map<string, Kind>();
 
-/** Made when it is first asked for: most of them are lists and options. */
+/** Builds a kind on first use. Most kinds are lists and options. */
 function named(name: string): Kind | undefined {
-  const there = made.get(name);
-  const row = there ? undefined : kindRows.get(name);
-  if (!row) return there;
+  const cached = cache.get(name);
+  const row = cached ? undefined : kindRows.get(name);
+  if (!row) return cached;
   const { message, ...names } = row;
-  // Each kind has a type of its own; the generated table holds them to it.
+  // The generated table type-checks each kind's rules.
   const { storedAs, ...own } = (rules[name as keyof Kinds] ?? {}) as Rules<KubeObject>;
   const info = { ...names, schema: messageSchema(message), listSchema: messageSchema(`${message}List`) };
   const kind = makeKind(info, { ...own, ...(storedAs ? { storedAs: named(storedAs)! } : {}) });
-  made.set(name, kind);
+  cache.set(name, kind);
   return kind;
 }
 
@@ -32,8 +31,8 @@ export const kindOf = (gvk: GroupVersionKind): Kind | undefined => named(rowName
 /** Kinds that can be served as resources. */
 export const resourceKinds: readonly Kind[] = [...kindRows].flatMap(([name, { plural }]) => (plural === "" ? [] : [named(name)!]));
 
-/** Those of them that are, in every version and whatever feature gates say. */
+/** The resources that are served in every version, regardless of feature gates. */
 export const kinds: readonly Kind[] = resourceKinds.filter((kind) => !kind.gate && !kind.since);
 
-/** All of them, lists and options too. */
+/** All kinds, including lists and options. */
 export const allKinds = (): Kind[] => [...kindRows.keys()].map((name) => named(name)!);

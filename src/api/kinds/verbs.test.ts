@@ -1,4 +1,4 @@
-// What kinds say of their verbs against the client that is generated from upstream's own API.
+// Compares each kind's verbs with a client that is generated from upstream's API.
 import { expect, test } from "bun:test";
 import * as client from "@kubernetes/client-node";
 import { nameOfKind } from "../object.ts";

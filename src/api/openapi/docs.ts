@@ -1,5 +1,4 @@
-// What the fields of the API mean, from the comments in proto/. Read only when
-// an OpenAPI document is built.
+// Field descriptions, from the comments in proto/. Loaded only when an OpenAPI document is built.
 import docsJson from "../gen/docs.json" with { type: "text" };
 
 let parsed: Record<string, string> | undefined;
@@ -8,7 +7,7 @@ const docs = () => {
   return parsed;
 };
 
-/** The sentence on a message, or on one of its fields; undefined where proto/ has none. */
+/** The description of a message or a field; undefined if proto/ has none. */
 export function docOf(message: string, field?: string): string | undefined {
   const all = docs();
   const key = field === undefined ? message : `${message}.${field}`;

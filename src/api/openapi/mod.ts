@@ -104,7 +104,7 @@ export class OpenApi {
     );
   }
 
-  /** Of all that goes into a document, so that the index builds none. */
+  /** Hashes a document's inputs, so that the index does not have to build it. */
   async #hash(kinds: readonly Kind[], format = ""): Promise<string> {
     builtinHash ??= sha(schemaText() + docsText() + annotationsText());
     return sha([builtinHash, this.#version, format, ...(await this.#kindHashes(kinds))].join());
@@ -123,7 +123,7 @@ export class OpenApi {
     });
   }
 
-  /** /openapi/v3/PATH as JSON, `path` as "apis/apps/v1"; undefined when there is none. */
+  /** /openapi/v3/PATH as JSON, for a path such as "apis/apps/v1"; undefined if it is not served. */
   async v3(path: string): Promise<Document | undefined> {
     const kinds = this.#resources.get(path);
     if (!kinds) return undefined;

@@ -99,10 +99,10 @@ test("operation ids are unique and upstream's", async () => {
 });
 
 test("the protobuf form says what the JSON form says", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "kubun-openapi-"));
+  const directory = mkdtempSync(join(tmpdir(), "kubun-openapi-"));
   try {
     const root = join(import.meta.dirname, "../../..");
-    const out = join(folder, "fds.binpb");
+    const out = join(directory, "fds.binpb");
     const buf = Bun.spawnSync([join(root, "node_modules/.bin/buf"), "build", "-o", out], { cwd: root, stderr: "pipe" });
     expect(buf.stderr.toString()).toBe("");
     const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, readFileSync(out)));
@@ -130,7 +130,7 @@ test("the protobuf form says what the JSON form says", async () => {
     const containers = podSpec.value.properties.additionalProperties.find((p) => p.name === "containers")!;
     expect(containers.value.vendorExtension).toContainEqual({ name: "x-kubernetes-patch-merge-key", value: { yaml: '"name"' } });
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });
 

@@ -1,5 +1,4 @@
-// The operations on each resource, free of an OpenAPI dialect: which path, which
-// verb, which parameters and bodies.
+// The paths, verbs, parameters and bodies of each resource, independent of the OpenAPI version.
 
 import { type Format, mediaTypes, streamTypes } from "../codec/media.ts";
 import { subresourceOf } from "../discovery/discovery.ts";
@@ -26,23 +25,23 @@ export interface Operation {
   description: string;
   tag: string;
   kind: GroupVersionKind;
-  /** How answers can be written. */
+  /** The response formats. */
   formats: readonly Format[];
   /** Media types of patches. */
   patches: readonly string[];
   parameters: Parameter[];
   /** Shape of the request's body; "patch" for any of the patch types. */
   body?: MessageSchema | "patch";
-  /** Shape of the answer; "string" for plain text. */
+  /** The response's schema; "string" for plain text. */
   answer: MessageSchema | "string";
   /** Success codes. */
   codes: number[];
-  /** The answer may be a watch. */
+  /** The response may be a watch stream. */
   stream?: boolean;
 }
 
-/** Media types of what an operation answers. */
-export function answerTypes({ answer, formats, stream }: Operation): readonly string[] {
+/** The media types of an operation's response. */
+export function responseTypes({ answer, formats, stream }: Operation): readonly string[] {
   if (answer === "string") return ["*/*"];
   const objects = formats.map((f) => mediaTypes[f]);
   return stream ? [...objects, ...formats.filter((f) => f !== "yaml").map((f) => streamTypes[f])] : objects;
@@ -50,7 +49,7 @@ export function answerTypes({ answer, formats, stream }: Operation): readonly st
 
 export interface Path {
   path: string;
-  /** Of every operation. */
+  /** Parameters that all operations on the path share. */
   parameters: Parameter[];
   operations: Operation[];
 }
@@ -115,7 +114,7 @@ function optionParameters(schema: MessageSchema): Parameter[] {
     .map((f) => query(f.json, type(f), docOf(schema.name, f.json) ?? f.json));
 }
 
-/** The shape of what is sent to and answered by a path of a resource, which may have a kind of its own. */
+/** The body schema of a resource or subresource, which may have a different kind. */
 const schemaOf = (info: Kind, kind: GroupVersionKind): MessageSchema =>
   nameOfKind(kind) === nameOfKind(info) ? info.schema : kindOf(kind)!.schema;
 

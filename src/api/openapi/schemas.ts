@@ -34,7 +34,7 @@ const scalars: Record<string, Json> = {
 };
 const zeros: Record<string, unknown> = { string: "", bool: false, int32: 0, int64: 0, double: 0 };
 
-/** Messages that are no JSON object. */
+/** Messages whose JSON form is not an object. */
 const forms: Record<string, (dialect: Dialect) => Json> = {
   TIME: () => ({ type: "string", format: "date-time" }),
   MICRO_TIME: () => ({ type: "string", format: "date-time" }),
@@ -59,7 +59,7 @@ function valueSchema(message: string, f: FieldSchema, dialect: Dialect): Json {
   return reference(f.message, dialect);
 }
 
-/** A reference in v3 stands alone, so what belongs beside it needs a wrapper. */
+/** In v3, $ref cannot have siblings, so further keywords need a wrapper. */
 const beside = (schema: Json, more: Json, dialect: Dialect): Json => {
   if (Object.keys(more).length === 0) return schema;
   return dialect === 3 && "$ref" in schema ? { allOf: [schema], ...more } : { ...schema, ...more };
@@ -103,7 +103,7 @@ export const typeMeta: Json = {
 
 const everywhere = new Set(["DeleteOptions", "WatchEvent"]);
 
-/** The kinds that have a message, by what is served besides those of proto/. */
+/** Finds the built-in and served kinds that use a message. */
 type KindsOf = (schema: MessageSchema) => readonly GroupVersionKind[];
 
 let builtin: Map<MessageSchema, Kind[]> | undefined;
@@ -152,7 +152,7 @@ function definition(schema: MessageSchema, dialect: Dialect, kindsOf: KindsOf, v
   };
 }
 
-/** The message whose own field this is: an inlined one's fields keep its docs. */
+/** The message that declares a field. An inlined field keeps that message's description. */
 function ownerOf(schema: MessageSchema, field: FieldSchema): string {
   if (schema.fields.includes(field)) return schema.name;
   for (const f of schema.fields) {
@@ -176,7 +176,7 @@ export function reach(roots: Iterable<MessageSchema>): Set<MessageSchema> {
   return seen;
 }
 
-/** Makes the schema of a message. `served` are the kinds that the document is of. */
+/** Returns a function that builds message schemas for a document with the `served` kinds. */
 export function definer(dialect: Dialect, served: readonly Kind[], version: KubernetesVersion): (schema: MessageSchema) => Json {
   const kindsOf = kindsAmong(served);
   return (schema) => definition(schema, dialect, kindsOf, version);

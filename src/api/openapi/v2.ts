@@ -1,5 +1,5 @@
 // OpenAPI v2 (Swagger) of all that is served (/openapi/v2).
-import { answerTypes, deleteOptionsSchema, type Operation, type Parameter, type Path } from "./operations.ts";
+import { deleteOptionsSchema, type Operation, type Parameter, type Path, responseTypes } from "./operations.ts";
 import { type Json, PATCH_NAME, reference } from "./schemas.ts";
 
 const codes: Record<number, string> = { 200: "OK", 201: "Created", 202: "Accepted", 401: "Unauthorized" };
@@ -25,7 +25,7 @@ function operation(o: Operation): Json {
   return {
     description: o.description,
     consumes: o.body === "patch" ? o.patches : ["*/*"],
-    produces: answerTypes(o),
+    produces: responseTypes(o),
     schemes: ["https"],
     tags: [o.tag],
     operationId: o.id,

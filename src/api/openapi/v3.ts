@@ -1,5 +1,5 @@
 // OpenAPI v3.0 of one group version (/openapi/v3/apis/GROUP/VERSION).
-import { answerTypes, deleteOptionsSchema, type Operation, type Parameter, type Path } from "./operations.ts";
+import { deleteOptionsSchema, type Operation, type Parameter, type Path, responseTypes } from "./operations.ts";
 import { type Json, PATCH_NAME, reference } from "./schemas.ts";
 
 const codes: Record<number, string> = { 200: "OK", 201: "Created", 202: "Accepted", 401: "Unauthorized" };
@@ -16,7 +16,7 @@ const content = (types: readonly string[], schema: Json): Json => Object.fromEnt
 
 function operation(o: Operation): Json {
   const schema = o.answer === "string" ? { type: "string" } : reference(o.answer, 3);
-  const types = answerTypes(o);
+  const types = responseTypes(o);
   const out: Json = {
     tags: [o.tag],
     description: o.description,

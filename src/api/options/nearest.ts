@@ -1,6 +1,6 @@
-// What somebody may have meant who mistyped a name.
+// Suggestions for mistyped names.
 
-/** Insertions, deletions, replacements, and swaps of neighbours that make one of the other. */
+/** The edit distance: insertions, deletions, substitutions and adjacent transpositions. */
 function distance(a: string, b: string): number {
   const rows = [Array.from({ length: b.length + 1 }, (_, j) => j)];
   for (let i = 1; i <= a.length; i++) {
@@ -22,7 +22,7 @@ function distance(a: string, b: string): number {
   return rows[a.length]![b.length]!;
 }
 
-/** The name that is nearest, at most a third of its letters away, or that the text begins; undefined for none. */
+/** The closest name that differs in at most a third of its letters or starts with the text, if any. */
 export function nearest(written: string, names: readonly string[]): string | undefined {
   const ranked = names.map((name) => ({ name, far: distance(written, name) })).sort((a, b) => a.far - b.far);
   const best = ranked[0];

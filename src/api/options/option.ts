@@ -1,21 +1,21 @@
-// What a program can be told: the text that says it, its default, and the help.
-// Systems declare their settings of these (settings.ts), and commands take them as flags.
+// An option has a parser, a default and a help text. Components declare their settings as options (settings.ts), and
+// commands expose them as flags.
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { formatDuration, parseDuration } from "../codec/time.ts";
 
 export interface Option<T> {
   readonly help: string;
-  /** The flag, where the name of the setting does not spell it. */
+  /** The flag's name, if it does not follow from the setting's. */
   readonly flag?: string;
   /** Shown in the help text: DIR, N, CIDR. Absent for booleans. */
   readonly placeholder?: string;
   readonly short?: string;
   readonly fallback: T;
-  /** How help tells the default; without it, as JavaScript writes it. An empty text tells nothing. */
+  /** Formats the default for the help text. An empty string hides it. */
   // A method for the same reason as `merge`.
   show?(value: T): string;
-  /** Turns the text into a value; throws an Error that says what would be right. */
+  /** Parses the value. Throws an Error that describes the valid values. */
   readonly parse: (text: string) => T;
   readonly boolean?: boolean;
   /** See `lenient`. */
@@ -23,16 +23,16 @@ export interface Option<T> {
   /** May be given more than once; `parse` gets each, `merge` adds them up. */
   // A method, because TypeScript then lets tables hold flags of any type.
   merge?(before: T, next: T): T;
-  /** What a configuration file says is added to by flags, which count more, instead of replaced. */
+  /** Flags are merged over the configuration file's value, instead of replacing it. */
   readonly addsUp?: boolean;
   readonly hidden?: boolean;
-  /** All values that there are, where these can be told. */
+  /** The valid values, if they can be listed. */
   readonly choices?: readonly string[];
-  /** The flag may stand alone: then it means `text`, unless a word that fits `value` follows. */
+  /** The flag's value is optional. It defaults to `text` unless the next argument matches `value`. */
   readonly alone?: { text: string; value: RegExp };
 }
 
-/** Shells leave the ~ of --kubeconfig=~/.kube/config as it is; a folder of that name is never meant. */
+/** Expands the ~ in --kubeconfig=~/.kube/config, which shells leave alone. */
 const parseText = (placeholder: string) => (s: string) =>
   /^(FILE|DIR)$/.test(placeholder) && /^~(\/|$)/.test(s) ? join(homedir(), s.slice(1)) : s;
 

@@ -10,12 +10,12 @@ const options = {
   syncPeriod: duration(30_000, "between two looks"),
 };
 
-test("a setting's name spells its flag, unless the option says another", () => {
+test("a flag's name derives from the setting's, unless the option overrides it", () => {
   expect(Object.keys(flagsOf(options))).toEqual(["max-pods", "pod-cidr", "pod-manifest-path", "cluster-dns", "sync-period"]);
   expect(flagsByField(options)).toEqual({ staticPodPath: "pod-manifest-path" });
 });
 
-test("what flags say comes back under the names of the settings", () => {
+test("flag values are returned under the names of the settings", () => {
   const flags = { "max-pods": 7, "pod-manifest-path": "/etc/pods", "cluster-dns": ["10.0.0.10"], "sync-period": 1000, v: 2 };
   expect(settingsOf(options, flags)).toEqual({
     maxPods: 7,
@@ -26,6 +26,6 @@ test("what flags say comes back under the names of the settings", () => {
   });
 });
 
-test("what is left out, or undefined, has the option's default", () => {
+test("absent and undefined settings get their defaults", () => {
   expect(withDefaults(options, { maxPods: undefined, syncPeriod: 0 })).toMatchObject({ maxPods: 110, clusterDNS: [], syncPeriod: 0 });
 });

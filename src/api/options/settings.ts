@@ -16,11 +16,11 @@ const flagOf = (name: string, option: Option<unknown>) => option.flag ?? dashed(
 export const flagsOf = (options: Options): Record<string, Option<unknown>> =>
   Object.fromEntries(Object.entries(options).map(([name, option]) => [flagOf(name, option), option]));
 
-/** The flags whose name the setting's does not spell: configuration files have fields by the latter. */
+/** The flags whose names differ from their settings'. Configuration files use the settings' names. */
 export const flagsByField = (options: Options): Record<string, string> =>
   Object.fromEntries(Object.entries(options).flatMap(([name, { flag }]) => (flag ? [[name, flag]] : [])));
 
-/** What the flags say. */
+/** Converts parsed flags to settings. */
 export const settingsOf = <O extends Options>(options: O, flags: Readonly<Record<string, unknown>>): Settings<O> =>
   Object.fromEntries(Object.entries(options).map(([name, option]) => [name, flags[flagOf(name, option)]])) as Settings<O>;
 

@@ -1,4 +1,4 @@
-// The value of a NAME=BOOL among others, as Go reads it.
+// Parses the value in a NAME=BOOL pair, as Go's strconv.ParseBool does.
 
 const yes = ["1", "t", "T", "TRUE", "true", "True"];
 const no = ["0", "f", "F", "FALSE", "false", "False"];

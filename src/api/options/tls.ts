@@ -6,7 +6,7 @@ import { UsageError } from "./usage-error.ts";
 
 const TLS_1_3 = 0x0304;
 const SUITE = /^TLS_(?:(ECDHE)_)?(RSA|ECDSA)_WITH_(?:AES_(128|256)_(GCM|CBC)_(SHA(?:256|384)?)|(CHACHA20_POLY1305)(?:_SHA256)?)$/;
-/** Those of TLS 1.3 are always on, as in Go. The others are weak, and never on. */
+/** Suites that cannot be configured: those of TLS 1.3 are always on, as in Go, and weak ones are always off. */
 const FIXED_SUITE = /^TLS_(AES|CHACHA20)_|_WITH_(RC4_128|3DES_EDE_CBC)_SHA$|^TLS_RSA_WITH_AES_128_CBC_SHA256$/;
 
 /** TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 is ECDHE-RSA-AES128-GCM-SHA256. Throws for an unknown suite. */
@@ -67,7 +67,7 @@ export const tlsOptions = {
 
 export type TlsSettings = Settings<typeof tlsOptions>;
 
-/** As a listener takes them. */
+/** Converts the settings to a listener's options. */
 export function tlsLimitsOf(settings: TlsSettings): { ciphers: string; curves: string; minVersion?: number } {
   const { tlsCipherSuites: suites, tlsMinVersion, tlsCurvePreferences: ids } = settings;
   const ciphers = openSslNames(suites).join(":");

@@ -5,7 +5,10 @@ type PatchProblem = "malformed" | "unprocessable" | "unforeseen" | "too-large";
 /** A patch that can't be read, or does not fit the object it is applied to. */
 export class PatchError extends Error {
   override name = "PatchError";
-  /** "malformed" is the patch's own fault (400); "unprocessable" that it does not apply (422); "unforeseen" what upstream has no code for (500); "too-large" is 413. */
+  /**
+   * "malformed" is an invalid patch (400), "unprocessable" one that does not apply (422), "unforeseen" an error without
+   * a code upstream (500), and "too-large" is 413.
+   */
   readonly reason: PatchProblem;
   constructor(reason: PatchProblem, message: string) {
     super(message);
@@ -13,7 +16,7 @@ export class PatchError extends Error {
   }
 }
 
-/** JSON as Go prints it, which upstream's errors show of patches. */
+/** Formats a value as Go's %v does, for upstream's error messages. */
 export function goText(value: unknown): string {
   if (value === null || value === undefined) return "<nil>";
   if (Array.isArray(value)) return `[${value.map(goText).join(" ")}]`;

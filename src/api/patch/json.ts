@@ -11,7 +11,7 @@ interface Operation {
   value?: unknown;
 }
 
-/** Most operations a patch may have, as upstream. */
+/** Upstream's limit on the operations in a patch. */
 const MAX_OPERATIONS = 10_000;
 
 const malformed = (message: string) => new PatchError("malformed", message);
@@ -124,7 +124,7 @@ function replace(root: { value: unknown }, path: string, value: unknown): void {
   parent[index(key, parent.length, false)!] = value;
 }
 
-/** What an operation takes from elsewhere; an absent member is null. */
+/** The value at an operation's `from` path. An absent member is null. */
 function from(root: { value: unknown }, o: Operation): unknown {
   if (typeof o.from !== "string") throw malformed(`${o.op} operation failed to decode from`);
   const value = read(root, o.from);

@@ -134,8 +134,8 @@ const ours = {
 /** kubectl before 1.34 prints null for creation times that are not set. */
 const canonical = (value: unknown) => decodeJson(schema, value).object;
 
-async function kubectlPatch(folder: string, type: string, patch: unknown): Promise<unknown> {
-  const file = join(folder, "object.json");
+async function kubectlPatch(directory: string, type: string, patch: unknown): Promise<unknown> {
+  const file = join(directory, "object.json");
   writeFileSync(file, JSON.stringify(original));
   const p = Bun.spawn([kubectl!, "patch", "--local", "-f", file, "--type", type, "-p", JSON.stringify(patch), "-o", "json"], {
     stdout: "pipe",
@@ -149,11 +149,11 @@ async function kubectlPatch(folder: string, type: string, patch: unknown): Promi
 
 for (const [type, what, patch] of patches) {
   test.skipIf(lacks("kubectl"))(`a ${type} patch ${what} as in kubectl`, async () => {
-    const folder = mkdtempSync(join(tmpdir(), "kubun-patch-"));
+    const directory = mkdtempSync(join(tmpdir(), "kubun-patch-"));
     try {
-      expect(canonical(ours[type](original, patch))).toEqual(canonical(await kubectlPatch(folder, type, patch)));
+      expect(canonical(ours[type](original, patch))).toEqual(canonical(await kubectlPatch(directory, type, patch)));
     } finally {
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     }
   });
 }

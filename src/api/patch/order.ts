@@ -1,5 +1,4 @@
-// The order of a merged list: what the patch names in the patch's order, the
-// rest in the order it had, woven together so that both are kept.
+// Orders a merged list. Patched elements take the patch's order, the rest keep theirs, and the two are interleaved.
 
 import { isObject } from "../equal.ts";
 import { goText } from "./errors.ts";

@@ -111,7 +111,7 @@ test("lists of strings with strategy merge unite, and $deleteFromPrimitiveList t
   expect(pod(original, { metadata: { "$deleteFromPrimitiveList/finalizers": ["a"] } }).metadata).toEqual({ finalizers: ["b"] } as never);
 });
 
-test("$setElementOrder sorts what it names and leaves the server's own where they stood", () => {
+test("$setElementOrder sorts the listed elements, and server-only elements keep their positions", () => {
   const original = { spec: { containers: [{ name: "a" }, { name: "server" }, { name: "b" }] } };
   const patch = {
     spec: {
@@ -138,7 +138,7 @@ test("$patch replaces or empties a map", () => {
   expect(() => pod(original, { metadata: { labels: { $patch: "spin" } } })).toThrow("unknown patch type");
 });
 
-test("nulls delete, and are nothing where there is nothing to delete", () => {
+test("null deletes a field, and is ignored if the field is absent", () => {
   expect(
     pod({ metadata: { labels: { a: "1" } } }, { metadata: { labels: { a: null }, annotations: { x: null, y: "1" } } }).metadata,
   ).toEqual({

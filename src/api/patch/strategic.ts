@@ -37,7 +37,7 @@ const ruleOf = (schema: MessageSchema | undefined, key: string): Rule => {
   };
 };
 
-/** A value of the patch that meets nothing in the original: without directives and nulls. */
+/** Strips directives and nulls from a patch value that has no counterpart in the original. */
 function fresh(value: unknown): unknown {
   if (Array.isArray(value)) return value.filter((v) => !(isObject(v) && DIRECTIVE in v)).map(fresh);
   if (!isObject(value)) return value;
@@ -98,7 +98,7 @@ function mergeValue(original: unknown, patch: unknown, rule: Rule): unknown {
   return fresh(patch);
 }
 
-/** An object that stands alone in the patch; only `$patch: delete` empties it. */
+/** The same for a map, which only `$patch: delete` empties. */
 const freshMap = (patch: Json): unknown => (patch[DIRECTIVE] === "delete" ? {} : fresh(patch));
 
 function mergeOrdered(out: Json, patch: Json, field: string, order: unknown, rule: Rule): void {

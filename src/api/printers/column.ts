@@ -1,4 +1,4 @@
-// The pieces every table is made of.
+// Column definitions and cell formatters for `kubectl get`.
 
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { existsIn, type KubernetesVersion } from "../version.ts";
@@ -13,7 +13,7 @@ export interface Printer<T = never> {
   cells(object: T, listed?: readonly T[]): Cell[];
   /** Marks a row as done, for clients that hide those. */
   conditions?(object: T): metaV1.TableRowCondition[] | undefined;
-  /** What takes its place from a Kubernetes version on, oldest first. */
+  /** Overrides for later Kubernetes versions, oldest first. */
   readonly later?: readonly (readonly [since: KubernetesVersion, printer: Partial<Printer<T>>])[];
 }
 
@@ -30,7 +30,7 @@ const define =
 export const text = define("string", 0);
 export const number = define("integer", 0);
 export const quantity = define("string", 0, "quantity");
-/** What names another object. */
+/** A column with the name of another object. */
 export const named = define("string", 0, "name");
 export const flag = define("boolean", 0);
 /** A column that only `-o wide` shows. */
@@ -63,7 +63,7 @@ export function humanDuration(milliseconds: number): string {
   return units.find(([under]) => seconds < under)?.[1](seconds) ?? `${Math.floor(seconds / (365 * 86_400))}y`;
 }
 
-/** How long ago a moment was; "<unknown>" when there is none. */
+/** The time elapsed since a timestamp; "<unknown>" without one. */
 export const since = (time: string | undefined): string => (time ? humanDuration(Date.now() - Date.parse(time)) : "<unknown>");
 
 export const age = (o: { metadata: metaV1.ObjectMeta }): string => since(o.metadata.creationTimestamp);
@@ -81,7 +81,7 @@ export const containers = (spec: { containers?: { name: string; image?: string }
 ];
 
 const modes: Record<string, string> = { ReadWriteOnce: "RWO", ReadOnlyMany: "ROX", ReadWriteMany: "RWX", ReadWriteOncePod: "RWOP" };
-/** Always in this order, whatever the object's. */
+/** Abbreviates access modes, in a fixed order. */
 export const accessModes = (list: readonly string[] = []) =>
   Object.entries(modes)
     .flatMap(([mode, short]) => (list.includes(mode) ? [short] : []))
@@ -89,7 +89,7 @@ export const accessModes = (list: readonly string[] = []) =>
 
 const FEW = 3;
 
-/** The first of them, then how many more there are. */
+/** The first few values, and a count of the rest. */
 export const few = (values: readonly string[], all = values.length): string =>
   values.length > FEW ? `${values.slice(0, FEW).join(",")} + ${all - FEW} more...` : values.join(",");
 
@@ -97,11 +97,11 @@ export const few = (values: readonly string[], all = values.length): string =>
 export const balancerAddresses = (ingress: readonly { ip?: string; hostname?: string }[] = []): string[] =>
   [...new Set(ingress.map(({ ip, hostname }) => ip || hostname || ""))].filter(Boolean).sort();
 
-/** For kinds that upstream has no table for: the moment itself, not how long it is ago. */
+/** For kinds without a printer upstream. Shows the creation time instead of the age. */
 export const created: Printer<{ metadata: metaV1.ObjectMeta }> = {
   columns: [nameColumn, { ...define("date", 0)("Created At"), description: "When the object was created." }],
   cells: (o) => [name(o), o.metadata.creationTimestamp ?? ""],
 };
 
-/** For kinds that say nothing else. */
+/** The default printer. */
 export const generic: Printer<{ metadata: metaV1.ObjectMeta }> = { columns: [nameColumn, ageColumn], cells: (o) => [name(o), age(o)] };

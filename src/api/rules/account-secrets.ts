@@ -1,11 +1,11 @@
-// Secrets that hold the token of a service account: kube-controller-manager signs
-// it, and the apiserver knows it again (k8s.io/kubernetes/pkg/serviceaccount/legacy.go).
+// Legacy service account token Secrets. kube-controller-manager signs the tokens, and the API server verifies them
+// (k8s.io/kubernetes/pkg/serviceaccount/legacy.go).
 import type * as core from "../gen/core/v1.ts";
 import type { ObjectMeta } from "../gen/meta/v1.ts";
 
 export const ACCOUNT_TOKEN = "kubernetes.io/service-account-token";
 
-/** Annotations of such a Secret that say whose token it is. */
+/** Annotations that identify the Secret's service account. */
 export const ACCOUNT_NAME = "kubernetes.io/service-account.name";
 export const ACCOUNT_UID = "kubernetes.io/service-account.uid";
 
@@ -14,17 +14,17 @@ export const LAST_USED = "kubernetes.io/legacy-token-last-used";
 /** Label of a Secret whose token is not accepted any more. */
 export const INVALID_SINCE = "kubernetes.io/legacy-token-invalid-since";
 
-/** ConfigMap of kube-system in which the apiserver notes since when it labels tokens with the day of their use. */
+/** The ConfigMap in kube-system that records when the API server began to track token use. */
 export const TOKEN_TRACKING = "kube-apiserver-legacy-service-account-token-tracking";
 
-/** Tells these tokens from those that a TokenRequest asks for. */
+/** Distinguishes these tokens from those of the TokenRequest API. */
 export const SECRET_ISSUER = "kubernetes/serviceaccount";
 
 const CLAIM = "kubernetes.io/serviceaccount";
 
 export const accountUser = (namespace: string, name: string) => `system:serviceaccount:${namespace}:${name}`;
 
-/** What the token of an account in a Secret says, besides its issuer. */
+/** The claims of a legacy token, without the issuer. */
 export function secretClaims({ metadata }: core.ServiceAccount, secret: string): Record<string, string> {
   const { namespace = "", name = "", uid = "" } = metadata;
   return {
@@ -41,7 +41,7 @@ export interface SecretToken {
   readonly secret: string;
 }
 
-/** Whom and which Secret a token names; undefined where it is no such token. */
+/** The service account and Secret that a legacy token names; undefined for other tokens. */
 export function readSecretClaims(claims: Readonly<Record<string, unknown>>): SecretToken | undefined {
   const read = (what: string) => String(claims[`${CLAIM}/${what}`] ?? "");
   const [namespace, name, uid] = [read("namespace"), read("service-account.name"), read("service-account.uid")];

@@ -1,9 +1,9 @@
-// What a ClusterRole has that is made of others (pkg/controller/clusterroleaggregation).
+// ClusterRole aggregation (pkg/controller/clusterroleaggregation).
 import { deepEqual } from "../equal.ts";
 import type * as rbac from "../gen/rbac/v1.ts";
 import { labelSelectorAsSelector } from "./selectors.ts";
 
-/** The rules of all roles that its aggregationRule selects, by their names; undefined where it has none. */
+/** The rules of the selected roles, in order of role name; undefined without an aggregationRule. */
 export function aggregatedRules(role: rbac.ClusterRole, all: Iterable<rbac.ClusterRole>): rbac.PolicyRule[] | undefined {
   const { aggregationRule } = role;
   if (!aggregationRule) return undefined;

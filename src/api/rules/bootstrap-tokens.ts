@@ -1,5 +1,4 @@
-// Secrets of kube-system by which new nodes get to know a cluster, and it them
-// (k8s.io/cluster-bootstrap/token).
+// Bootstrap token Secrets, with which a new node and a cluster authenticate each other (k8s.io/cluster-bootstrap/token).
 import type * as core from "../gen/core/v1.ts";
 
 export const BOOTSTRAP_TOKEN = "bootstrap.kubernetes.io/token";
@@ -8,7 +7,7 @@ export const BOOTSTRAP_PREFIX = "bootstrap-token-";
 export const bootstrapField = (secret: Pick<core.Secret, "data">, key: string): string =>
   Buffer.from(secret.data?.[key] ?? "", "base64").toString();
 
-/** Milliseconds since the epoch; infinite without an end. A time that nobody can read is over. */
+/** The expiration in milliseconds since the epoch, or Infinity. An invalid time counts as expired. */
 export function bootstrapEnd(secret: Pick<core.Secret, "data">): number {
   const text = bootstrapField(secret, "expiration");
   return text === "" ? Number.POSITIVE_INFINITY : Date.parse(text) || 0;

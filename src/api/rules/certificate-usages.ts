@@ -1,5 +1,4 @@
-// What a certificate may be for, by the names that CertificateSigningRequests use
-// (k8s.io/api/certificates/v1, KeyUsage).
+// The key usages of CertificateSigningRequests (k8s.io/api/certificates/v1, KeyUsage).
 
 /** Bits of the extension keyUsage, by RFC 5280's names. */
 export const keyUsages = {

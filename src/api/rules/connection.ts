@@ -1,4 +1,4 @@
-// A connection that a pod may want to make, as questions about policies name it.
+// A connection from a pod, as the input of a network policy query.
 
 export interface PodName {
   namespace: string;
@@ -7,9 +7,9 @@ export interface PodName {
 
 export interface Connection {
   from: PodName;
-  /** A pod, or an address of something else. */
+  /** A pod or an IP address. */
   to: PodName | string;
   protocol: "TCP" | "UDP" | "SCTP";
-  /** A number, or the name that a container of the pod gives it. */
+  /** A port number, or a named port of the pod. */
   port: string;
 }

@@ -1,4 +1,4 @@
-// What the kubelet and the scheduler tell each other about a resize for which the node has no room
+// The conditions by which the kubelet and the scheduler coordinate a resize that does not fit on the node
 // (InPlacePodVerticalScalingSchedulerPreemption).
 import type * as coreV1 from "../gen/core/v1.ts";
 

@@ -1,4 +1,4 @@
-// The condition of a PodDisruptionBudget, which its controller and each eviction keep in step with its numbers.
+// The DisruptionAllowed condition of a PodDisruptionBudget, which the controller and evictions both update.
 import type * as meta from "../gen/meta/v1.ts";
 import type * as policy from "../gen/policy/v1.ts";
 import { timestamp } from "./time.ts";
@@ -7,18 +7,18 @@ export const DISRUPTION_ALLOWED = "DisruptionAllowed";
 /** The reason where the controller could not count the pods. */
 export const SYNC_FAILED = "SyncFailed";
 
-type Said = Pick<meta.Condition, "status" | "reason" | "message">;
+type ConditionState = Pick<meta.Condition, "status" | "reason" | "message">;
 
-/** What the condition says where so many pods may go. */
-export const allowing = (pods: number): Said =>
+/** The condition for a number of allowed disruptions. */
+export const allowing = (pods: number): ConditionState =>
   pods > 0 ? { status: "True", reason: "SufficientPods", message: "" } : { status: "False", reason: "InsufficientPods", message: "" };
 
-/** The conditions of a budget with that one. */
+/** The budget's conditions with DisruptionAllowed set. */
 export function withAllowed(
   budget: policy.PodDisruptionBudget,
   now: number,
   observedGeneration: number | undefined,
-  said: Said,
+  said: ConditionState,
 ): meta.Condition[] {
   const present = budget.status?.conditions ?? [];
   const before = present.find((c) => c.type === DISRUPTION_ALLOWED);

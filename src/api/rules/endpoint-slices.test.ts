@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { serviceOf } from "./endpoint-slices.ts";
 
-test("a slice is of the service that its label names, in its namespace", () => {
+test("a slice belongs to the Service that its label names, in its namespace", () => {
   const slice = (labels?: Record<string, string>) => ({
     metadata: { name: "web-x2b4c", namespace: "shop", labels },
     addressType: "IPv4" as const,

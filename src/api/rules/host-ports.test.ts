@@ -24,7 +24,7 @@ test.each([
   [port("10.0.0.1"), port("10.0.0.1"), true],
   [port("10.0.0.1"), port("10.0.0.2"), false],
   [port(), port("", "UDP"), false],
-  // To upstream "::" is an address like others.
+  // Upstream does not treat "::" as a wildcard.
   [port("::"), port("10.0.0.1"), false],
 ])("whether %j and %j conflict", (a, b, expected) => {
   const [ours, theirs] = [a, b].map((p) => hostPorts({ containers: [{ name: "a", ports: [p] }] })[0]!) as [never, never];

@@ -8,10 +8,10 @@ export interface HostPort {
   readonly port: number;
 }
 
-/** Of upstream's; "::" is an address like others. */
+/** As upstream, "::" is not a wildcard. */
 const EVERY_ADDRESS = "0.0.0.0";
 
-/** With `hostNetwork`, defaults have made each container's port one of the node's. */
+/** With `hostNetwork`, defaulting has already set hostPort on each port. */
 export const hostPorts = (spec: coreV1.PodSpec): HostPort[] =>
   lasting(spec)
     .flatMap((c) => c.ports ?? [])

@@ -21,7 +21,7 @@ test.each(cases)("%s is %s", (text, full) => {
   expect(normalise(text)).toBe(full);
 });
 
-test("normalising is done after one time", () => {
+test("normalization is idempotent", () => {
   for (const [text] of cases) expect(normalise(normalise(text))).toBe(normalise(text));
 });
 
@@ -29,7 +29,7 @@ test.each(["", "Foo", "a b", "a:", ":a", "a@sha256:1", "a/../b", "-/b", "a//b", 
   expect(() => parseReference(text)).toThrow("invalid reference format");
 });
 
-test("capitals are pointed out", () => {
+test("the error mentions uppercase letters", () => {
   expect(() => parseReference("Foo")).toThrow("repository name (library/Foo) must be lowercase");
 });
 
@@ -43,7 +43,7 @@ test.each([
   expect(() => parseReference(text)).toThrow(why);
 });
 
-test("a name gets a tag where it has neither that nor a digest", () => {
+test("a name without a tag or digest gets the default tag", () => {
   const names = ["localhost:5000/a", "localhost:5000/a:1", `a@sha256:${hex}`];
   expect(names.map(withDefaultTag)).toEqual(["localhost:5000/a:latest", "localhost:5000/a:1", `a@sha256:${hex}`]);
 });

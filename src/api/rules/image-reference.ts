@@ -25,9 +25,9 @@ const PATH = /^[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*(?:\/[a-z0-9]+(?:(?:[._]|__|
 const TAG = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/;
 const DIGEST = /^[A-Za-z][A-Za-z0-9]*(?:[-_+.][A-Za-z][A-Za-z0-9]*)*:[0-9a-fA-F]{32,}$/;
 const DOMAIN = /^(?:[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?(?:\.[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?)*|\[[0-9a-fA-F:]+\])(?::\d+)?$/;
-/** Hexadecimal digits of the digests that there are. */
+/** The number of hex digits for each supported algorithm. */
 const digestLengths: Readonly<Record<string, number>> = { sha256: 64, sha384: 96, sha512: 128 };
-const LONGEST_PATH = 255;
+const MAX_PATH_LENGTH = 255;
 const FORMAT = "invalid reference format";
 
 /** What is wrong with a digest that looks like one, in the words of opencontainers/go-digest. */
@@ -56,7 +56,8 @@ export function parseReference(text: string): Reference {
   const isFormed =
     DOMAIN.test(domain) && PATH.test(path) && (tag === undefined || TAG.test(tag)) && (digest === undefined || DIGEST.test(digest));
   if (!isFormed) throw new InvalidReference(text, FORMAT);
-  if (path.length > LONGEST_PATH) throw new InvalidReference(text, `repository name must not be more than ${LONGEST_PATH} characters`);
+  if (path.length > MAX_PATH_LENGTH)
+    throw new InvalidReference(text, `repository name must not be more than ${MAX_PATH_LENGTH} characters`);
   const why = digest && digestError(digest);
   if (why) throw new InvalidReference(text, why);
   return { domain, path, tag: tag ?? (digest === undefined ? "latest" : undefined), digest };

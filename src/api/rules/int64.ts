@@ -1,6 +1,6 @@
 const LIMIT = 2n ** 63n;
 
-/** A whole number as Go's ParseInt reads it: undefined for other text, and for what 64 bits do not hold. */
+/** Parses an integer as Go's ParseInt does; undefined if it is invalid or overflows int64. */
 export function parseInt64(text: string | undefined): bigint | undefined {
   if (text === undefined || !/^[+-]?\d+$/.test(text)) return undefined;
   const value = BigInt(text);

@@ -61,7 +61,7 @@ test("networks overlap where one holds the other, within a family", () => {
   expect(pairs.map(([a, b]) => overlaps(parseNetwork(a), parseNetwork(b)))).toEqual([true, true, false, false]);
 });
 
-test("a network has equal parts, and no others", () => {
+test("a network splits into equal subnets", () => {
   const network = parseNetwork("10.244.0.0/22");
   expect([0, 3].map((n) => formatNetwork(nthSubnet(network, 24, n)))).toEqual(["10.244.0.0/24", "10.244.3.0/24"]);
   expect(() => nthSubnet(network, 24, 4)).toThrow("10.244.0.0/22 has no /24 number 4");

@@ -1,5 +1,4 @@
-// Addresses and networks of IP, both families, as numbers. What Go's netip
-// refuses, such as "010.0.0.1", is refused.
+// IPv4 and IPv6 addresses and CIDRs as numbers. Parsing is as strict as Go's netip, so "010.0.0.1" is invalid.
 
 export type Family = "IPv4" | "IPv6";
 
@@ -12,13 +11,13 @@ export interface Network {
   readonly family: Family;
   /** The first address. */
   readonly base: bigint;
-  /** Bits that all of its addresses share. */
+  /** The prefix length in bits. */
   readonly prefix: number;
 }
 
 export const widthOf = (family: Family): 32 | 128 => (family === "IPv4" ? 32 : 128);
 
-/** Of an address or a CIDR that is known to be valid. */
+/** The family of a valid address or CIDR. */
 export const familyOf = (text: string): Family => (text.includes(":") ? "IPv6" : "IPv4");
 
 /** "192.0.2.1:443" or "[2001:db8::1]:443". */
@@ -26,7 +25,6 @@ export const joinHostPort = (host: string, port: number | string): string => (ho
 
 const V4 = /^(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})$/;
 
-/** Below 2^32. */
 function v4(text: string): bigint | undefined {
   const found = V4.exec(text);
   if (!found) return undefined;
@@ -56,7 +54,7 @@ function v6(text: string): bigint | undefined {
   return groups.reduce((n, g) => (n << 16n) | BigInt(`0x${g}`), 0n);
 }
 
-/** Undefined where the text is no address. */
+/** Parses an IP address; undefined if it is invalid. */
 export function parseAddress(text: string): Address | undefined {
   const family = text.includes(":") ? "IPv6" : "IPv4";
   const value = family === "IPv6" ? v6(text) : v4(text);
@@ -89,7 +87,7 @@ export function networkOf({ family, value }: Address, prefix: number): Network {
   return { family, base: (value >> host) << host, prefix };
 }
 
-/** Reads "10.244.1.0/24"; with an address of it, as in "10.244.1.7/24", its network. Throws a RangeError. */
+/** Parses a CIDR and clears its host bits: "10.244.1.7/24" is 10.244.1.0/24. Throws a RangeError. */
 export function parseNetwork(text: string): Network {
   const [ip = "", prefix = "", rest] = text.split("/");
   const address = parseAddress(ip);
@@ -113,7 +111,7 @@ export function nthAddress(network: Network, n: bigint | number): Address {
 /** The same for texts: the 10th address of "10.96.0.0/12" is "10.96.0.10". Throws a RangeError. */
 export const addressIn = (network: string, n: number): string => formatAddress(nthAddress(parseNetwork(network), n));
 
-/** The n-th of the equal parts of that prefix length. Throws a RangeError past the last. */
+/** The n-th subnet with this prefix length. Throws a RangeError past the last. */
 export function nthSubnet(network: Network, prefix: number, n: bigint | number): Network {
   const offset = BigInt(n) << BigInt(widthOf(network.family) - prefix);
   if (prefix < network.prefix || offset < 0n || offset >= sizeOf(network))
@@ -121,7 +119,7 @@ export function nthSubnet(network: Network, prefix: number, n: bigint | number):
   return { family: network.family, base: network.base + offset, prefix };
 }
 
-/** Four or sixteen, the highest first. */
+/** The 4 or 16 bytes of an address, in network order. */
 export const bytesOf = ({ family, value }: Address): Uint8Array =>
   Uint8Array.from({ length: widthOf(family) / 8 }, (_, i) => Number((value >> BigInt(widthOf(family) - 8 - 8 * i)) & 255n));
 

@@ -12,7 +12,7 @@ test.each<[metaV1.LabelSelector | undefined, boolean]>([
   [{ matchExpressions: [{ key: "tier", operator: "In", values: ["front", "back"] }] }, true],
   [{ matchExpressions: [{ key: "track", operator: "NotIn", values: ["canary"] }] }, true],
   [{ matchExpressions: [{ key: "track", operator: "Exists" }] }, false],
-  // Nothing that the apiserver would take.
+  // The API server would reject this selector.
   [{ matchExpressions: [{ key: "app", operator: "In", values: [] }] }, false],
 ])("whether %j selects a web front end", (selector, expected) => {
   expect(labelMatcher(selector)(labels)).toBe(expected);

@@ -1,4 +1,4 @@
-// LabelSelector objects as predicates, for those who ask the same one of many objects.
+// Compiles LabelSelector objects to predicates, for matching many objects.
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { type LabelSelector, type Labels, labelSelectorAsSelector, nothing, SelectorError } from "./selectors.ts";
 
@@ -6,7 +6,7 @@ export type LabelMatcher = (labels: Labels) => boolean;
 
 const compiled = new WeakMap<object, LabelSelector>();
 
-/** The apiserver refuses selectors that make no sense; one that got past it selects nothing. */
+/** The API server rejects invalid selectors. One that is stored anyway matches nothing. */
 function compile(selector: metaV1.LabelSelector): LabelSelector {
   try {
     return labelSelectorAsSelector(selector);
@@ -37,7 +37,7 @@ export const selectsAll = (selector: metaV1.LabelSelector | undefined): boolean 
 
 export type Label = readonly [key: string, value: string];
 
-/** Labels that every object has which the selector matches. */
+/** The labels that every matching object must have. */
 export function requiredLabels(selector: metaV1.LabelSelector | undefined): Label[] {
   const compiled = selectorOf(selector);
   return compiled.requirements.flatMap(({ key }): Label[] => {

@@ -15,7 +15,7 @@ test.each([
   ["cores", "Gt", ["8"], true],
   ["cores", "Lt", ["8"], false],
   ["absent", "Lt", ["8"], false],
-  // Labels that are no whole numbers, and bounds of more than 64 bits, compare with nothing.
+  // Non-integer labels and bounds that overflow int64 never match.
   ["version", "Gt", ["3"], false],
   ["cores", "Lt", ["9223372036854775808"], false],
 ] satisfies Row[])("a node whose label %s %s %j", (key, operator, values, expected) => {
@@ -35,7 +35,7 @@ test("one of the terms has to match, with all it asks for; an empty term matches
   expect(matchesRequired({ ...pod({ matchFields: [here] }), nodeSelector: { disk: "hdd" } }, node)).toBe(false);
 });
 
-test("a node is preferred by the weights of the terms that it matches, of which an empty one is none", () => {
+test("a node's score is the total weight of its matching terms, excluding empty ones", () => {
   const prefers = (weight: number, preference: coreV1.NodeSelectorTerm) => ({ weight, preference });
   const exists = (key: string): coreV1.NodeSelectorTerm => ({ matchExpressions: [{ key, operator: "Exists" }] });
   const preferredDuringSchedulingIgnoredDuringExecution = [prefers(1, exists("disk")), prefers(10, exists("absent")), prefers(100, {})];

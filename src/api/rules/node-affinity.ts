@@ -30,7 +30,7 @@ export function matchesRequired(spec: coreV1.PodSpec, node: coreV1.Node): boolea
 export const matchesAffinity = (affinity: coreV1.NodeAffinity | undefined, node: coreV1.Node): boolean =>
   affinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms.some((term) => matchesTerm(term, node)) ?? true;
 
-/** Sum of the weights of the preferred terms that match. An empty one adds nothing, like one that a node must match. */
+/** The total weight of the matching preferred terms. An empty term never matches. */
 export function preference(affinity: coreV1.NodeAffinity | undefined, node: coreV1.Node): number {
   let sum = 0;
   for (const { weight, preference } of affinity?.preferredDuringSchedulingIgnoredDuringExecution ?? []) {
@@ -59,7 +59,7 @@ export function namedNodes(spec: coreV1.PodSpec): ReadonlySet<string> | undefine
   return all;
 }
 
-/** Names what selects nodes, so that pods of one template share the answer; undefined when nothing does. */
+/** A cache key for the pod's node constraints, equal for pods of one template; undefined if it has none. */
 export function requiredKey(spec: coreV1.PodSpec): string | undefined {
   const required = spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   const selects = required || (spec.nodeSelector && Object.keys(spec.nodeSelector).length > 0);

@@ -1,4 +1,4 @@
-// The names by which nodes that join a kubun cluster and its control plane know each other.
+// Names shared by the control plane and the nodes that join a kubun cluster.
 
 /**
  * A node has two identities. Its kubelet is upstream's `system:node:NAME`. Its agent is what runs beside the

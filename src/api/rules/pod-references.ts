@@ -1,5 +1,5 @@
-// The objects that a pod's spec names, beside which its kubelet needs no others
-// (k8s.io/kubernetes/pkg/api/v1/pod and pkg/api/v1/persistentvolume).
+// The objects that a pod references, which are all that its kubelet needs (k8s.io/kubernetes/pkg/api/v1/pod and
+// pkg/api/v1/persistentvolume).
 import type * as core from "../gen/core/v1.ts";
 import { allContainers } from "./pods.ts";
 
@@ -8,7 +8,7 @@ type Named = { readonly name?: string } | undefined;
 const present = (names: readonly (string | undefined)[]): Set<string> =>
   new Set(names.filter((name) => name !== undefined && name !== "") as string[]);
 
-/** What a volume mounts or is reached with. */
+/** The Secrets that a volume mounts or authenticates with. */
 function volumeSecrets(v: core.Volume): (string | undefined)[] {
   const withSecret: Named[] = [v.cephfs, v.cinder, v.flexVolume, v.rbd, v.scaleIO, v.iscsi, v.storageos].map((source) => source?.secretRef);
   return [
@@ -43,7 +43,7 @@ export function configMapsOf({ spec }: Pick<core.Pod, "spec">): Set<string> {
   ]);
 }
 
-/** The claim that a volume of the pod is; a generic ephemeral volume has one named after both. */
+/** The name of a volume's PVC. That of a generic ephemeral volume combines the pod's and the volume's names. */
 export const claimOf = ({ metadata }: Pick<core.Pod, "metadata">, volume: core.Volume): string | undefined =>
   volume.persistentVolumeClaim?.claimName ?? (volume.ephemeral ? `${metadata.name}-${volume.name}` : undefined);
 
@@ -64,7 +64,7 @@ export function resourceClaimsOf({ spec, status }: Pick<core.Pod, "spec" | "stat
 export function volumeSecretsOf({ spec }: Pick<core.PersistentVolume, "spec">): { namespace: string; name: string }[] {
   const { azureFile, csi } = spec;
   const refs = [spec.cinder?.secretRef, csi?.nodePublishSecretRef, csi?.nodeStageSecretRef, csi?.nodeExpandSecretRef];
-  // Where these name no namespace, their claim's is meant.
+  // The namespace of these references defaults to the PVC's.
   const older = [
     ...[spec.cephfs, spec.flexVolume, spec.rbd, spec.scaleIO, spec.iscsi, spec.storageos].map((source) => source?.secretRef),
     azureFile && { name: azureFile.secretName, namespace: azureFile.secretNamespace },
@@ -75,7 +75,7 @@ export function volumeSecretsOf({ spec }: Pick<core.PersistentVolume, "spec">): 
   );
 }
 
-/** Volumes that need the API, and what of it. */
+/** Volume types that reference API objects, with a description of each. */
 const volumes: readonly (readonly [keyof core.Volume, string])[] = [
   ["configMap", "configmaps (via configmap volumes)"],
   ["secret", "secrets (via secret volumes)"],
@@ -93,7 +93,7 @@ const projections: readonly (readonly [keyof core.VolumeProjection, string])[] =
   ["podCertificate", "podcertificates"],
 ];
 
-/** What of the API a pod refers to; undefined where it could run without one. */
+/** Describes a pod's first reference to an API object; undefined if it has none. */
 export function apiReferenceOf(pod: core.Pod): string | undefined {
   const { spec } = pod;
   if (spec.serviceAccountName) return "serviceaccounts";

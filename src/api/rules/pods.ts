@@ -1,4 +1,4 @@
-// What a pod says of itself (k8s.io/kubernetes/pkg/api/v1/pod).
+// Pod utilities (k8s.io/kubernetes/pkg/api/v1/pod).
 
 import type * as coreV1 from "../gen/core/v1.ts";
 import { timestamp } from "./time.ts";
@@ -18,16 +18,16 @@ export const allContainers = (spec: coreV1.PodSpec): coreV1.Container[] => [
 
 export const isTerminalPhase = (phase: string | undefined): phase is "Succeeded" | "Failed" => phase === "Succeeded" || phase === "Failed";
 
-/** Its containers have ended and none will start again, so it holds nothing of its node. */
+/** Whether the pod has succeeded or failed, and so uses no resources of its node. */
 export const isTerminal = (pod: { readonly status?: { readonly phase?: string } }): boolean => isTerminalPhase(pod.status?.phase);
 
 /** Neither finished nor being deleted. */
 export const isActive = (pod: coreV1.Pod): boolean => !isTerminal(pod) && !pod.metadata.deletionTimestamp;
 
-/** Being deleted, and not yet at an end. */
+/** Being deleted, but not yet terminal. */
 export const isTerminating = (pod: coreV1.Pod): boolean => !isTerminal(pod) && !!pod.metadata.deletionTimestamp;
 
-/** It shows what a kubelet runs from a file; no one else acts upon it. */
+/** Whether the pod represents a kubelet's static pod. */
 export const isMirrorPod = (pod: Pick<coreV1.Pod, "metadata">): boolean => pod.metadata.annotations?.[MIRROR_ANNOTATION] !== undefined;
 
 /** An init container that runs as long as the pod (KEP-753). */
@@ -42,7 +42,7 @@ export const lasting = (spec: Pick<coreV1.PodSpec, "containers" | "initContainer
   ...spec.containers,
 ];
 
-/** What tells of a pod that it has to go, and why. It is about the pod as whoever says so has seen it. */
+/** The DisruptionTarget condition, for the generation of the pod that the caller observed. */
 export const disruptionTarget = (pod: coreV1.Pod, reason: string, message: string, now: number): coreV1.PodCondition => ({
   type: "DisruptionTarget",
   status: "True",

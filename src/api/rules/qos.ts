@@ -6,7 +6,7 @@ const counted = ["cpu", "memory"] as const;
 
 const isSome = (quantity: string | undefined): quantity is string => quantity !== undefined && compareQuantity(quantity, 0) > 0;
 
-/** Resources of the pod as a whole make its class alone, also when they are empty; else those of its containers do. */
+/** Pod-level resources decide the class if they are set, even to an empty value. Otherwise the containers' do. */
 export function qosClass(spec: Partial<Pick<coreV1.PodSpec, "containers" | "initContainers" | "resources">>): coreV1.PodQOSClass {
   let any = false;
   let guaranteed = true;

@@ -6,7 +6,7 @@ type List = Record<string, string>;
 const container = (requests: List, limits: List = {}): coreV1.Container => ({ name: "c", resources: { requests, limits } });
 const sidecar = (requests: List): coreV1.Container => ({ ...container(requests), restartPolicy: "Always" });
 
-// Each as k8s.io/component-helpers v0.35 answers.
+// The expected values are those of k8s.io/component-helpers v0.35.
 const cases: [title: string, spec: coreV1.PodSpec, requests: Record<string, number>][] = [
   ["nothing where it says nothing", { containers: [{ name: "c" }] }, {}],
   [
@@ -45,12 +45,12 @@ test.each(cases)("a pod requests %s", (_, spec, requests) => {
   expect(Object.fromEntries(podRequests(spec))).toEqual(requests);
 });
 
-test("a container that does not say can count as something; one that says zero does not", () => {
+test("an unset request can have an assumed value, but an explicit zero cannot", () => {
   const spec = { containers: [container({}), container({ cpu: "0" })] };
   expect(Object.fromEntries(podRequests(spec, { cpu: "100m" }))).toEqual({ cpu: 100 });
 });
 
-test("overhead comes on top of limits that there are", () => {
+test("overhead is added only to limits that are set", () => {
   const spec = { containers: [container({}, { cpu: "1", memory: "0" })], overhead: { cpu: "250m", memory: "1Ki", "example.com/x": "1" } };
   expect(Object.fromEntries(podLimits(spec))).toEqual({ cpu: 1250, memory: 0 });
   expect(Object.fromEntries(podLimits({ ...spec, resources: { limits: { cpu: "3" } } }))).toEqual({ cpu: 3250, memory: 0 });

@@ -1,4 +1,4 @@
-// Which containers run again after they have ended.
+// Container restart policies and rules.
 import type * as coreV1 from "../gen/core/v1.ts";
 
 /** The action of the first restart rule that matches the exit code. */
@@ -18,7 +18,7 @@ export function restartsAfter(container: coreV1.Container, spec: coreV1.PodSpec,
   return policy === "Always" || (policy === "OnFailure" && exitCode !== 0);
 }
 
-/** The lists of a pod's status, and the containers that each is about. Ephemeral ones never run again. */
+/** The spec's container list for each status list. Ephemeral containers never restart. */
 const containersOf = {
   containerStatuses: "containers",
   initContainerStatuses: "initContainers",
@@ -28,7 +28,10 @@ const containersOf = {
 export type StatusList = keyof typeof containersOf;
 export const statusLists = Object.keys(containersOf) as readonly StatusList[];
 
-/** Those of an earlier status that have ended for good, and have not by the next. Jobs count by such ends, so no status takes one back. */
+/**
+ * The containers that had terminated permanently in `old` but are not terminated in `next`. Jobs count terminations, so
+ * this transition is invalid.
+ */
 export function revived(spec: coreV1.PodSpec, list: StatusList, old: coreV1.PodStatus, next: coreV1.PodStatus): coreV1.ContainerStatus[] {
   const key = containersOf[list];
   if (key && canRestartAll(spec)) return [];

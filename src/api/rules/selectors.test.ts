@@ -30,7 +30,7 @@ test("label selectors print in canonical form", () => {
   expect(parseLabelSelector("b notin (z,y), a=1,!c , d").toString()).toBe("a=1,b notin (y,z),!c,d");
 });
 
-test("text that is no label selector is refused in upstream's words", () => {
+test("an invalid label selector is rejected with upstream's message", () => {
   const cases: [string, string][] = [
     ["a=b,", "found '', expected: identifier after ','"],
     [",a", "found ',', expected: !, identifier, or 'end of string'"],

@@ -4,7 +4,7 @@ import type * as metaV1 from "../gen/meta/v1.ts";
 import { labelValue, qualifiedName } from "../names.ts";
 import { parseInt64 } from "./int64.ts";
 
-/** Text or an object that is no selector. */
+/** A selector is invalid. */
 export class SelectorError extends Error {
   override name = "SelectorError";
 }
@@ -50,7 +50,7 @@ function requirement(key: string, operator: Operator, values: string[]): Require
   return { key, operator, values: [...new Set(values)].sort() };
 }
 
-/** Whether a label's value, or its absence, is what a requirement wants. */
+/** Whether a label's value, or its absence, satisfies a requirement. */
 export function meets({ operator, values }: Pick<Requirement, "operator" | "values">, value: string | undefined): boolean {
   switch (operator) {
     case "=":
@@ -201,7 +201,7 @@ class LabelParser {
         if (wantValue) values.push("");
         wantValue = true;
       } else if (t.text === ")") {
-        // "(a,)" holds the empty value too; "()" is the set of it alone.
+        // "(a,)" includes the empty value, and "()" has only that value.
         if (wantValue) values.push("");
         return values;
       } else throw new SelectorError(`found '${t.text}', expected: ',', or identifier`);
@@ -224,7 +224,7 @@ export function selectorFromSet(labels: Labels): LabelSelector {
   return new LabelSelector(keys.map((key) => ({ key, operator: "=", values: [labels![key]!] })));
 }
 
-/** Of LabelSelector objects. */
+/** The operators of matchExpressions. */
 export const expressionOperators: Readonly<Record<string, Operator>> = { In: "in", NotIn: "notin", Exists: "exists", DoesNotExist: "!" };
 
 /** The selector that a LabelSelector object means: absent selects nothing, an empty one everything. Throws a SelectorError. */
@@ -301,10 +301,7 @@ export function parseFieldSelector(text: string): FieldSelector {
   return new FieldSelector(list);
 }
 
-/**
- * What a selector demands, for those who only decide what is allowed: none of one
- * that can't be read, which whoever answers the request refuses.
- */
+/** A field selector's requirements, for authorization. An invalid selector has none, and the handler rejects it later. */
 export function fieldRequirements(text: string | undefined): readonly FieldRequirement[] {
   if (!text) return [];
   try {

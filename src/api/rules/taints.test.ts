@@ -13,7 +13,7 @@ const cases: [toleration: coreV1.Toleration, expected: boolean][] = [
   [{ key: "load", operator: "Gt", value: "900" }, true],
   [{ key: "load", operator: "Lt", value: "900" }, false],
   [{ key: "load", operator: "Lt", value: "9223372036854775807" }, true],
-  // None of these is a number to it: leading zeros, a plus, more than 64 bits.
+  // Leading zeros, a plus sign and int64 overflow make a number invalid.
   [{ key: "load", operator: "Gt", value: "0900" }, false],
   [{ key: "load", operator: "Gt", value: "+900" }, false],
   [{ key: "load", operator: "Lt", value: "9223372036854775808" }, false],
@@ -23,7 +23,7 @@ test.each(cases)("whether %j tolerates load=950:NoExecute", (toleration, expecte
   expect(tolerates(toleration, taint)).toBe(expected);
 });
 
-test("a taint keeps a pod away, or only makes its node less liked", () => {
+test("a taint either excludes a node or lowers its score", () => {
   const soft: coreV1.Taint = { key: "old", effect: "PreferNoSchedule" };
   expect(untolerated([soft, taint], [])).toBe(taint);
   expect(untolerated([soft, taint], [{ key: "load", operator: "Exists" }])).toBeUndefined();

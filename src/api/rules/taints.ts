@@ -22,7 +22,7 @@ export function tolerates(toleration: coreV1.Toleration, taint: coreV1.Taint): b
   }
 }
 
-/** Those of a toleration have no leading zeros and no plus. */
+/** Numeric values may not have leading zeros or a plus sign. */
 const plainInteger = (text = "") => (/^(0|-?[1-9]\d*)$/.test(text) ? parseInt64(text) : undefined);
 
 /** KEP-5471: "Gt" tolerates taints whose value is greater than the toleration's. */

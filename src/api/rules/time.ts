@@ -1,4 +1,4 @@
-// Moments as objects have them.
+// Formats the timestamps of API objects.
 
 let last = { second: Number.NaN, text: "" };
 

@@ -1,5 +1,4 @@
-// Which PersistentVolume may serve which claim (k8s.io/component-helpers/storage/volume).
-// The controller that binds them and the scheduler have to agree on it.
+// Matches PersistentVolumes to PVCs, for the binding controller and the scheduler (k8s.io/component-helpers/storage/volume).
 import type * as core from "../gen/core/v1.ts";
 import type * as storage from "../gen/storage/v1.ts";
 import { compareQuantity, toValue } from "../quantity.ts";
@@ -12,7 +11,7 @@ type Volume = core.PersistentVolume;
 export const volumeAnnotations = {
   /** On a claim: its binding is complete. */
   bindCompleted: "pv.kubernetes.io/bind-completed",
-  /** On either: the controller has chosen the other, not the user. */
+  /** On a claim or a volume: the controller made the binding, not the user. */
   boundByController: "pv.kubernetes.io/bound-by-controller",
   /** On a volume: which provisioner made it. */
   provisionedBy: "pv.kubernetes.io/provisioned-by",
@@ -21,7 +20,7 @@ export const volumeAnnotations = {
   betaProvisioner: "volume.beta.kubernetes.io/storage-provisioner",
   /** On a claim: the node where its first pod will run. */
   selectedNode: "volume.kubernetes.io/selected-node",
-  /** Where the class stood before there was a field for it. */
+  /** The predecessor of storageClassName. */
   betaClass: "volume.beta.kubernetes.io/storage-class",
 } as const;
 
@@ -29,11 +28,11 @@ export const volumeAnnotations = {
 export const storageClassOf = ({ metadata, spec }: Claim | Volume): string =>
   metadata.annotations?.[volumeAnnotations.betaClass] ?? spec.storageClassName ?? "";
 
-/** Whether a claim waits with its volume until a pod that uses it has a node. */
+/** Whether binding waits until a pod that uses the claim is scheduled. */
 export const bindsLate = (storageClass: storage.StorageClass | undefined): boolean =>
   storageClass?.volumeBindingMode === "WaitForFirstConsumer";
 
-/** Whether the volume is meant for this claim, by its user or by the controller. */
+/** Whether the volume's claimRef points to this claim. */
 export function isFor(volume: Volume, { metadata }: Claim): boolean {
   const ref = volume.spec.claimRef;
   return ref !== undefined && ref.name === metadata.name && ref.namespace === metadata.namespace && (!ref.uid || ref.uid === metadata.uid);
@@ -51,7 +50,7 @@ export const volumeIndexes = {
   "class of free volume": (volume: Volume): string[] => (volume.spec.claimRef ? [] : [storageClassOf(volume)]),
 };
 
-/** Those meant for the claim, and the free ones of its class. */
+/** The volumes that are pre-bound to the claim, and the unbound ones of its StorageClass. */
 export const volumesFor = (claim: Claim, volumes: { byIndex(index: string, value: string): Volume[] }): Volume[] => [
   ...volumes.byIndex("claim of volume" satisfies keyof typeof volumeIndexes, `${claim.metadata.namespace}/${claim.metadata.name}`),
   ...volumes.byIndex("class of free volume" satisfies keyof typeof volumeIndexes, storageClassOf(claim)),
@@ -81,11 +80,11 @@ export interface Search {
   node?: core.Node;
   /** Names of volumes that are taken. */
   taken?: ReadonlySet<string>;
-  /** Only a volume that is meant for the claim already. */
+  /** Only a volume that is pre-bound to the claim. */
   reservedOnly?: boolean;
 }
 
-/** The volume that is meant for the claim, else the smallest one that will do. */
+/** The pre-bound volume, or else the smallest matching one. */
 export function findVolume(claim: Claim, volumes: Iterable<Volume>, { node, taken, reservedOnly }: Search = {}): Volume | undefined {
   const matches = claim.spec.selector ? labelMatcher(claim.spec.selector) : () => true;
   let best: Volume | undefined;
@@ -95,7 +94,7 @@ export function findVolume(claim: Claim, volumes: Iterable<Volume>, { node, take
     if (volume.spec.claimRef && !reserved) continue;
     if (compareQuantity(capacity(volume), requested(claim)) < 0 || !sameMode(volume, claim) || !sameAttributes(volume, claim)) continue;
     const reachable = !node || reachesNode(volume, node);
-    // Another one would leave this one reserved for ever.
+    // Choosing another volume would leave this one reserved forever.
     if (reserved) return reachable ? volume : undefined;
     if (reservedOnly || !reachable) continue;
     if (storageClassOf(volume) !== storageClassOf(claim) || !matches(volume.metadata.labels) || !hasModes(volume, claim)) continue;

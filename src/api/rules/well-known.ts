@@ -1,16 +1,15 @@
-// Labels, annotations and taints by which systems find what others meant
-// (k8s.io/api/core/v1 and discovery/v1, well_known_*.go).
+// Well-known labels, annotations and taints (k8s.io/api/core/v1 and discovery/v1, well_known_*.go).
 
 export const REGION_LABEL = "topology.kubernetes.io/region";
 export const ZONE_LABEL = "topology.kubernetes.io/zone";
 
-/** The service that an EndpointSlice is of. */
+/** Names the Service of an EndpointSlice. */
 export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
-/** On the pod that shows in the API what a kubelet runs from a file. */
+/** Marks the mirror pod of a static pod. */
 export const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
 
-/** Keys of the taints that follow from what a node says of itself, or does not say any more. */
+/** The keys of the taints that reflect a node's state. */
 export const nodeTaints = {
   notReady: "node.kubernetes.io/not-ready",
   unreachable: "node.kubernetes.io/unreachable",
@@ -25,7 +24,7 @@ export const nodeTaints = {
 export const SYSTEM_CLUSTER_CRITICAL = 2_000_000_000;
 export const SYSTEM_NODE_CRITICAL = 2_000_001_000;
 
-/** By which objects of storage are kept while they are in use, by their resource. */
+/** The finalizers that protect storage objects in use, by resource. */
 export const storageFinalizers = {
   persistentvolumeclaims: "kubernetes.io/pvc-protection",
   persistentvolumes: "kubernetes.io/pv-protection",

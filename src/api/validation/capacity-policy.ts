@@ -1,4 +1,4 @@
-// In which amounts a shared device gives out a capacity (pkg/apis/resource/validation, validateRequestPolicy).
+// Validates the request policy of a shared device's capacity (pkg/apis/resource/validation, validateRequestPolicy).
 import type * as resource from "../gen/resource/v1.ts";
 import { formatQuantity, parseQuantity } from "../quantity.ts";
 import type { Errors } from "./errors.ts";
@@ -12,7 +12,7 @@ const nano = (text: string): bigint => parseQuantity(text).nano;
 /** Rounded up to a multiple of the unit, in that unit. */
 const inUnits = (text: string, unit: bigint): bigint => (nano(text) + unit - 1n) / unit;
 
-function values(list: readonly string[], usual: string, capacity: string, field: string, errors: Errors): void {
+function values(list: readonly string[], defaultValue: string, capacity: string, field: string, errors: Errors): void {
   list.forEach((value, i) => {
     if (i > 0 && nano(list[i - 1]!) > nano(value)) errors.invalid(`${field}[${i}]`, value, "values must be sorted in ascending order");
   });
@@ -22,13 +22,13 @@ function values(list: readonly string[], usual: string, capacity: string, field:
     if (nano(value) > nano(capacity)) errors.invalid(`${field}[${i}]`, value, `option is larger than capacity value: ${capacity}`);
     if (list.findIndex((other) => inUnits(other, unit) === inUnits(value, unit)) < i) errors.duplicate(`${field}[${i}]`, value);
   });
-  if (!list.some((value) => nano(value) === nano(usual)))
-    errors.invalid(field, usual, "default value is not valid according to the requestPolicy");
+  if (!list.some((value) => nano(value) === nano(defaultValue)))
+    errors.invalid(field, defaultValue, "default value is not valid according to the requestPolicy");
 }
 
 function range(
   { min, max, step }: resource.CapacityRequestPolicyRange,
-  usual: string,
+  defaultValue: string,
   capacity: string,
   field: string,
   errors: Errors,
@@ -36,13 +36,15 @@ function range(
   if (min === undefined) return errors.required(`${field}.min`, "required when validRange is defined");
   const invalid = (name: string, value: string, message: string): void => errors.invalid(`${field}.${name}`, value, message);
   if (nano(min) > nano(capacity)) invalid("min", min, `min is larger than capacity value: ${capacity}`);
-  if (nano(usual) < nano(min)) invalid("default", usual, `default is less than min: ${min}`);
+  if (nano(defaultValue) < nano(min)) invalid("default", defaultValue, `default is less than min: ${min}`);
   if (max !== undefined) {
     if (nano(min) > nano(max)) invalid("max", min, `min is larger than max: ${max}`);
     if (nano(max) > nano(capacity)) invalid("max", max, `max is larger than capacity value: ${capacity}`);
-    if (nano(usual) > nano(max)) invalid("default", usual, `default is more than max: ${max}`);
+    if (nano(defaultValue) > nano(max)) invalid("default", defaultValue, `default is more than max: ${max}`);
   }
-  const given = Object.entries({ default: usual, min, max, step }).filter((entry): entry is [string, string] => entry[1] !== undefined);
+  const given = Object.entries({ default: defaultValue, min, max, step }).filter(
+    (entry): entry is [string, string] => entry[1] !== undefined,
+  );
   const isFractional = errors.gates.enabled("DRAFractionalCapacityRange") && given.some(([, value]) => nano(value) % WHOLE !== 0n);
   const unit = isFractional ? MILLI : WHOLE;
   const unsafe = given.filter(([, value]) => inUnits(value, unit) > MAX_INT64 || (isFractional && nano(value) % MILLI !== 0n));
@@ -53,7 +55,7 @@ function range(
   if (nano(step) <= 0n) return invalid("step", step, "must be greater than zero");
   const first = { ...parseQuantity(min), nano: nano(min) + nano(step) };
   if (first.nano > nano(capacity)) invalid("step", step, `one step ${formatQuantity(first)} is larger than capacity value: ${capacity}`);
-  for (const value of max === undefined ? [usual] : [usual, max])
+  for (const value of max === undefined ? [defaultValue] : [defaultValue, max])
     if ((inUnits(value, unit) - inUnits(min, unit)) % inUnits(step, unit) !== 0n)
       invalid("step", value, `value is not a multiple of a given step (${step}) from (${min})`);
 }
@@ -61,12 +63,12 @@ function range(
 export function requestPolicy(policy: resource.CapacityRequestPolicy, capacity: string, field: string, errors: Errors): void {
   const { validValues = [], validRange } = policy;
   // The field is null where it is not set.
-  const usual = policy.default ?? undefined;
+  const defaultValue = policy.default ?? undefined;
   if (validValues.length > 0 && validRange)
     errors.forbidden(field, 'exactly one policy can be specified, cannot specify "validValues" and "validRange" at the same time');
   else if (validValues.length === 0 && !validRange) return;
-  else if (usual === undefined)
+  else if (defaultValue === undefined)
     errors.required(`${field}.default`, `required when ${validRange ? "validRange" : "validValues"} is defined`);
-  else if (validRange) range(validRange, usual, capacity, `${field}.validRange`, errors);
-  else values(validValues, usual, capacity, `${field}.validValues`, errors);
+  else if (validRange) range(validRange, defaultValue, capacity, `${field}.validRange`, errors);
+  else values(validValues, defaultValue, capacity, `${field}.validValues`, errors);
 }

@@ -1,5 +1,4 @@
-// What a scheduler, drivers and consumers say of a ResourceClaim
-// (pkg/apis/resource/validation, validateResourceClaimStatusUpdate).
+// Validates the status of a ResourceClaim (pkg/apis/resource/validation, validateResourceClaimStatusUpdate).
 
 import { deepEqual } from "../equal.ts";
 import type * as resource from "../gen/resource/v1.ts";
@@ -11,11 +10,11 @@ import { configuration, rawObject, requestNames, requestReference, requestRefere
 import { type Errors, IMMUTABLE } from "./errors.ts";
 import { nodeSelector } from "./node-selector.ts";
 
-const MOST_CONSUMERS = 256;
-const MOST_RESULTS = 32;
-/** Of classes and of the claim. */
-const MOST_CONFIGURATIONS = 64;
-const MOST_CONDITIONS = 8;
+const MAX_CONSUMERS = 256;
+const MAX_RESULTS = 32;
+/** Counts the configurations of the classes and of the claim together. */
+const MAX_CONFIGURATIONS = 64;
+const MAX_CONDITIONS = 8;
 
 const MAX_INTERFACE_NAME = 256;
 const MAX_HARDWARE_ADDRESS = 128;
@@ -27,7 +26,7 @@ const identity = ({ driver, pool, device, shareID }: Named) => [driver, pool, de
 
 function consumers(status: resource.ResourceClaimStatus, errors: Errors): void {
   const { reservedFor = [] } = status;
-  if (reservedFor.length > MOST_CONSUMERS) errors.tooMany("status.reservedFor", reservedFor.length, MOST_CONSUMERS);
+  if (reservedFor.length > MAX_CONSUMERS) errors.tooMany("status.reservedFor", reservedFor.length, MAX_CONSUMERS);
   const seen = new Set<string>();
   reservedFor.forEach((consumer, i) => {
     const at = `status.reservedFor[${i}]`;
@@ -59,7 +58,7 @@ function allocation({ devices, nodeSelector: selector }: resource.AllocationResu
   const names = requestNames(claim.spec.devices);
   const { results = [], config = [] } = devices ?? {};
   const at = "status.allocation.devices";
-  if (results.length > MOST_RESULTS) errors.tooMany(`${at}.results`, results.length, MOST_RESULTS);
+  if (results.length > MAX_RESULTS) errors.tooMany(`${at}.results`, results.length, MAX_RESULTS);
   results.forEach((result, i) => {
     const field = `${at}.results[${i}]`;
     requestReference(result.request, names, `${field}.request`, errors);
@@ -68,7 +67,7 @@ function allocation({ devices, nodeSelector: selector }: resource.AllocationResu
     capacityAmounts(result.consumedCapacity, `${field}.consumedCapacity`, errors);
     skippedOperations(result.skipNodeOperations, `${field}.skipNodeOperations`, errors);
   });
-  if (config.length > MOST_CONFIGURATIONS) errors.tooMany(`${at}.config`, config.length, MOST_CONFIGURATIONS);
+  if (config.length > MAX_CONFIGURATIONS) errors.tooMany(`${at}.config`, config.length, MAX_CONFIGURATIONS);
   config.forEach((c, i) => {
     const field = `${at}.config[${i}]`;
     if (!c.source) errors.required(`${field}.source`);
@@ -80,7 +79,7 @@ function allocation({ devices, nodeSelector: selector }: resource.AllocationResu
   if (selector) nodeSelector(selector, "status.allocation.nodeSelector", errors);
 }
 
-/** What drivers tell of devices that the claim has. */
+/** Validates the status that drivers report for allocated devices. */
 function reports({ devices = [], allocation: given }: resource.ResourceClaimStatus, errors: Errors): void {
   const allocated = new Set((given?.devices?.results ?? []).map(identity));
   const seen = new Set<string>();
@@ -94,12 +93,12 @@ function reports({ devices = [], allocation: given }: resource.ResourceClaimStat
     if (report.networkData) networkData(report.networkData, `${at}.networkData`, errors);
     const { conditions, data } = report;
     checkConditions(conditions, `${at}.conditions`, errors);
-    if ((conditions?.length ?? 0) > MOST_CONDITIONS) errors.tooMany(`${at}.conditions`, conditions!.length, MOST_CONDITIONS);
+    if ((conditions?.length ?? 0) > MAX_CONDITIONS) errors.tooMany(`${at}.conditions`, conditions!.length, MAX_CONDITIONS);
     if (data !== undefined && data !== null) rawObject(data, `${at}.data`, errors);
   });
 }
 
-/** Devices are given once: others only after these were given back. */
+/** An allocation is immutable until it is cleared. */
 export function claimStatus(claim: resource.ResourceClaim, old: resource.ResourceClaim | undefined, errors: Errors): void {
   const { status = {} } = claim;
   const before = old?.status ?? {};
@@ -119,7 +118,7 @@ export function claimStatus(claim: resource.ResourceClaim, old: resource.Resourc
   }
 }
 
-/** Reports of devices that the claim has no more go with them: drivers don't take them back. */
+/** Drops the status of deallocated devices, because drivers do not remove it. */
 export function withoutStaleReports(next: resource.ResourceClaimStatus, old: resource.ResourceClaimStatus): resource.ResourceClaimStatus {
   const { devices, ...rest } = next;
   const here = new Set((next.allocation?.devices?.results ?? []).map(identity));

@@ -1,4 +1,4 @@
-// What a volume is asked to be (pkg/apis/core/validation, ValidatePersistentVolumeClaimSpec).
+// Validates the spec of a PVC (pkg/apis/core/validation, ValidatePersistentVolumeClaimSpec).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import { compareQuantity } from "../quantity.ts";

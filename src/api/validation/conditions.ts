@@ -7,13 +7,13 @@ export const conditionStatuses = ["False", "True", "Unknown"];
 const REASON = "[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?";
 const isReason = new RegExp(`^${REASON}$`);
 const NO_REASON = `a condition reason must start with alphabetic character, optionally followed by a string of alphanumeric characters or '_,:', and must end with an alphanumeric character or '_' (e.g. 'my_name',  or 'MY_NAME',  or 'MyName',  or 'ReasonA,ReasonB',  or 'ReasonA:ReasonB', regex used for validation is '${REASON}')`;
-const LONGEST_REASON = 1024;
-const LONGEST_MESSAGE = 32 * 1024;
+const MAX_REASON_LENGTH = 1024;
+const MAX_MESSAGE_LENGTH = 32 * 1024;
 
-export function conditionReason(reason: string, field: string, errors: Errors, most = LONGEST_REASON): void {
+export function conditionReason(reason: string, field: string, errors: Errors, max = MAX_REASON_LENGTH): void {
   if (!reason) return errors.required(field);
   if (!isReason.test(reason)) errors.invalid(field, reason, NO_REASON);
-  if (reason.length > most) errors.tooLong(field, most);
+  if (reason.length > max) errors.tooLong(field, max);
 }
 
 export function conditions(list: readonly metaV1.Condition[] | undefined, field: string, errors: Errors): void {
@@ -30,6 +30,6 @@ export function conditions(list: readonly metaV1.Condition[] | undefined, field:
     if (observedGeneration! < 0) errors.invalid(`${at}.observedGeneration`, observedGeneration, "must be greater than or equal to zero");
     if (!lastTransitionTime) errors.required(`${at}.lastTransitionTime`);
     conditionReason(reason, `${at}.reason`, errors);
-    if (Buffer.byteLength(message) > LONGEST_MESSAGE) errors.tooLong(`${at}.message`, LONGEST_MESSAGE);
+    if (Buffer.byteLength(message) > MAX_MESSAGE_LENGTH) errors.tooLong(`${at}.message`, MAX_MESSAGE_LENGTH);
   });
 }

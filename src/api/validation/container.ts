@@ -88,7 +88,7 @@ function handler(h: Handler, field: string, errors: Errors): void {
   action({ [kinds[0] ?? ""]: h[kinds[0] as keyof Handler] }, field, errors);
 }
 
-/** Of several only the first is looked at. */
+/** If several handlers are set, only the first is validated. */
 function action(h: Handler, field: string, errors: Errors): void {
   if (h.exec && !h.exec.command?.length) errors.required(`${field}.exec.command`);
   if (h.httpGet) intOrPort(h.httpGet.port, `${field}.httpGet.port`, errors);
@@ -125,7 +125,7 @@ function probe(p: core.Probe | undefined, field: string, errors: Errors, once: b
 const resizable = ["cpu", "memory"];
 const resizePolicies = ["NotRequired", "RestartContainer"];
 
-/** Only a resource that is there twice is told by its place in the list. */
+/** Only the error for a duplicate resource includes the list index. */
 function resizePolicy(list: readonly core.ContainerResizePolicy[] | undefined, ofPod: string, field: string, errors: Errors): void {
   const seen = new Set<string>();
   (list ?? []).forEach(({ resourceName, restartPolicy }, i) => {
@@ -146,11 +146,11 @@ function resizePolicy(list: readonly core.ContainerResizePolicy[] | undefined, o
 export interface ContainerContext {
   /** The pod's valid volumes, by name. */
   volumes: ReadonlyMap<string, core.Volume>;
-  /** With the invalid ones. */
+  /** All volumes, including invalid ones. */
   allVolumes: ReadonlyMap<string, core.Volume>;
-  /** The pod has a user namespace of its own. */
+  /** The pod runs in a user namespace. */
   ownUsers: boolean;
-  /** The pod's. */
+  /** The pod's restartPolicy. */
   restartPolicy: string;
   /** The pod's terminationGracePeriodSeconds. */
   gracePeriod: number;
@@ -174,7 +174,7 @@ export function container(c: core.Container, field: string, context: ContainerCo
   if (c.securityContext) containerSecurityContext(c.securityContext, context.ownUsers, `${field}.securityContext`, errors);
 }
 
-/** Of the containers that may have them: regular ones and sidecars. */
+/** Validates the probes and lifecycle hooks of a regular container or a sidecar. */
 export function probesAndHooks(c: core.Container, field: string, { gracePeriod }: ContainerContext, errors: Errors): void {
   probe(c.livenessProbe, `${field}.livenessProbe`, errors, true);
   probe(c.readinessProbe, `${field}.readinessProbe`, errors, false);

@@ -1,4 +1,4 @@
-// What controllers count in a status. Autoscalers, rollouts and people reckon with it.
+// Validates the counters in a workload's status.
 import type { Errors } from "./errors.ts";
 
 type Name<T> = { [K in keyof T]-?: T[K] extends number | undefined ? K : never }[keyof T] & string;
@@ -7,7 +7,7 @@ interface Counted<T> {
   readonly status?: T;
 }
 
-/** None of them is below zero. */
+/** Requires the counters to be non-negative. */
 export function counts<T>({ status }: Counted<T>, names: readonly Name<T>[], errors: Errors): void {
   for (const name of names) errors.nonNegative(`status.${name}`, status?.[name] as number | undefined);
 }
@@ -19,9 +19,9 @@ interface Replicas {
 }
 
 /**
- * Parts are no more than the whole, and what is available is ready.
- * @param parts beside those that are ready or available
- * @param ready how the kind's error names those that are ready
+ * No count may exceed the replicas, and available replicas may not exceed ready ones.
+ * @param parts the counts other than ready and available
+ * @param ready the name of the ready count in this kind's error
  */
 export function replicas<T extends Replicas>(
   { status }: Counted<T>,
@@ -41,7 +41,7 @@ export function replicas<T extends Replicas>(
 
 type Colliding = Counted<{ readonly collisionCount?: number }>;
 
-/** The count goes into the names of revisions: one that came again would bring its collision back. */
+/** collisionCount cannot decrease: it is hashed into revision names, so a reused value would collide again. */
 export function collisions({ status }: Colliding, old: Colliding | undefined, errors: Errors): void {
   const [now, before] = [status?.collisionCount, old?.status?.collisionCount];
   errors.nonNegative("status.collisionCount", now);

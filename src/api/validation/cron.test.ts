@@ -11,7 +11,7 @@ describe("a schedule's next times", () => {
     ["0 9-17/4 * * mon-FRI", "2026-01-02T17:00:00Z", ["2026-01-05T09:00:00Z"]],
     ["30 3 1,15 * ?", "2026-01-15T03:30:00Z", ["2026-02-01T03:30:00Z"]],
     ["0 0 13 * fri", "2026-01-01T00:00:00Z", ["2026-01-02T00:00:00Z", "2026-01-09T00:00:00Z", "2026-01-13T00:00:00Z"]],
-    // A step takes the star's place among the days away.
+    // With a step, "*" is not a wildcard for the day fields.
     [
       "0 0 */20 * mon",
       "2026-01-01T00:00:00Z",
@@ -53,7 +53,7 @@ describe("a schedule's next times", () => {
       expect(found).toEqual(expected);
     });
 
-  test("are none where no such day exists", () => {
+  test("are absent for an impossible date", () => {
     for (const never of ["0 0 30 2 *", "59 23 31 2 *", ", * * * *"]) expect(parseSchedule(never).next(0)).toBeUndefined();
   });
 });

@@ -1,5 +1,5 @@
-// Cron schedules as Kubernetes reads them: github.com/robfig/cron/v3, its
-// standard parser, with its errors and its ways on days when clocks change.
+// Cron schedules, following the standard parser of github.com/robfig/cron/v3, including its errors and its handling of
+// daylight saving time.
 import { parseDuration } from "../codec/time.ts";
 import { loadZone, localZone, type Zone } from "./zone.ts";
 
@@ -79,7 +79,7 @@ function every(spec: string): Schedule {
 
 interface Field {
   values: ReadonlySet<number>;
-  /** Anything goes: of the two fields for days only the other one restricts. */
+  /** The field is a wildcard. If one of the two day fields is, only the other applies. */
   star: boolean;
 }
 
@@ -150,18 +150,15 @@ class FieldSchedule implements Schedule {
     this.#zone = zone;
   }
 
-  /**
-   * Goes on from field to field as robfig's SpecSchedule.Next does, as that
-   * decides what becomes of hours which a day has twice or not at all.
-   */
+  /** Advances field by field as robfig's SpecSchedule.Next does, which determines the result for repeated and skipped hours. */
   next(after: number): number | undefined {
     const { minute, hour, month } = this.#fields;
-    // "," is a field without a value, which the way below would look for in every minute of five years.
+    // "," is an empty field, for which the loop below would search every minute of five years.
     if (minute.values.size === 0 || hour.values.size === 0) return undefined;
     const clock = (at: number) => new Date(at + this.#zone.offset(at));
     let t = (Math.floor(after / 1000) + 1) * 1000;
     const lastYear = clock(t).getUTCFullYear() + 5;
-    // Set once a field was moved: what is below it then begins at its start.
+    // The first time that a field advances, the smaller fields are reset.
     let moved = false;
     const reset = (to: () => number) => {
       if (!moved) t = to();
@@ -213,7 +210,7 @@ class FieldSchedule implements Schedule {
     return day.star || weekday.star ? byDate && byWeekday : byDate || byWeekday;
   }
 
-  /** When the clock shows this; Go's choice (time.Date) where it does so twice or never. */
+  /** Converts local time to an instant. Ambiguous and skipped times resolve as in Go's time.Date. */
   #at(year: number, month: number, day: number, time = 0): number {
     const shown = Date.UTC(year, month, day) + time;
     return shown - this.#zone.offset(shown - this.#zone.offset(shown));

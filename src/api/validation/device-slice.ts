@@ -1,4 +1,4 @@
-// The devices that a driver tells of (pkg/apis/resource/validation, validateResourceSliceSpec).
+// Validates the spec of a ResourceSlice (pkg/apis/resource/validation, validateResourceSliceSpec).
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
 import { compareQuantity } from "../quantity.ts";
@@ -6,20 +6,20 @@ import { requestPolicy } from "./capacity-policy.ts";
 import type { Errors } from "./errors.ts";
 import { nodeSelector } from "./node-selector.ts";
 
-const MOST_DEVICES = 128;
-/** Where one has taints or shares counters with others. */
-const MOST_SPECIAL_DEVICES = 64;
-const MOST_COUNTER_SETS = 8;
-const MOST_COUNTERS = 32;
-const MOST_CONSUMED_SETS = 2;
-const MOST_PROPERTIES = 32;
+const MAX_DEVICES = 128;
+/** The limit if any device has taints or consumes shared counters. */
+const MAX_ADVANCED_DEVICES = 64;
+const MAX_COUNTER_SETS = 8;
+const MAX_COUNTERS = 32;
+const MAX_CONSUMED_SETS = 2;
+const MAX_PROPERTIES = 32;
 const MAX_ATTRIBUTE_VALUES = 48;
-const MOST_TAINTS = 16;
-const MOST_CONDITIONS = 4;
-const LONGEST_DOMAIN = 63;
-const LONGEST_NAME = 32;
-const LONGEST_POOL = 253;
-const LONGEST_VALUE = 64;
+const MAX_TAINTS = 16;
+const MAX_CONDITIONS = 4;
+const MAX_DOMAIN_LENGTH = 63;
+const MAX_NAME_LENGTH = 32;
+const MAX_POOL_LENGTH = 253;
+const MAX_VALUE_LENGTH = 64;
 const IDENTIFIER = /^[A-Za-z_][A-Za-z0-9_]*$/;
 const PART = "(?:0|[1-9]\\d*|\\d*[a-zA-Z-][0-9a-zA-Z-]*)";
 const semver = new RegExp(
@@ -29,27 +29,27 @@ const semver = new RegExp(
 const LONG_NUMBER = /^(?:[^+]*\.|[\d.]+-)?\d{19,}(?:$|[.+])|^\d+\.\d+\.\d{19,}/;
 
 /** The path of a map's entry. A key that is longer than a valid one loses its middle. */
-function entry(field: string, key: string, most = LONGEST_DOMAIN + 1 + LONGEST_NAME): string {
-  const kept = (most - 3) / 2;
-  return `${field}[${key.length > most ? `${key.slice(0, Math.ceil(kept))}...${key.slice(-Math.floor(kept))}` : key}]`;
+function entry(field: string, key: string, max = MAX_DOMAIN_LENGTH + 1 + MAX_NAME_LENGTH): string {
+  const kept = (max - 3) / 2;
+  return `${field}[${key.length > max ? `${key.slice(0, Math.ceil(kept))}...${key.slice(-Math.floor(kept))}` : key}]`;
 }
 
 /** Where an invalid key of a map is reported. */
-const keyPath = (field: string, key: string, errors: Errors, most?: number): string =>
-  errors.gates.has("DeviceKeyErrorPath") ? field : entry(field, key, most);
+const keyPath = (field: string, key: string, errors: Errors, max?: number): string =>
+  errors.gates.has("DeviceKeyErrorPath") ? field : entry(field, key, max);
 
 const quoted = (names: readonly string[]) => names.map((name) => `\`${name}\``).join(", ");
 
 export function driverName(name: string, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
-  if (name.length > LONGEST_DOMAIN) errors.tooLong(field, LONGEST_DOMAIN);
+  if (name.length > MAX_DOMAIN_LENGTH) errors.tooLong(field, MAX_DOMAIN_LENGTH);
   errors.names(field, name, dns1123Subdomain(name.toLowerCase()));
 }
 
-/** One or several names of domains, with slashes between them. */
+/** One or more DNS subdomains, separated by slashes. */
 export function poolName(name: string, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
-  if (name.length > LONGEST_POOL) errors.tooLong(field, LONGEST_POOL);
+  if (name.length > MAX_POOL_LENGTH) errors.tooLong(field, MAX_POOL_LENGTH);
   for (const part of name.split("/")) errors.names(field, part, dns1123Subdomain(part));
 }
 
@@ -64,7 +64,7 @@ export function property(name: string, field: string, errors: Errors): void {
   if (at === 0) errors.invalid(field, "", "the domain must not be empty");
   else if (at > 0) driverName(name.slice(0, at), field, errors);
   if (at >= 0 && !id) return errors.invalid(field, "", "the name must not be empty");
-  if (id.length > LONGEST_NAME) errors.tooLong(field, LONGEST_NAME);
+  if (id.length > MAX_NAME_LENGTH) errors.tooLong(field, MAX_NAME_LENGTH);
   if (!IDENTIFIER.test(id))
     errors.invalid(
       field,
@@ -95,7 +95,7 @@ function version(value: string, field: string, errors: Errors): void {
 
 function attribute(a: resource.DeviceAttribute, field: string, errors: Errors): void {
   const text = (value: string, at: string, isVersion: boolean): void => {
-    if (value.length > LONGEST_VALUE) errors.tooLong(at, LONGEST_VALUE);
+    if (value.length > MAX_VALUE_LENGTH) errors.tooLong(at, MAX_VALUE_LENGTH);
     if (isVersion) version(value, at, errors);
   };
   for (const key of ["string", "version"] as const) {
@@ -114,22 +114,22 @@ const hasLists = ({ attributes = {} }: resource.Device): boolean => Object.value
 function counters(map: Record<string, resource.Counter> | undefined, field: string, errors: Errors): void {
   const names = Object.keys(map ?? {});
   if (names.length === 0) return errors.required(field);
-  if (names.length > MOST_COUNTERS) return errors.tooMany(field, names.length, MOST_COUNTERS);
+  if (names.length > MAX_COUNTERS) return errors.tooMany(field, names.length, MAX_COUNTERS);
   for (const name of names) errors.names(keyPath(field, name, errors, 63), name, dns1123Label(name));
   if (errors.gates.has("DeviceAmountsValidated"))
     for (const name of names) nonNegative(map![name]!.value ?? "0", `${field}[${name}].value`, errors);
 }
 
-/** Each has a name that no other has. */
+/** Validates a list whose items have unique names. */
 function named<T>(
   list: readonly T[] | undefined,
-  most: number,
+  max: number,
   nameOf: (item: T) => string,
   field: string,
   errors: Errors,
   check: (item: T, at: string) => void,
 ): void {
-  if ((list?.length ?? 0) > most) return errors.tooMany(field, list!.length, most);
+  if ((list?.length ?? 0) > max) return errors.tooMany(field, list!.length, max);
   const seen = new Set<string>();
   (list ?? []).forEach((item, i) => {
     const at = `${field}[${i}]`;
@@ -141,7 +141,7 @@ function named<T>(
 
 type Placed = Pick<resource.Device, "nodeName" | "nodeSelector" | "allNodes">;
 
-/** The fields that say on which nodes devices are. */
+/** Validates the node selection fields, and returns those that are set. */
 function places(of: Placed & { perDeviceNodeSelection?: boolean }, field: string, errors: Errors): string[] {
   const found: string[] = [];
   if (of.nodeName) {
@@ -158,7 +158,7 @@ function places(of: Placed & { perDeviceNodeSelection?: boolean }, field: string
   return found;
 }
 
-/** The selectors of several devices can be joined then. */
+/** Requires a single term, so that the selectors of several devices can be combined. */
 function oneTerm({ nodeSelector: selector }: Placed, field: string, errors: Errors): void {
   const terms = selector?.nodeSelectorTerms;
   if (selector && terms?.length !== 1)
@@ -182,7 +182,7 @@ export function bindingConditions(
   for (const [name, list] of Object.entries({ bindingConditions: binding, bindingFailureConditions: failing }))
     named(
       list,
-      MOST_CONDITIONS,
+      MAX_CONDITIONS,
       (condition) => condition,
       `${field}.${name}`,
       errors,
@@ -206,8 +206,8 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
   errors.names(`${field}.name`, d.name, dns1123Label(d.name));
   const { attributes = {}, capacity = {} } = d;
   const properties = Object.keys(attributes).length + Object.keys(capacity).length;
-  if (properties > MOST_PROPERTIES)
-    errors.invalid(field, properties, `the total number of attributes and capacities must not exceed ${MOST_PROPERTIES}`);
+  if (properties > MAX_PROPERTIES)
+    errors.invalid(field, properties, `the total number of attributes and capacities must not exceed ${MAX_PROPERTIES}`);
   const values = Object.values(attributes).flatMap((one) => Object.values(one).flat()).length;
   if (errors.gates.enabled("DRAListTypeAttributes") && values > MAX_ATTRIBUTE_VALUES)
     errors.invalid(field, values, `the total number of attribute values must not exceed ${MAX_ATTRIBUTE_VALUES}`);
@@ -221,11 +221,11 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
     if (policy && !d.allowMultipleAllocations) errors.forbidden(at, "allowMultipleAllocations must be true");
     else if (policy) requestPolicy(policy, value, at, errors);
   }
-  if ((d.taints?.length ?? 0) > MOST_TAINTS) errors.tooMany(`${field}.taints`, d.taints!.length, MOST_TAINTS);
+  if ((d.taints?.length ?? 0) > MAX_TAINTS) errors.tooMany(`${field}.taints`, d.taints!.length, MAX_TAINTS);
   else (d.taints ?? []).forEach((t, i) => taint(t, `${field}.taints[${i}]`, errors));
   named(
     d.consumesCounters,
-    MOST_CONSUMED_SETS,
+    MAX_CONSUMED_SETS,
     ({ counterSet }) => counterSet,
     `${field}.consumesCounters`,
     errors,
@@ -269,7 +269,7 @@ export function deviceSlice(spec: resource.ResourceSliceSpec, field: string, err
   const isSpecial = (spec.devices ?? []).some((d) => d.taints?.length || d.consumesCounters?.length || hasLists(d));
   named(
     spec.devices,
-    isSpecial ? MOST_SPECIAL_DEVICES : MOST_DEVICES,
+    isSpecial ? MAX_ADVANCED_DEVICES : MAX_DEVICES,
     ({ name }) => name,
     `${field}.devices`,
     errors,
@@ -277,7 +277,7 @@ export function deviceSlice(spec: resource.ResourceSliceSpec, field: string, err
   );
   named(
     spec.sharedCounters,
-    MOST_COUNTER_SETS,
+    MAX_COUNTER_SETS,
     ({ name }) => name,
     `${field}.sharedCounters`,
     errors,

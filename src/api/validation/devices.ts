@@ -1,14 +1,13 @@
-// What a pod asks of devices (pkg/apis/resource/validation). Expressions are for
-// whoever allocates devices to compile.
+// Validates device requests (pkg/apis/resource/validation). CEL expressions are not compiled here.
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
 import { capacityAmounts, driverName, property } from "./device-slice.ts";
 import type { Errors } from "./errors.ts";
 
-const MOST = 32;
-const MOST_CHOICES = 8;
-const LONGEST_EXPRESSION = 10 * 1024;
-const LONGEST_PARAMETERS = 10 * 1024;
+const MAX_ITEMS = 32;
+const MAX_SUBREQUESTS = 8;
+const MAX_EXPRESSION_LENGTH = 10 * 1024;
+const MAX_PARAMETERS_LENGTH = 10 * 1024;
 
 type Request = resource.ExactDeviceRequest | resource.DeviceSubRequest;
 
@@ -24,15 +23,15 @@ export function deviceDefaults(claim: resource.DeviceClaim | undefined): void {
 }
 
 export function selectors(list: readonly resource.DeviceSelector[] | undefined, field: string, errors: Errors): void {
-  if ((list?.length ?? 0) > MOST) return errors.tooMany(field, list!.length, MOST);
+  if ((list?.length ?? 0) > MAX_ITEMS) return errors.tooMany(field, list!.length, MAX_ITEMS);
   (list ?? []).forEach(({ cel }, i) => {
     if (!cel) errors.required(`${field}[${i}].cel`);
-    else if (cel.expression.length > LONGEST_EXPRESSION) errors.tooLong(`${field}[${i}].cel.expression`, LONGEST_EXPRESSION);
+    else if (cel.expression.length > MAX_EXPRESSION_LENGTH) errors.tooLong(`${field}[${i}].cel.expression`, MAX_EXPRESSION_LENGTH);
   });
 }
 
 export function classConfigurations(list: readonly resource.DeviceConfiguration[] = [], field: string, errors: Errors): void {
-  if (list.length > MOST) errors.tooMany(field, list.length, MOST);
+  if (list.length > MAX_ITEMS) errors.tooMany(field, list.length, MAX_ITEMS);
   else list.forEach((one, i) => configuration(one, `${field}[${i}]`, errors));
 }
 
@@ -46,7 +45,7 @@ export function configuration({ opaque }: resource.DeviceConfiguration, field: s
 /** A driver's own data, which is a small JSON object. */
 export function rawObject(value: unknown, field: string, errors: Errors): void {
   if (value === undefined || value === null) errors.required(field);
-  else if (JSON.stringify(value).length > LONGEST_PARAMETERS) errors.tooLong(field, LONGEST_PARAMETERS);
+  else if (JSON.stringify(value).length > MAX_PARAMETERS_LENGTH) errors.tooLong(field, MAX_PARAMETERS_LENGTH);
   else if (typeof value !== "object" || Array.isArray(value)) errors.invalid(field, "<value omitted>", "must be a valid JSON object");
 }
 
@@ -67,7 +66,7 @@ function request(r: Request, field: string, errors: Errors): void {
 function capacityRequests(requests: Readonly<Record<string, string>>, field: string, errors: Errors): void {
   capacityAmounts(requests, field, errors);
   const count = Object.keys(requests).length;
-  if (count > MOST) errors.tooMany(field, count, MOST);
+  if (count > MAX_ITEMS) errors.tooMany(field, count, MAX_ITEMS);
 }
 
 function toleration({ key, operator = "Equal", value = "", effect }: resource.DeviceToleration, field: string, errors: Errors): void {
@@ -95,7 +94,7 @@ function constraint({ matchAttribute, distinctAttribute }: resource.DeviceConstr
   else errors.required(`${field}.matchAttribute`);
 }
 
-/** Of requests, and "request/choice". */
+/** The names of the requests, and "request/subrequest" for each subrequest. */
 export function requestNames(claim: resource.DeviceClaim | undefined): Set<string> {
   const byName = new Map(claim?.requests?.map(({ name, firstAvailable = [] }) => [name, firstAvailable]));
   return new Set([...byName].flatMap(([name, choices]) => [name, ...choices.map((choice) => `${name}/${choice.name}`)]));
@@ -110,7 +109,7 @@ export function requestReference(name: string, names: ReadonlySet<string>, field
 }
 
 export function requestReferences(list: readonly string[] = [], names: ReadonlySet<string>, field: string, errors: Errors): void {
-  if (list.length > MOST) return errors.tooMany(field, list.length, MOST);
+  if (list.length > MAX_ITEMS) return errors.tooMany(field, list.length, MAX_ITEMS);
   list.forEach((name, i) => {
     if (list.indexOf(name) < i) errors.duplicate(`${field}[${i}]`, name);
     requestReference(name, names, `${field}[${i}]`, errors);
@@ -118,7 +117,7 @@ export function requestReferences(list: readonly string[] = [], names: ReadonlyS
 }
 
 export function deviceClaim(claim: resource.DeviceClaim | undefined, field: string, errors: Errors): void {
-  // A list that has to be there is null where nothing was sent.
+  // A required list is null if it was omitted.
   const [requests, constraints, config] = [claim?.requests ?? [], claim?.constraints ?? [], claim?.config ?? []];
   const names = requestNames(claim);
   const seen = new Set<string>();
@@ -128,7 +127,7 @@ export function deviceClaim(claim: resource.DeviceClaim | undefined, field: stri
     list.add(name);
   };
   for (const [key, list] of Object.entries({ requests, constraints, config }))
-    if (list.length > MOST) errors.tooMany(`${field}.${key}`, list.length, MOST);
+    if (list.length > MAX_ITEMS) errors.tooMany(`${field}.${key}`, list.length, MAX_ITEMS);
   requests.forEach((r, i) => {
     const at = `${field}.requests[${i}]`;
     once(r.name ?? "", at, seen);
@@ -140,7 +139,7 @@ export function deviceClaim(claim: resource.DeviceClaim | undefined, field: stri
     else if (choices.length === 0) errors.required(at, "exactly one of `exactly` or `firstAvailable` is required");
     const own = new Set<string>();
     if (r.exactly) return;
-    if (choices.length > MOST_CHOICES) return errors.tooMany(`${at}.firstAvailable`, choices.length, MOST_CHOICES);
+    if (choices.length > MAX_SUBREQUESTS) return errors.tooMany(`${at}.firstAvailable`, choices.length, MAX_SUBREQUESTS);
     choices.forEach((choice, j) => {
       once(choice.name ?? "", `${at}.firstAvailable[${j}]`, own);
       request(choice, `${at}.firstAvailable[${j}]`, errors);

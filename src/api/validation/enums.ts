@@ -1,5 +1,4 @@
-// Closed string types, checked by the schema table instead of by hand: a field
-// whose type lists all its values takes no other.
+// Validates enum fields from the schema table.
 import type { MessageSchema, StringType } from "../schema.ts";
 import { existsIn, type KubernetesVersion } from "../version.ts";
 import type { Errors } from "./errors.ts";
@@ -8,15 +7,15 @@ interface Place {
   json: string;
   list: boolean;
   map: boolean;
-  /** Go tells an empty value from none here. */
+  /** An empty value differs from an absent one. */
   pointer: boolean;
   /** The allowed values, or where to look further down. */
   values?: StringType;
   below?: readonly Place[];
 }
 
-/** Fields whose kinds tell what is wrong with them themselves, since upstream names another place or has other words. */
-const toldElsewhere = new Set([
+/** Fields that their kinds validate, because upstream uses another path or message. */
+const validatedByKind = new Set([
   "DeploymentStrategy.type",
   "DaemonSetUpdateStrategy.type",
   "StatefulSetUpdateStrategy.type",
@@ -42,7 +41,7 @@ const toldElsewhere = new Set([
   "VolumeMount.mountPropagation",
 ]);
 
-/** Upstream stores whatever is written there, and tests of controllers make use of that. */
+/** Upstream accepts any value in these fields, and controller tests rely on that. */
 const unchecked = new Set([
   "ContainerStatus.stopSignal",
   "IngressPortStatus.protocol",
@@ -72,13 +71,13 @@ const cache = new WeakMap<MessageSchema, readonly Place[]>();
 function places(schema: MessageSchema): readonly Place[] {
   const known = cache.get(schema);
   if (known) return known;
-  // A message that holds itself (a JSON schema does) counts as empty while it is being looked at.
+  // Stops the recursion for recursive messages, such as JSONSchemaProps.
   cache.set(schema, []);
   const found: Place[] = [];
   if (schema.json === "OBJECT") {
     for (const f of schema.jsonFields) {
       const name = `${schema.name.split(".").at(-1)}.${f.json}`;
-      if (toldElsewhere.has(name) || unchecked.has(name)) continue;
+      if (validatedByKind.has(name) || unchecked.has(name)) continue;
       const place = {
         json: f.json,
         list: f.list === true,
@@ -104,7 +103,7 @@ interface Unlisted {
   readonly type: StringType;
 }
 
-/** Paths are put together on the way back, since hardly ever one is needed. */
+/** Paths are built while unwinding, because they are rarely needed. */
 function prefix(found: Unlisted[], from: number, step: string): void {
   for (let i = from; i < found.length; i++) found[i]!.path = step + found[i]!.path;
 }

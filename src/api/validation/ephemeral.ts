@@ -1,9 +1,9 @@
-// Containers that are added to a running pod to look into it.
+// Validates ephemeral containers.
 import type * as core from "../gen/core/v1.ts";
 import { type ContainerContext, container } from "./container.ts";
 import type { Errors } from "./errors.ts";
 
-/** What other containers have, and nobody may rely on in these. */
+/** Container fields that ephemeral containers may not set. */
 const forbidden = [
   "ports",
   "resources",
@@ -16,7 +16,7 @@ const forbidden = [
   "lifecycle",
 ] as const;
 
-/** Requests without content say nothing; a hook or a probe is one also without content. */
+/** Empty resources count as unset, but an empty hook or probe does not. */
 const isEmpty = (key: string, value: unknown) => value === undefined || (key === "resources" && Object.keys(value as object).length === 0);
 
 /** @param context has the names of all other containers */

@@ -1,5 +1,4 @@
-// Collects what is wrong with an object, in the words of
-// k8s.io/apimachinery/pkg/util/validation/field.
+// Collects validation errors, with the messages of k8s.io/apimachinery/pkg/util/validation/field.
 import { defaultGates, type FeatureGates } from "../features/gates.ts";
 import { type FieldError, invalid, StatusError } from "../status.ts";
 
@@ -8,7 +7,7 @@ function shown(value: unknown): string {
   return value === undefined ? "null" : JSON.stringify(value);
 }
 
-/** A value as upstream's errors show those of its own types: by their fields' names in Go, all of them. */
+/** A value as upstream prints its internal types: with all fields, under their Go names. */
 export const internal = <T extends object>(value: T | undefined, fields: readonly (keyof T & string)[]): object =>
   Object.fromEntries(fields.map((f) => [f[0]!.toUpperCase() + f.slice(1), value?.[f] ?? null]));
 
@@ -55,7 +54,7 @@ export class Errors {
   typeInvalid(field: string, value: unknown, detail: string): void {
     this.#add("FieldValueTypeInvalid", field, `Invalid value: ${shown(value)}: ${detail}`);
   }
-  /** `ordered`: the values stand in the order that they are told in. */
+  /** With `ordered`, the supported values are not sorted. */
   notSupported(field: string, value: unknown, supported: readonly string[], ordered = false): void {
     const list = (ordered ? supported : [...supported].sort()).map(shown).join(", ");
     this.#add("FieldValueNotSupported", field, `Unsupported value: ${shown(value)}: supported values: ${list}`);
@@ -72,14 +71,14 @@ export class Errors {
   tooLong(field: string, bytes: number): void {
     this.#add("FieldValueTooLong", field, `Too long: may not be more than ${bytes} ${bytes === 1 ? "byte" : "bytes"}`);
   }
-  tooShort(field: string, least: number): void {
-    this.#add("FieldValueTooShort", field, `Too short: must be at least ${least} ${least === 1 ? "character" : "characters"}`);
+  tooShort(field: string, min: number): void {
+    this.#add("FieldValueTooShort", field, `Too short: must be at least ${min} ${min === 1 ? "character" : "characters"}`);
   }
-  tooFew(field: string, actual: number, least: number): void {
-    this.#add("FieldValueTooFew", field, `Too few: ${actual}: must have at least ${least} ${least === 1 ? "item" : "items"}`);
+  tooFew(field: string, actual: number, min: number): void {
+    this.#add("FieldValueTooFew", field, `Too few: ${actual}: must have at least ${min} ${min === 1 ? "item" : "items"}`);
   }
-  tooMany(field: string, actual: number, most: number): void {
-    this.#add("FieldValueTooMany", field, `Too many: ${actual}: must have at most ${most} ${most === 1 ? "item" : "items"}`);
+  tooMany(field: string, actual: number, max: number): void {
+    this.#add("FieldValueTooMany", field, `Too many: ${actual}: must have at most ${max} ${max === 1 ? "item" : "items"}`);
   }
 
   /** Leaves a field, and what is below it, out of the checks that follow from the schema. */
@@ -104,7 +103,7 @@ export class Errors {
 export const IMMUTABLE = "field is immutable";
 
 /**
- * A check of one kind; `old` is the stored object on an update.
- * @param door the subresource through which the update comes; absent or "" is the object's own
+ * Validates one kind. `old` is the stored object on an update.
+ * @param subresource the target of the update; absent or "" for the main resource
  */
-export type Validator<T = never> = (object: T, errors: Errors, old: T | undefined, door?: string) => void;
+export type Validator<T = never> = (object: T, errors: Errors, old: T | undefined, subresource?: string) => void;

@@ -1,5 +1,5 @@
-// The specs of the FlowSchemas and levels that nobody may change, by name, so that every request has a level
-// and an administrator is never locked out.
+// The mandatory FlowSchemas and priority levels. Their specs are immutable, so that every request has a level and an
+// administrator is never locked out.
 import type * as flowcontrol from "../gen/flowcontrol/v1.ts";
 
 const anythingBy = (...groups: string[]): flowcontrol.PolicyRulesWithSubjects[] => [
@@ -23,7 +23,7 @@ export const fixedSchemas = new Map<string, flowcontrol.FlowSchemaSpec>([
   ],
 ]);
 
-/** The `exempt` member of the level of that name is the administrator's to change. */
+/** Administrators may still change `spec.exempt` of the exempt level. */
 export const fixedLevels = new Map<string, flowcontrol.PriorityLevelConfigurationSpec>([
   ["exempt", { type: "Exempt", exempt: { nominalConcurrencyShares: 0, lendablePercent: 0 } }],
   ["catch-all", { type: "Limited", limited: { nominalConcurrencyShares: 5, limitResponse: { type: "Reject" }, lendablePercent: 0 } }],

@@ -1,4 +1,4 @@
-// What FlowSchemas and PriorityLevelConfigurations may say (pkg/apis/flowcontrol/validation).
+// Validates FlowSchemas and PriorityLevelConfigurations (pkg/apis/flowcontrol/validation).
 
 import { deepEqual, repeatedIndexes } from "../equal.ts";
 import type * as flowcontrol from "../gen/flowcontrol/v1.ts";
@@ -8,8 +8,8 @@ import { fixedLevels, fixedSchemas } from "./fixed-flow-control.ts";
 
 const ALL = "*";
 const verbs = ["create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch"];
-const MOST_QUEUES = 10_000_000;
-/** A hash has 64 bits, of which each card that is dealt to a flow takes some. */
+const MAX_QUEUES = 10_000_000;
+/** The bits of a flow's 64-bit hash that shuffle sharding may use. */
 const HASH_BITS = 60;
 
 function subject(s: flowcontrol.Subject, field: string, errors: Errors): void {
@@ -108,7 +108,7 @@ function queuing(
 ): void {
   if (limit <= 0) errors.invalid(`${field}.queueLengthLimit`, limit, "must be positive");
   if (queues <= 0) errors.invalid(`${field}.queues`, queues, "must be positive");
-  else if (queues > MOST_QUEUES) errors.invalid(`${field}.queues`, queues, `must not be greater than ${MOST_QUEUES}`);
+  else if (queues > MAX_QUEUES) errors.invalid(`${field}.queues`, queues, `must not be greater than ${MAX_QUEUES}`);
   const at = `${field}.handSize`;
   if (hand <= 0) errors.invalid(at, hand, "must be positive");
   else if (hand > queues) errors.invalid(at, hand, `should not be greater than queues (${queues})`);

@@ -15,7 +15,7 @@ function refused(before: Status, status: Status, spec: Partial<batch.JobSpec> = 
   return validate(kindNamed("batch/v1/Job"), next!, old, "status").map((e) => `${e.field}: ${e.message}`);
 }
 
-test("a Job's status may go the ways of a Job", () => {
+test("a Job's status allows valid transitions", () => {
   expect(refused({}, { startTime, active: 1, ready: 1 })).toEqual([]);
   expect(refused({ startTime, active: 1 }, complete)).toEqual([]);
   expect(refused({ startTime }, { startTime, failed: 1, conditions: saying("FailureTarget", "Failed") })).toEqual([]);
@@ -26,7 +26,7 @@ test("a Job's status may go the ways of a Job", () => {
   expect(refused({ succeeded: 2, completedIndexes: "0,4" }, { succeeded: 1, completedIndexes: "0" }, elastic)).toEqual([]);
 });
 
-test("what an earlier release has stored is no reason to refuse the next status", () => {
+test("an invalid status from an earlier release does not block the next update", () => {
   const early = { startTime, conditions: saying("Failed") };
   expect(refused(early, { ...early, failed: 1 })).toEqual([]);
 });

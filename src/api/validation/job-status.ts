@@ -1,5 +1,4 @@
-// What the status of a Job may say, and how it may change. Controllers of other
-// makers write it too (spec.managedBy), and CronJobs, queues and people rely on it.
+// Validates a Job's status and its transitions. Third-party controllers write it too (spec.managedBy).
 import type * as batch from "../gen/batch/v1.ts";
 import { condition } from "../rules/conditions.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
@@ -19,7 +18,7 @@ const contradicting = [
   ["SuccessCriteriaMet", "FailureTarget"],
 ] as const;
 
-/** An end, and what has to announce it. */
+/** Each terminal condition, and the interim condition that it requires. */
 const announced = [
   ["Failed", "FailureTarget"],
   ["Complete", "SuccessCriteriaMet"],
@@ -69,7 +68,7 @@ function counters({ spec, status = {} }: batch.Job, { status: before = {} }: bat
   if (status.ready !== undefined && status.ready > (status.active ?? 0))
     errors.invalid("status.ready", status.ready, "cannot set more ready pods than active");
   uncountedPods(status, errors);
-  // One that is scaled down forgets the indexes that it has no more.
+  // An elastic indexed Job that is scaled down stops counting the removed indexes.
   const isElastic = spec.completionMode === "Indexed" && spec.completions === spec.parallelism;
   for (const name of isElastic ? (["failed"] as const) : (["failed", "succeeded"] as const))
     if ((status[name] ?? 0) < (before[name] ?? 0))
@@ -102,13 +101,13 @@ function indexes({ spec, status = {} }: batch.Job, errors: Errors): void {
     }
   }
   if (errors.list.length > before || spec.completions === undefined || !completedIndexes || !failedIndexes) return;
-  const both = firstOfBoth(completedIndexes, failedIndexes);
+  const both = firstCommonIndex(completedIndexes, failedIndexes);
   if (both !== undefined)
     errors.invalid("status.failedIndexes", failedIndexes, `failedIndexes and completedIndexes overlap at index: ${both}`);
 }
 
-/** The least index that two well formed lists share. */
-function firstOfBoth(one: string, other: string): number | undefined {
+/** The lowest index that two valid index lists share. */
+function firstCommonIndex(one: string, other: string): number | undefined {
   const spans = `${one},${other}`.split(",").map((part) => part.split("-").map(Number));
   spans.sort((a, b) => a[0]! - b[0]!);
   return spans.find(([first], i) => i > 0 && first! <= spans[i - 1]!.at(-1)!)?.[0];

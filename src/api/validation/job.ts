@@ -10,10 +10,10 @@ import { podTemplate } from "./pod.ts";
 
 type Spec = batch.JobSpec;
 
-/** With indexes more than these have to be few at a time, and may not fail in great numbers. */
-const MANY = 100_000;
+/** With more completions and per-index backoff, parallelism and maxFailedIndexes have a lower limit. */
+const COMPLETIONS_SOFT_LIMIT = 100_000;
 
-const FEW_AT_A_TIME = 10_000;
+const HIGH_COMPLETIONS_LIMIT = 10_000;
 const MAX_INDEXES_TEXT = 64 * 1024;
 
 export function jobSpec(spec: Spec, field: string, errors: Errors): void {
@@ -49,7 +49,7 @@ export function jobSpec(spec: Spec, field: string, errors: Errors): void {
 }
 
 export const jobSpecWarnings = ({ completionMode, completions = 0, parallelism = 0 }: Spec, field: string): string[] =>
-  completionMode === "Indexed" && completions > MANY && parallelism > FEW_AT_A_TIME
+  completionMode === "Indexed" && completions > COMPLETIONS_SOFT_LIMIT && parallelism > HIGH_COMPLETIONS_LIMIT
     ? [
         `${field}: In Indexed Jobs with a number of completions higher than 10^5 and a parallelism higher than 10^4, Kubernetes might not be able to track completedIndexes when a big number of indexes fail`,
       ]
@@ -62,24 +62,25 @@ function managedBy(name: string, field: string, errors: Errors): void {
 
 function indexed(spec: Spec, field: string, errors: Errors): void {
   const { completions, parallelism = 0, maxFailedIndexes, backoffLimitPerIndex } = spec;
-  const atMost = (key: "parallelism" | "maxFailedIndexes", most: number, when = "") => {
-    if ((spec[key] ?? 0) > most) errors.invalid(`${field}.${key}`, spec[key], `must be less than or equal to ${most}${when}`);
+  const atMost = (key: "parallelism" | "maxFailedIndexes", max: number, when = "") => {
+    if ((spec[key] ?? 0) > max) errors.invalid(`${field}.${key}`, spec[key], `must be less than or equal to ${max}${when}`);
   };
   if (completions === undefined) errors.required(`${field}.completions`, "when completion mode is Indexed");
-  atMost("parallelism", MANY, " when completion mode is Indexed");
+  atMost("parallelism", COMPLETIONS_SOFT_LIMIT, " when completion mode is Indexed");
   if (completions !== undefined && maxFailedIndexes !== undefined && maxFailedIndexes > completions)
     errors.invalid(`${field}.maxFailedIndexes`, maxFailedIndexes, "must be less than or equal to completions");
-  atMost("maxFailedIndexes", MANY);
-  if ((completions ?? 0) > MANY && backoffLimitPerIndex !== undefined) {
-    const when = ` when completions are above ${MANY} and used with backoff limit per index`;
-    if (maxFailedIndexes === undefined) errors.required(`${field}.maxFailedIndexes`, `must be specified when completions is above ${MANY}`);
-    if (parallelism <= MANY) atMost("parallelism", FEW_AT_A_TIME, when);
-    atMost("maxFailedIndexes", FEW_AT_A_TIME, when);
+  atMost("maxFailedIndexes", COMPLETIONS_SOFT_LIMIT);
+  if ((completions ?? 0) > COMPLETIONS_SOFT_LIMIT && backoffLimitPerIndex !== undefined) {
+    const when = ` when completions are above ${COMPLETIONS_SOFT_LIMIT} and used with backoff limit per index`;
+    if (maxFailedIndexes === undefined)
+      errors.required(`${field}.maxFailedIndexes`, `must be specified when completions is above ${COMPLETIONS_SOFT_LIMIT}`);
+    if (parallelism <= COMPLETIONS_SOFT_LIMIT) atMost("parallelism", HIGH_COMPLETIONS_LIMIT, when);
+    atMost("maxFailedIndexes", HIGH_COMPLETIONS_LIMIT, when);
   }
   if (spec.successPolicy) successPolicy(spec.successPolicy, completions ?? 0, `${field}.successPolicy.rules`, errors);
 }
 
-/** A list that has to be there is null where nothing was sent. */
+/** A required list is null if it was omitted. */
 const rulesOf = <T>({ rules }: { readonly rules?: readonly T[] | null }): readonly T[] => rules ?? [];
 
 function successPolicy(policy: batch.SuccessPolicy, completions: number, field: string, errors: Errors): void {
@@ -99,8 +100,8 @@ function successPolicy(policy: batch.SuccessPolicy, completions: number, field: 
     }
     if (count === undefined) continue;
     errors.nonNegative(`${at}.succeededCount`, count);
-    const atMost = (most: number, what: string) => {
-      if (count > most) errors.invalid(`${at}.succeededCount`, count, `must be less than or equal to ${most} (the number of ${what})`);
+    const atMost = (max: number, what: string) => {
+      if (count > max) errors.invalid(`${at}.succeededCount`, count, `must be less than or equal to ${max} (the number of ${what})`);
     };
     atMost(completions, "specified completions");
     if (indexes !== undefined) atMost(total, "indexes in the specified succeededIndexes field");

@@ -1,4 +1,4 @@
-// The addresses that a load balancer's controller reports of a Service or an Ingress. Proxies make rules of them.
+// Validates the load balancer status of a Service or an Ingress.
 import { dns1123Subdomain } from "../names.ts";
 import { address, isAddress } from "./addresses.ts";
 import type { Errors } from "./errors.ts";

@@ -1,4 +1,4 @@
-// What holds for the metadata of every object (k8s.io/apimachinery/pkg/api/validation).
+// Validates object metadata (k8s.io/apimachinery/pkg/api/validation).
 import type { FeatureGates } from "../features/gates.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { dns1123Label, labelValue, qualifiedName } from "../names.ts";
@@ -42,7 +42,7 @@ function ownerReferences(refs: readonly metaV1.OwnerReference[] | undefined, err
         isIndexed ? "must be <group>/<version> or <version>" : "version must not be empty",
       );
     for (const key of ["kind", "name", "uid"] as const) if (!r[key]) empty(key);
-    // Events go after an hour, and would take with them what they own.
+    // Events expire, and their dependents would be garbage collected.
     if (r.apiVersion === "v1" && r.kind === "Event") errors.invalid(own, r, "/v1, Kind=Event is disallowed from being an owner");
   });
   if (controllers.length > 1) {
@@ -54,7 +54,7 @@ function ownerReferences(refs: readonly metaV1.OwnerReference[] | undefined, err
   }
 }
 
-/** Metadata that others' objects are to get: labels and annotations, and nothing else. */
+/** A template's metadata may have only labels and annotations. */
 export function templateMeta(meta: metaV1.ObjectMeta | undefined, field: string, errors: Errors): void {
   annotations(meta?.annotations, `${field}.annotations`, errors);
   labels(meta?.labels, `${field}.labels`, errors);
@@ -64,7 +64,7 @@ export function templateMeta(meta: metaV1.ObjectMeta | undefined, field: string,
   }
 }
 
-/** Whether a finalizer says whose it is. */
+/** Whether a finalizer has a domain prefix or is a standard one. */
 export const isQualified = (finalizer: string): boolean =>
   finalizer.includes("/") || ["orphan", "foregroundDeletion", "kubernetes"].includes(finalizer);
 
@@ -75,7 +75,7 @@ export function qualifiedFinalizers(finalizers: readonly string[] | undefined, e
   });
 }
 
-/** What a kind says of its objects' metadata. */
+/** A kind's rules for metadata. */
 export interface NamingRules {
   readonly namespaced: boolean;
   readonly anyFinalizer?: boolean;

@@ -1,5 +1,4 @@
-// What an object has to fulfil before it is stored, with the errors that
-// upstream's validation gives.
+// Validates objects before they are stored, with upstream's errors. Start at `validate`.
 
 import { copy, deepEqual } from "../equal.ts";
 import type { FeatureGates } from "../features/gates.ts";
@@ -10,7 +9,7 @@ import { enums } from "./enums.ts";
 import { Errors, IMMUTABLE, type Validator } from "./errors.ts";
 import { type NamingRules, objectMeta, objectMetaUpdate } from "./meta.ts";
 
-/** A kind, as far as objects are held to it. */
+/** The parts of a Kind that validation uses. */
 interface Checked extends NamingRules {
   readonly schema: MessageSchema;
   readonly immutable: readonly string[];
@@ -33,7 +32,7 @@ function immutable(kind: Checked, object: KubeObject, old: KubeObject, errors: E
 const isWithin = (field: string, parts: ReadonlySet<string>): boolean =>
   field.matchAll(/[.[]|$/g).some(({ index }) => parts.has(field.slice(0, index)));
 
-function check(kind: Checked, object: KubeObject, old: KubeObject | undefined, door: string, gates?: FeatureGates): FieldError[] {
+function check(kind: Checked, object: KubeObject, old: KubeObject | undefined, subresource: string, gates?: FeatureGates): FieldError[] {
   const errors = new Errors(gates);
   if (old) {
     objectMetaUpdate(object.metadata, old.metadata, errors);
@@ -41,10 +40,10 @@ function check(kind: Checked, object: KubeObject, old: KubeObject | undefined, d
   }
   objectMeta(kind, object.metadata, errors);
   const first = errors.list.length;
-  // Looking at the old one itself, all of it counts.
+  // When the stored object itself is validated, no field is skipped as unchanged.
   enums(kind.schema, object, errors, old === object ? undefined : old);
   const end = errors.list.length;
-  kind.validate?.(object, errors, old, door);
+  kind.validate?.(object, errors, old, subresource);
   if (first === end) return errors.list;
   return errors.list.filter(({ field }, i) => i < first || i >= end || !isWithin(field, errors.skipped));
 }
@@ -52,16 +51,14 @@ function check(kind: Checked, object: KubeObject, old: KubeObject | undefined, d
 const textOf = ({ field, message }: FieldError) => `${field}: ${message}`;
 
 /**
- * Checks a defaulted object before it is created, or against the stored one
- * before it replaces that. Empty when nothing is wrong, or nothing that the
- * stored one has not: an older version may have taken what is refused today,
- * and whoever labels it has not made it wrong.
- * @param door the subresource through which an update comes
- * @param gates which features are on; without them as 1.35 has it by default
+ * Validates a defaulted object for a create or an update. Errors that the stored object already has are ignored
+ * (ratcheting), because an older version may have accepted it.
+ * @param subresource the target of an update
+ * @param gates defaults to the feature gates of 1.35
  */
-export function validate(kind: Checked, object: KubeObject, old?: KubeObject, door = "", gates?: FeatureGates): FieldError[] {
-  const found = check(kind, object, old, door, gates);
+export function validate(kind: Checked, object: KubeObject, old?: KubeObject, subresource = "", gates?: FeatureGates): FieldError[] {
+  const found = check(kind, object, old, subresource, gates);
   if (!old || found.length === 0) return found;
-  const before = new Set(check(kind, old, old, door, gates).map(textOf));
+  const before = new Set(check(kind, old, old, subresource, gates).map(textOf));
   return found.filter((e) => !before.has(textOf(e)));
 }

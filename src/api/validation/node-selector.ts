@@ -1,4 +1,4 @@
-// Which nodes are meant: of pods' affinity and of volumes (pkg/apis/core/validation, ValidateNodeSelector).
+// Validates the node selectors of pods and volumes (pkg/apis/core/validation, ValidateNodeSelector).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";
@@ -26,7 +26,7 @@ function fieldRequirement(r: core.NodeSelectorRequirement, at: string, errors: E
   else (r.values ?? []).forEach((v, i) => errors.names(`${at}.values[${i}]`, v, dns1123Subdomain(v)));
 }
 
-/** @param checksValues labels that no node can have are refused where a node has to have them, and warned of where it may */
+/** @param checksValues whether to reject invalid label values; preferred terms only get a warning */
 export function nodeSelectorTerm(term: core.NodeSelectorTerm | undefined, at: string, errors: Errors, checksValues = true): void {
   (term?.matchExpressions ?? []).forEach((r, i) => requirement(r, `${at}.matchExpressions[${i}]`, errors, checksValues));
   (term?.matchFields ?? []).forEach((r, i) => fieldRequirement(r, `${at}.matchFields[${i}]`, errors));

@@ -1,4 +1,4 @@
-// Where a volume's data is, and who may have it (pkg/apis/core/validation, ValidatePersistentVolumeSpec).
+// Validates the spec of a PersistentVolume (pkg/apis/core/validation, ValidatePersistentVolumeSpec).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Subdomain } from "../names.ts";
 import { accessModes, positiveQuantity } from "./claim.ts";

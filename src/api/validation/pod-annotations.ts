@@ -56,7 +56,7 @@ function sameProfile(
     errors.forbidden(`${field}.localhostProfile`, `${module} profile in annotation and field must match`);
 }
 
-/** Of a new pod or a template: a profile that both an annotation and a field name is the same in both. */
+/** In a new pod or a template, a profile's annotation and field must agree. */
 export function annotationsMatchFields(annotations: Annotations, spec: core.PodSpec, field: string, errors: Errors): void {
   if (!annotations) return;
   const ofPod = spec.securityContext;

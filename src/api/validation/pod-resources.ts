@@ -1,5 +1,4 @@
-// What a pod asks for as a whole, and how that goes with what its containers ask
-// for (KEP-2837; pkg/apis/core/validation, validatePodResources).
+// Validates pod-level resources against the containers' (KEP-2837; pkg/apis/core/validation, validatePodResources).
 import type * as core from "../gen/core/v1.ts";
 import { compareQuantity, formatQuantity, type Quantity } from "../quantity.ts";
 import { containerLimits, containerRequests, isPodLevel, type Quantities } from "../rules/resources.ts";
@@ -13,7 +12,7 @@ function podLevelName(name: string, field: string, errors: Errors): void {
   if (errors.list.length === before && !isPodLevel(name)) errors.notSupported(field, name, ["cpu", "hugepages-", "memory"]);
 }
 
-/** The pod's share of each resource has to hold that of its containers. */
+/** Each pod-level amount must cover the containers' total. */
 function enough(whole: Record<string, string> | undefined, containers: Quantities, what: string, field: string, errors: Errors): void {
   for (const [name, sum] of containers) {
     const own = whole?.[name];

@@ -1,5 +1,4 @@
-// What holds between the parts of a pod's spec, and for settings of the whole
-// pod (pkg/apis/core/validation, ValidatePodSpec).
+// Validates pod-wide settings and cross-field rules (pkg/apis/core/validation, ValidatePodSpec).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
 import { address } from "./addresses.ts";
@@ -7,7 +6,7 @@ import type { Errors } from "./errors.ts";
 import { containersWithPaths } from "./paths.ts";
 import { podSecurityContext } from "./security-context.ts";
 
-/** Of all search paths together. */
+/** The total length of all DNS search paths. */
 const MAX_SEARCHES = 2048;
 
 /** @param containers run at the same time */
@@ -55,7 +54,7 @@ function claims(spec: core.PodSpec, field: string, errors: Errors): void {
   if (spec.os?.name !== "windows") usedClaims(spec.resources?.claims, declared, `${field}.resources.claims`, errors);
 }
 
-/** Each once: a claim as a whole, or some of its requests. */
+/** A claim is referenced either as a whole or by request, without duplicates. */
 function usedClaims(list: readonly core.ResourceClaim[] | undefined, declared: ReadonlySet<string>, field: string, errors: Errors): void {
   const used = new Set<string>();
   (list ?? []).forEach(({ name, request }, i) => {
@@ -96,7 +95,7 @@ function dns({ dnsPolicy, dnsConfig }: core.PodSpec, field: string, errors: Erro
       `must not have more than ${MAX_SEARCHES} characters (including spaces) in the search list`,
     );
   searches.forEach((search, i) => {
-    // A dot at the end says that the name is whole, and a dot alone is the root.
+    // A trailing dot marks a fully qualified name, and a lone dot is the root.
     const name = search.replace(/\.$/, "");
     if (search !== ".") errors.names(`${field}.searches[${i}]`, search, searchDomain(name));
   });

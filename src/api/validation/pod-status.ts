@@ -1,4 +1,4 @@
-// What the status of a pod may say, and how it may change.
+// Validates a pod's status and its transitions.
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
 import { revived, statusLists } from "../rules/restarts.ts";

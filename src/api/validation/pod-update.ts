@@ -1,5 +1,4 @@
-// What may change of a pod that is there, by the door through which it comes
-// (pkg/apis/core/validation, ValidatePodUpdate and those of the subresources).
+// Validates updates of a pod and its subresources (pkg/apis/core/validation, ValidatePodUpdate).
 
 import { deepEqual } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
@@ -17,7 +16,7 @@ function fixedPart(spec: core.PodSpec): unknown {
   return { ...rest, containers: images(spec.containers), initContainers: images(spec.initContainers) };
 }
 
-/** Returns whether the rest of the update is worth a look. */
+/** Returns whether validation should continue. */
 function deadline(next: number | undefined, old: number | undefined, errors: Errors): boolean {
   const field = "spec.activeDeadlineSeconds";
   if (next === undefined) {
@@ -38,7 +37,7 @@ const narrows = (term: Term, old: Term): boolean =>
     ? Object.keys(term).length === 0
     : (["matchExpressions", "matchFields"] as const).every((key) => (old[key] ?? []).every((e, i) => deepEqual(e, term[key]?.[i])));
 
-/** A pod that nobody may schedule yet can be kept to fewer nodes, and not to others. */
+/** The node constraints of a pod with scheduling gates can only be narrowed. */
 function narrower(pod: core.PodSpec, old: core.PodSpec, errors: Errors): void {
   const { nodeSelector = {} } = pod;
   if (Object.entries(old.nodeSelector ?? {}).some(([key, value]) => nodeSelector[key] !== value))
@@ -53,7 +52,6 @@ function narrower(pod: core.PodSpec, old: core.PodSpec, errors: Errors): void {
   else for (const [i, term] of terms.entries()) if (!narrows(term, before[i]!)) errors.invalid(`${field}[${i}]`, term, ONLY_ADDITIONS);
 }
 
-/** Without what keeps it to some nodes. */
 export const withoutPlace = (s: core.PodSpec): core.PodSpec => ({
   ...s,
   nodeSelector: undefined,
@@ -86,7 +84,7 @@ export function podUpdate({ spec }: core.Pod, { spec: old }: core.Pod, errors: E
       errors.forbidden(`spec.schedulingGates[${i}].name`, `only deletion is allowed, but found new scheduling gate '${name}'`);
 }
 
-/** Through /ephemeralcontainers: what was added stays as it is. */
+/** An update through /ephemeralcontainers cannot change or remove existing containers. */
 export function ephemeralUpdate({ spec }: core.Pod, { spec: old, metadata, status }: core.Pod, errors: Errors): void {
   if (isMirrorPod({ metadata })) errors.forbidden("[]", "static pods do not support ephemeral containers");
   for (const before of old.ephemeralContainers ?? []) {

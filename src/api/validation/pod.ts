@@ -16,7 +16,7 @@ import { affinity, spread } from "./topology.ts";
 import { volumes } from "./volume.ts";
 import { windows } from "./windows.ts";
 
-/** @param added ephemeral containers, which only pods that are there can have */
+/** @param added ephemeral containers, which only existing pods can have */
 export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added?: readonly core.EphemeralContainer[]): void {
   const context: ContainerContext = {
     volumes: volumes(spec.volumes, `${field}.volumes`, errors),
@@ -35,7 +35,7 @@ export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added
     const at = `${field}.initContainers[${i}]`;
     container(c, at, context, errors);
     if (c.restartPolicy === "Always") return probesAndHooks(c, at, context, errors);
-    // Only those that keep running beside the others can be probed or hooked.
+    // Among init containers, only sidecars can have probes and hooks.
     for (const key of ["lifecycle", "livenessProbe", "readinessProbe", "startupProbe"] as const) {
       if (!c[key]) continue;
       errors.forbidden(`${at}.${key}`, "may not be set for init containers without restartPolicy=Always");
@@ -68,7 +68,7 @@ export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added
   spread(spec.topologySpreadConstraints, `${field}.topologySpreadConstraints`, errors);
 }
 
-/** What the kernel takes for a machine's name. */
+/** The kernel's limit on the length of a hostname. */
 const MAX_HOSTNAME = 64;
 
 function hostnameOverride({ hostnameOverride: name, setHostnameAsFQDN, hostNetwork }: core.PodSpec, field: string, errors: Errors): void {

@@ -22,7 +22,7 @@ export function resourceList(
   }
 }
 
-/** Huge pages come whole, and beside some of what every process needs. */
+/** Huge pages must be a multiple of the page size, and require CPU or memory too. */
 function hugePages(r: core.ResourceRequirements, field: string, errors: Errors): void {
   let any = false;
   for (const key of ["limits", "requests"] as const)
@@ -38,7 +38,7 @@ function hugePages(r: core.ResourceRequirements, field: string, errors: Errors):
   if (any && !has("cpu") && !has("memory")) errors.forbidden(field, "HugePages require cpu or memory");
 }
 
-/** Bytes, by the name of the resource. */
+/** The page size in bytes, from the resource name. */
 function sizeOfPage(name: string): number | undefined {
   try {
     return toValue(name.slice("hugepages-".length)) || undefined;
@@ -48,7 +48,7 @@ function sizeOfPage(name: string): number | undefined {
   }
 }
 
-/** What a runtime takes for itself, by the rules of what a container may have. */
+/** Pod overhead follows the rules for a container's limits. */
 export const overhead = (list: Record<string, string> | undefined, field: string, errors: Errors): void =>
   requirements({ limits: list }, field, errors);
 

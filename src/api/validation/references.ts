@@ -1,4 +1,4 @@
-// What a container or a volume can be told of its own pod (the downward API).
+// Validates references to pod fields (the downward API), ConfigMaps and Secrets.
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Subdomain, qualifiedName } from "../names.ts";
 import { canonicalQuantity, compareQuantity } from "../quantity.ts";
@@ -6,7 +6,7 @@ import { dataKey } from "./data.ts";
 import type { Errors } from "./errors.ts";
 
 const names = ["metadata.name", "metadata.namespace", "metadata.uid"];
-/** What an environment variable can hold. */
+/** The fields that an environment variable can reference. */
 const forVariables = [
   ...names,
   "spec.nodeName",
@@ -16,7 +16,7 @@ const forVariables = [
   "status.podIP",
   "status.podIPs",
 ];
-/** What a file can hold. */
+/** The fields that a downwardAPI volume can reference. */
 const forFiles = [...names, "metadata.annotations", "metadata.labels"];
 const ONE_OF_MAP = /^metadata\.(annotations|labels)\['(.*)'\]$/s;
 /** Other fields of a pod that upstream's conversion knows. */
@@ -53,7 +53,7 @@ export function envFrom(list: readonly core.EnvFromSource[] | undefined, field: 
     for (const key of sources) {
       const name = e[key]!.name;
       const at = `${field}[${i}].${key}.name`;
-      // It may end in a dash, as the beginning of a name can.
+      // The name is validated as a prefix, so it may end in a dash.
       if (name) errors.names(at, name, dns1123Subdomain(name.replace(/.-$/s, "a")));
       else errors.required(at);
     }
@@ -67,7 +67,7 @@ export const VARIABLE = "a valid environment variable name must consist only of 
 
 const BYTES = "1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei";
 
-/** What an amount can be counted in. */
+/** Validates the divisor for the resource. */
 function divisor({ resource, divisor: unit = "0" }: core.ResourceFieldSelector, field: string, errors: Errors): void {
   if (compareQuantity(unit, "0") === 0) return;
   const name = resource.replace(/^(limits|requests)\./, "");
@@ -77,7 +77,7 @@ function divisor({ resource, divisor: unit = "0" }: core.ResourceFieldSelector, 
   errors.invalid(`${field}.divisor`, resource, `only divisor's values ${units} are supported with the ${what} resource`);
 }
 
-/** @param file a file names the container too, as it has none of its own */
+/** @param file the reference is in a volume, so it requires containerName */
 export function resourceFieldRef(ref: core.ResourceFieldSelector, field: string, errors: Errors, file = false): void {
   const isAmount = amounts.includes(ref.resource) || /^(limits|requests)\.hugepages-/.test(ref.resource);
   if (file && !ref.containerName) errors.required(`${field}.containerName`);

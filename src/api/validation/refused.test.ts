@@ -112,7 +112,7 @@ test("pods and their containers", () => {
   for (const object of fine) expect(wrong("Pod", object)).toEqual([]);
 });
 
-test("what leads traffic", () => {
+test("networking kinds", () => {
   const service = (spec: object) => ({ spec: { ports: [{ port: 80 }], ...spec } });
   const rows: [kind: string, object: Loose, field: string][] = [
     ["Service", service({ clusterIP: "10.96.0.5", clusterIPs: ["10.96.0.6"] }), "spec.clusterIPs"],
@@ -152,7 +152,7 @@ test("what leads traffic", () => {
 
 const SCOPED = "spec.scopeSelector.matchExpressions";
 
-test("what bounds a namespace, holds its data or tells of it", () => {
+test("namespace limits, data and events", () => {
   const rows: [kind: string, object: Loose, field: string][] = [
     ["ResourceQuota", { spec: { hard: { pods: "-1" } } }, "spec.hard[pods]"],
     ["ResourceQuota", { spec: { hard: { nonsense: "5" } } }, "spec.hard[nonsense]"],
@@ -219,7 +219,7 @@ test("an autoscaler's target needs a group, unless it is a ReplicationController
   expect(scaling("Deployment")).toEqual(["spec.scaleTargetRef.apiVersion"]);
 });
 
-test("what is there and empty is not the same as what is left out", () => {
+test("an empty field differs from an absent one", () => {
   const rows: [spec: Loose, field: string][] = [
     [of({ securityContext: { procMount: "" } }), `${IN_CONTAINER}.securityContext.procMount`],
     [pod({ securityContext: { seccompProfile: {} } }), "spec.securityContext.seccompProfile.type"],

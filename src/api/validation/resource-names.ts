@@ -1,10 +1,10 @@
-// Names of resources, by where they stand (k8s.io/kubernetes/pkg/apis/core/helper).
+// Validates resource names for containers and quotas (k8s.io/kubernetes/pkg/apis/core/helper).
 import { qualifiedName } from "../names.ts";
 import { isNative } from "../rules/resources.ts";
 import type { Errors } from "./errors.ts";
 
 const ofContainers = ["cpu", "memory", "ephemeral-storage"];
-/** What a quota counts in whole numbers. */
+/** Quota resources whose values must be integers. */
 const counted =
   "pods services services.nodeports services.loadbalancers replicationcontrollers resourcequotas secrets configmaps persistentvolumeclaims".split(
     " ",
@@ -12,7 +12,7 @@ const counted =
 const ofQuotas = new Set([...counted, ...ofContainers.flatMap((name) => [name, `requests.${name}`, `limits.${name}`]), "requests.storage"]);
 
 export const isHugePages = (name: string): boolean => name.startsWith("hugepages-");
-/** Extended resources and huge pages come in whole units and can't be given out twice. */
+/** Extended resources and huge pages cannot be overcommitted. */
 export const mayOvercommit = (name: string): boolean => isNative(name) && !isHugePages(name);
 
 export const isExtended = (name: string) =>

@@ -1,4 +1,4 @@
-// How containers of a pod end, and restart by rules of their own.
+// Validates containers' stop signals, restart policies and restart rules.
 import type * as core from "../gen/core/v1.ts";
 import type { Errors } from "./errors.ts";
 
@@ -18,7 +18,7 @@ function restartRules({ restartPolicy, restartPolicyRules: rules = [] }: core.Co
     errors.required(`${field}.restartPolicy`, "must specify restartPolicy when restart rules are used");
     if (field.includes(".initContainers[")) return;
   }
-  // An empty one is there too.
+  // An empty string counts as set.
   if (restartPolicy !== undefined && !policies.includes(restartPolicy))
     errors.notSupported(`${field}.restartPolicy`, restartPolicy, policies);
   const limit = (at: string, length: number, max: number) => {

@@ -1,4 +1,4 @@
-// What a HorizontalPodAutoscaler may say (pkg/apis/autoscaling/validation).
+// Validates HorizontalPodAutoscalers (pkg/apis/autoscaling/validation).
 
 import type * as autoscaling from "../gen/autoscaling/v2.ts";
 import { dns1123Label, pathSegment } from "../names.ts";
@@ -6,10 +6,10 @@ import { toNumber } from "../quantity.ts";
 import type { Errors } from "./errors.ts";
 import { containerResourceName } from "./resource-names.ts";
 
-const LONGEST_STABILIZATION = 3600;
-const LONGEST_PERIOD = 1800;
+const MAX_STABILIZATION_SECONDS = 3600;
+const MAX_PERIOD_SECONDS = 1800;
 
-/** `hasGroup`: the core group's kinds can't be meant, so that a version alone is a mistake. */
+/** @param hasGroup whether apiVersion must include a group */
 function reference(to: autoscaling.CrossVersionObjectReference | undefined, field: string, hasGroup: boolean, errors: Errors): void {
   for (const key of ["kind", "name"] as const)
     if (to?.[key]) errors.names(`${field}.${key}`, to[key], pathSegment(to[key]));
@@ -24,7 +24,7 @@ function metric(id: autoscaling.MetricIdentifier | undefined, field: string, err
   else errors.required(`${field}.name`, "must specify a metric name");
 }
 
-function goal(target: autoscaling.MetricTarget | undefined, field: string, errors: Errors): void {
+function metricTarget(target: autoscaling.MetricTarget | undefined, field: string, errors: Errors): void {
   const { type, averageUtilization: utilization } = target ?? {};
   if (!type) errors.required(`${field}.type`, "must specify a metric target type");
   if (!["Utilization", "Value", "AverageValue"].includes(type ?? ""))
@@ -36,9 +36,9 @@ function goal(target: autoscaling.MetricTarget | undefined, field: string, error
   if (utilization !== undefined && utilization < 1) errors.invalid(`${field}.averageUtilization`, utilization, "must be greater than 0");
 }
 
-/** Of a resource that every pod uses, either how much or which part of what it requests. */
-function use(target: autoscaling.MetricTarget | undefined, field: string, errors: Errors): void {
-  goal(target, field, errors);
+/** A resource target is either an average value or a utilization. */
+function resourceTarget(target: autoscaling.MetricTarget | undefined, field: string, errors: Errors): void {
+  metricTarget(target, field, errors);
   const isRaw = target?.averageValue !== undefined;
   const isPart = target?.averageUtilization !== undefined;
   if (!isRaw && !isPart) errors.required(`${field}.averageUtilization`, "must set either a target raw value or a target utilization");
@@ -49,14 +49,14 @@ const sources = {
   object(m: autoscaling.MetricSpec, field: string, errors: Errors) {
     reference(m.object?.describedObject, `${field}.describedObject`, false, errors);
     metric(m.object?.metric, `${field}.metric`, errors);
-    goal(m.object?.target, `${field}.target`, errors);
+    metricTarget(m.object?.target, `${field}.target`, errors);
     if (m.object?.target?.value === undefined && m.object?.target?.averageValue === undefined)
       errors.required(`${field}.target.averageValue`, "must set either a target value or averageValue");
   },
   external(m: autoscaling.MetricSpec, field: string, errors: Errors) {
     const target = m.external?.target;
     metric(m.external?.metric, `${field}.metric`, errors);
-    goal(target, `${field}.target`, errors);
+    metricTarget(target, `${field}.target`, errors);
     if (target?.value === undefined && target?.averageValue === undefined)
       errors.required(`${field}.target.averageValue`, "must set either a target value for metric or a per-pod target");
     if (target?.value !== undefined && target.averageValue !== undefined)
@@ -64,13 +64,13 @@ const sources = {
   },
   pods(m: autoscaling.MetricSpec, field: string, errors: Errors) {
     metric(m.pods?.metric, `${field}.metric`, errors);
-    goal(m.pods?.target, `${field}.target`, errors);
+    metricTarget(m.pods?.target, `${field}.target`, errors);
     if (m.pods?.target?.averageValue === undefined)
       errors.required(`${field}.target.averageValue`, "must specify a positive target averageValue");
   },
   resource(m: autoscaling.MetricSpec, field: string, errors: Errors) {
     if (!m.resource?.name) errors.required(`${field}.name`, "must specify a resource name");
-    use(m.resource?.target, `${field}.target`, errors);
+    resourceTarget(m.resource?.target, `${field}.target`, errors);
   },
   containerResource(m: autoscaling.MetricSpec, field: string, errors: Errors) {
     const { name, container, target } = m.containerResource ?? {};
@@ -78,7 +78,7 @@ const sources = {
     else errors.required(`${field}.name`, "must specify a resource name");
     if (!container) errors.required(`${field}.container`, "must specify a container");
     else errors.names(`${field}.container`, container, dns1123Label(container));
-    use(target, `${field}.target`, errors);
+    resourceTarget(target, `${field}.target`, errors);
   },
 };
 
@@ -101,7 +101,7 @@ function scalingRules(rules: autoscaling.HPAScalingRules | undefined, field: str
   const { stabilizationWindowSeconds: window = 0, selectPolicy, policies, tolerance } = rules;
   const at = `${field}.stabilizationWindowSeconds`;
   if (window < 0) errors.invalid(at, window, "must be greater than or equal to zero");
-  if (window > LONGEST_STABILIZATION) errors.invalid(at, window, `must be less than or equal to ${LONGEST_STABILIZATION}`);
+  if (window > MAX_STABILIZATION_SECONDS) errors.invalid(at, window, `must be less than or equal to ${MAX_STABILIZATION_SECONDS}`);
   if (selectPolicy !== undefined && !["Max", "Min", "Disabled"].includes(selectPolicy))
     errors.notSupported(`${field}.selectPolicy`, selectPolicy, ["Disabled", "Max", "Min"]);
   if (!policies?.length) errors.required(`${field}.policies`, "must specify at least one Policy");
@@ -110,8 +110,8 @@ function scalingRules(rules: autoscaling.HPAScalingRules | undefined, field: str
     if (!["Pods", "Percent"].includes(p.type)) errors.notSupported(`${each}.type`, p.type ?? "", ["Percent", "Pods"]);
     if (!(p.value > 0)) errors.invalid(`${each}.value`, p.value ?? 0, "must be greater than zero");
     if (!(p.periodSeconds > 0)) errors.invalid(`${each}.periodSeconds`, p.periodSeconds ?? 0, "must be greater than zero");
-    if (p.periodSeconds > LONGEST_PERIOD)
-      errors.invalid(`${each}.periodSeconds`, p.periodSeconds, `must be less than or equal to ${LONGEST_PERIOD}`);
+    if (p.periodSeconds > MAX_PERIOD_SECONDS)
+      errors.invalid(`${each}.periodSeconds`, p.periodSeconds, `must be less than or equal to ${MAX_PERIOD_SECONDS}`);
   });
   if (tolerance !== undefined && toNumber(tolerance) < 0)
     errors.invalid(`${field}.tolerance`, tolerance, "must be greater than or equal to 0");
@@ -125,7 +125,7 @@ export function scaler(h: autoscaling.HorizontalPodAutoscaler, errors: Errors, o
   if (max === 0 && isReworded) errors.required("spec.maxReplicas", "must be set and greater than 0");
   else if (max < 1) errors.invalid("spec.maxReplicas", max, isReworded ? "must be greater than or equal to 1" : "must be greater than 0");
   if (min !== undefined && max < min) errors.invalid("spec.maxReplicas", max, "must be greater than or equal to `minReplicas`");
-  // What is stored already may refer to anything, so that it stays possible to change the rest.
+  // An unchanged reference is exempt, so that the rest can still be updated.
   const before = old?.spec.scaleTargetRef;
   const isKept = before !== undefined && before.apiVersion === scaleTargetRef?.apiVersion && before.kind === scaleTargetRef?.kind;
   // The one kind of the core group that can be scaled.

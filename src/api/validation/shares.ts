@@ -21,7 +21,7 @@ export function share(value: Share | undefined, field: string, errors: Errors): 
   else if (value !== undefined && percentOf(value) === undefined) errors.invalid(field, value, PERCENT);
 }
 
-/** The same of what is a part of something that is there. */
+/** Like `share`, but a percentage may not exceed 100. */
 export function part(value: Share | undefined, field: string, errors: Errors): void {
   share(value, field, errors);
   if (value !== undefined && (percentOf(value) ?? 0) > 100) errors.invalid(field, value, "must not be greater than 100%");

@@ -56,7 +56,7 @@ const spec = {
 const ended = (name: string, exitCode = 0) => ({ name, state: { terminated: { exitCode } } });
 const running = (name: string) => ({ name, state: { running: {} } });
 
-test("a container that has ended for good stays so", () => {
+test("a container that cannot restart stays terminated", () => {
   const before = {
     containerStatuses: [ended("a", 1), ended("b")],
     initContainerStatuses: [ended("sidecar"), ended("init")],
@@ -84,7 +84,7 @@ test.each(ofPods)("a pod's status can't get %j", (status, finding) => {
   expect(refused("v1/Pod", before, { ...before, ...status }, spec)).toEqual([expect.stringContaining(finding)]);
 });
 
-test("a phase can be anything, as tests of controllers have it", () => {
+test("any phase is accepted, which controller tests rely on", () => {
   expect(refused("v1/Pod", {}, { phase: "Tested", podIPs: [{ ip: "192.0.2.1" }, { ip: "2001:db8::1" }] }, spec)).toEqual([]);
 });
 

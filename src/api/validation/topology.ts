@@ -1,4 +1,4 @@
-// What pods say of the nodes and pods that they are to be near, apart from, or spread over.
+// Validates affinity, anti-affinity and topology spread constraints.
 import type * as core from "../gen/core/v1.ts";
 import type * as meta from "../gen/meta/v1.ts";
 import { dns1123Label, qualifiedName } from "../names.ts";
@@ -6,7 +6,7 @@ import type { Errors } from "./errors.ts";
 import { labelSelector } from "./meta.ts";
 import { nodeSelector, nodeSelectorTerm } from "./node-selector.ts";
 
-/** The selector has what was made of matchLabelKeys already, unless the object is a template. */
+/** Except in a template, matchLabelKeys have already been merged into the selector. */
 function labelKeys(
   { matchLabelKeys = [], mismatchLabelKeys = [] }: Pick<core.PodAffinityTerm, "matchLabelKeys" | "mismatchLabelKeys">,
   selector: meta.LabelSelector | undefined,

@@ -1,5 +1,4 @@
-// What is fixed stays, through whichever door a change comes; and what an older
-// version let in can still be changed.
+// Immutable fields cannot change through any subresource, and objects that an older version accepted can still be updated.
 
 import { describe, expect, test } from "bun:test";
 import { copy } from "../equal.ts";
@@ -11,7 +10,7 @@ type Loose = Record<string, unknown>;
 const metadata = { name: "a", namespace: "default" };
 
 /** What is wrong with a change of one object to another. */
-function change(kind: string, before: Loose, after: Loose, door = ""): string[] {
+function change(kind: string, before: Loose, after: Loose, subresource = ""): string[] {
   const info = kinds.findLast((k) => k.kind === kind)!;
   const { namespace: _, ...clusterWide } = metadata;
   const made = (o: Loose) => {
@@ -19,14 +18,14 @@ function change(kind: string, before: Loose, after: Loose, door = ""): string[] 
     info.defaults?.(object, defaultGates);
     return object;
   };
-  return validate(info, made(after), made(before), door).map((e) => `${e.field}: ${e.message}`);
+  return validate(info, made(after), made(before), subresource).map((e) => `${e.field}: ${e.message}`);
 }
 
 const container = (more: object = {}) => ({ name: "c", image: "i", ...more });
 const spec = (more: object = {}) => ({ spec: { containers: [container()], ...more } });
 
 describe("pods", () => {
-  test("what may change is as well formed as in a new pod", () => {
+  test("mutable fields are validated as in a new pod", () => {
     const to = (more: object) => change("Pod", spec(), spec({ containers: [container({ imagePullPolicy: "Always", ...more })] }));
     expect(to({ image: "other" })).toEqual([]);
     expect(to({ image: "" })).toEqual(["spec.containers[0].image: Required value"]);
@@ -37,7 +36,7 @@ describe("pods", () => {
     ]);
   });
 
-  test("a gated pod can be kept to fewer nodes, and not to others", () => {
+  test("a gated pod's node constraints can only be narrowed", () => {
     const gated = (nodeSelector?: object, terms?: object[]) =>
       spec({
         schedulingGates: [{ name: "example.com/gate" }],
@@ -85,7 +84,7 @@ describe("pods", () => {
     expect(resize({ cpu: "1", "ephemeral-storage": "1Gi" })).toEqual(["spec: Forbidden: only cpu and memory resources are mutable"]);
   });
 
-  test("a resize leaves the containers and all else of them as they are", () => {
+  test("a resize cannot change the container list or other container fields", () => {
     const [a, b] = ["a", "b"].map((name) => container({ name, resources: { requests: { cpu: "1" } } }));
     const more = { resources: { requests: { cpu: "2" } } };
     const resize = (before: object, after: object) => change("Pod", spec(before), spec(after), "resize");
@@ -106,7 +105,7 @@ describe("pods", () => {
   });
 });
 
-test("fields that others have acted on are fixed", () => {
+test("immutable fields cannot change", () => {
   const rows: [kind: string, before: Loose, after: Loose, field: string][] = [
     ["ControllerRevision", { data: { a: 1 }, revision: 1 }, { data: { a: 2 }, revision: 1 }, "data"],
     ["PriorityClass", { value: 1 }, { value: 1, preemptionPolicy: "Never" }, "preemptionPolicy"],
@@ -143,7 +142,7 @@ test("a claim that is bound gets its volume's name, and can ask for more", () =>
   expect(change("PersistentVolumeClaim", claim("1Gi", "v", "Bound"), claim("1Gi", "w", "Bound"))).toHaveLength(1);
 });
 
-test("an object that an older version took with a fault can be changed, and gets no other fault", () => {
+test("an invalid stored object can be updated, but cannot gain new errors", () => {
   const config = (key: string, more: Loose = {}) => ({ data: { [key]: "x" }, ...more });
   expect(change("ConfigMap", config("a/b"), config("a/b", { immutable: true }))).toEqual([]);
   expect(change("ConfigMap", config("a/b"), config("c/d"))).toHaveLength(1);

@@ -11,7 +11,7 @@ import { validate } from "./mod.ts";
 /** As in 1.35.0; a later patch turned this gate off. */
 const gates = new FeatureGates({ MaxUnavailableStatefulSet: true });
 
-/** Objects, random ones and odd pods, and what upstream's strategies (1.35.0) said of them: a line each of kind, errors and object. */
+/** Results of upstream's strategies (1.35.0) for random objects and unusual pods. Each line has a kind, errors and an object. */
 const recorded = readFileSync(join(import.meta.dir, "testdata/upstream.txt"), "utf8")
   .trimEnd()
   .split("\n");

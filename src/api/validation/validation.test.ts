@@ -57,7 +57,7 @@ describe("objects that are fine", () => {
     ).toEqual([]));
 });
 
-test("what is wrong with an object as a whole has the name that an empty path has", () => {
+test("an error about the whole object has the empty field path", () => {
   expect(check("v1", "ConfigMap", { metadata: meta, data: { a: "x".repeat(2 ** 20 + 1) } })).toEqual([
     "[]: Too long: may not be more than 1048576 bytes",
   ]);

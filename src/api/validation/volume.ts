@@ -10,7 +10,7 @@ import { fieldRef, resourceFieldRef } from "./references.ts";
 import { unixId } from "./security-context.ts";
 import { inlineVolumeSource, volumeType } from "./volume-sources.ts";
 
-/** A file that is written for the pod; what begins with two dots is how it is replaced. */
+/** Validates the path of a projected file. Names that start with ".." are reserved for atomic updates. */
 function ownPath(path: string, field: string, errors: Errors): void {
   relativePath(path, field, errors);
   if (path.startsWith("..") && path !== ".." && !path.startsWith("../")) errors.invalid(field, path, "must not start with '..'");
@@ -109,7 +109,7 @@ function contents(v: core.Volume, at: string, errors: Errors): void {
 /** Checks the volumes; returns those without faults by name. */
 export function volumes(list: readonly core.Volume[] | undefined, field: string, errors: Errors): Map<string, core.Volume> {
   const names = new Map<string, core.Volume>();
-  // Earlier checks have found these.
+  // Volumes that failed earlier checks.
   const faulty = new Set(errors.list.map((error) => error.field.slice(0, error.field.indexOf("]", field.length) + 1)));
   (list ?? []).forEach((v, i) => {
     const at = `${field}[${i}]`;
@@ -121,7 +121,7 @@ export function volumes(list: readonly core.Volume[] | undefined, field: string,
     }
     inlineVolumeSource(v, at, errors);
     contents(v, at, errors);
-    // Nobody can mount what is not right itself.
+    // An invalid volume cannot be mounted.
     if (errors.list.length === before && !faulty.has(at)) names.set(v.name, v);
   });
   return names;
@@ -161,7 +161,7 @@ export function volumeMounts(c: core.Container, known: ReadonlyMap<string, core.
   });
 }
 
-/** Volumes that a container gets as devices; only claims can be. */
+/** Validates raw block devices, which must be backed by PVCs. */
 export function volumeDevices(c: core.Container, known: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
   if (!c.volumeDevices) return;
   const mounts = new Map(c.volumeMounts?.map(({ name, mountPath }) => [name, mountPath]));

@@ -1,4 +1,4 @@
-// What the kinds that make pods have in common: selector, template, counts.
+// Validation shared by workloads: selector, template and counts.
 import { deepEqual } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
@@ -17,22 +17,22 @@ interface Workload {
   };
 }
 
-/** Whether it can't select at all, however well its labels are spelt. */
+/** Whether the selector is structurally invalid, apart from the syntax of its labels. */
 function selectorProblem(selector: metaV1.LabelSelector): boolean {
   const errors = new Errors();
   labelSelector(selector, "", errors);
   return errors.list.length > 0;
 }
 
-/** Kinds that keep pods running, by whose name upstream speaks of them. */
-type Keeper = "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet";
+/** The workload kinds, as upstream's errors name them. */
+type WorkloadKind = "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet";
 
-/** Selector and template, which all of them have, and which have to fit each other. */
-export function shared(kind: Keeper, w: Workload, old: Workload | undefined, errors: Errors): void {
+/** Validates the selector and the template, and that they match. */
+export function shared(kind: WorkloadKind, w: Workload, old: Workload | undefined, errors: Errors): void {
   const { selector, template } = w.spec;
   errors.nonNegative("spec.replicas", w.spec.replicas);
   const empty = selector && !Object.keys(selector.matchLabels ?? {}).length && !selector.matchExpressions?.length;
-  // That of a DaemonSet, which it has to have, only selects nothing.
+  // A DaemonSet's missing selector is treated as selecting nothing.
   if (!selector && kind !== "DaemonSet") errors.required("spec.selector");
   labelSelector(selector, "spec.selector", errors);
   if (empty)
@@ -41,10 +41,11 @@ export function shared(kind: Keeper, w: Workload, old: Workload | undefined, err
   const problem = selector && selectorProblem(selector);
   if (problem && kind !== "DaemonSet") errors.invalid("spec.selector", selector, kind === "StatefulSet" ? "" : "invalid label selector");
   if (!empty && !problem) fits(selector, template, errors);
-  // Whose selector says nothing is told of that alone.
+  // If the selector is invalid, the template is not validated.
   if (!problem || kind === "DaemonSet") podTemplate(template, "spec.template", errors);
   else errors.skip("spec.template");
-  if (!problem || kind === "DaemonSet" || kind === "StatefulSet") staysUp(kind === "Deployment" ? "ReplicaSet" : kind, template, errors);
+  if (!problem || kind === "DaemonSet" || kind === "StatefulSet")
+    longRunningTemplate(kind === "Deployment" ? "ReplicaSet" : kind, template, errors);
   errors.nonNegative("spec.minReadySeconds", w.spec.minReadySeconds);
   if (kind !== "StatefulSet") errors.nonNegative("spec.revisionHistoryLimit", w.spec.revisionHistoryLimit);
 }
@@ -55,8 +56,8 @@ function fits(selector: metaV1.LabelSelector | undefined, template: core.PodTemp
   }
 }
 
-/** A pod that ends by itself would be made anew for ever. */
-export function staysUp(kind: string, template: core.PodTemplateSpec | undefined, errors: Errors): void {
+/** A workload's pods must keep running, or they would be recreated forever. */
+export function longRunningTemplate(kind: string, template: core.PodTemplateSpec | undefined, errors: Errors): void {
   const policy = template?.spec?.restartPolicy;
   if (policy && policy !== "Always") errors.notSupported("spec.template.spec.restartPolicy", policy, ["Always"]);
   if (template?.spec?.activeDeadlineSeconds !== undefined)

@@ -54,7 +54,7 @@ describe("a CronJob", () => {
     expect(check(cron({}, "x".repeat(53)))).toHaveLength(1);
   });
 
-  test("that is stored can be changed, whatever was taken before", () => {
+  test("that is stored can be updated, even if it is no longer valid", () => {
     const old = cron({ schedule: "0 0 * * 7", timeZone: "Mars/Base" }, "x".repeat(53));
     expect(check({ ...old, spec: { ...old.spec, suspend: true } }, old)).toEqual([]);
     expect(check({ ...old, spec: { ...old.spec, schedule: "0 0 * * 8" } }, old)).toHaveLength(1);
@@ -146,7 +146,7 @@ describe("a Job", () => {
     ]);
   });
 
-  test("keeps what decides on its pods, and can be finished however it was stored", () => {
+  test("has immutable pod settings, and can finish even if its stored spec is invalid", () => {
     const old = make({ ...indexed, backoffLimitPerIndex: 1 });
     expect(check(make({ ...indexed, backoffLimitPerIndex: 2 }), old)).toEqual(["spec.backoffLimitPerIndex: field is immutable"]);
     expect(check(make({ ...indexed, backoffLimitPerIndex: 1, completions: 5, parallelism: 5 }), old)).toEqual([]);
@@ -157,7 +157,7 @@ describe("a Job", () => {
     expect(check({ ...odd, status: { succeeded: 1 } }, odd)).toEqual([]);
   });
 
-  test("says where its pods run until it has started, and never what they run", () => {
+  test("can change its scheduling directives until it starts, but never its containers", () => {
     const waiting = make({ suspend: true });
     const change = (more: object, of = waiting) => {
       const { template } = of.spec;

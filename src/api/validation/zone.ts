@@ -2,7 +2,7 @@
 import { existsSync, realpathSync } from "node:fs";
 
 export interface Zone {
-  /** Milliseconds that its clocks are ahead of UTC at that time, which is in milliseconds since the epoch. */
+  /** The UTC offset in milliseconds, at a time in milliseconds since the epoch. */
   offset(at: number): number;
 }
 
@@ -18,19 +18,19 @@ export function loadZone(name: string): Zone {
   } catch {
     throw new RangeError(`unknown time zone ${name}`);
   }
-  // Intl also takes offsets, and names in any case; files of zones have one name.
+  // Unlike zoneinfo files, Intl also accepts offsets and ignores case.
   if (/^[+-]/.test(name) || format.resolvedOptions().timeZone !== name) throw new RangeError(`unknown time zone ${name}`);
-  return remembering((at) => offsetIn(format.format(at)));
+  return cachedZone((at) => offsetIn(format.format(at)));
 }
 
-/** The process's own: TZ, or else what /etc/localtime says. */
+/** The process's time zone, from TZ or /etc/localtime. */
 export function localZone(): Zone {
-  // Go takes TZ for a file too, as in the common TZ=:/etc/localtime; the runtime only for a name.
+  // Go also accepts a path, as in TZ=:/etc/localtime. The JavaScript runtime accepts only a name.
   const file = /^:?(\/.+)$/.exec(process.env.TZ ?? "")?.[1];
   return file ? zoneOfFile(file) : { offset: (at) => -new Date(at).getTimezoneOffset() * 60_000 };
 }
 
-/** By the name that its real path ends in; UTC where it has none, as Go's for a file that it can't read. */
+/** Takes the zone's name from the file's real path. Falls back to UTC, as Go does for an unreadable file. */
 function zoneOfFile(file: string): Zone {
   const name = /\/zoneinfo\/(?:(?:posix|right)\/)?(.+)$/.exec(existsSync(file) ? realpathSync(file) : file)?.[1];
   return name ? loadZone(name) : utc;
@@ -44,10 +44,10 @@ function offsetIn(text: string): number {
   return (m[1] === "-" ? -seconds : seconds) * 1000;
 }
 
-/** Clocks change at full quarters of an hour, and looking that up is dear. */
+/** Offset lookups are slow, and offsets change only on quarter hours. */
 const STEP = 900_000;
 
-function remembering(offset: (at: number) => number): Zone {
+function cachedZone(offset: (at: number) => number): Zone {
   let last = Number.NaN;
   let value = 0;
   return {

@@ -1,5 +1,5 @@
-// Addresses and ranges that are understood and better written otherwise
-// (k8s.io/apimachinery/pkg/util/validation, GetWarningsForIP and …CIDR).
+// Warnings for non-canonical IP addresses and CIDRs (k8s.io/apimachinery/pkg/util/validation, GetWarningsForIP and
+// GetWarningsForCIDR).
 
 import type { FeatureGates } from "../features/gates.ts";
 import { type Family, formatAddress, formatNetwork, isMapped, parseAddress, parseNetwork, unmapped, widthOf } from "../rules/ip.ts";

@@ -1,10 +1,10 @@
-// What a client is told of an object that is taken all the same.
+// Warnings for objects that are valid but probably mistaken. Start at `warningsOf`.
 import { defaultGates, type FeatureGates } from "../features/gates.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import type { KubeObject } from "../object.ts";
 import { podWarnings } from "./pod.ts";
 
-/** Where kinds have their template. */
+/** The paths at which kinds have a pod template. */
 const places = ["spec.template", "spec.jobTemplate.spec.template", "template"];
 
 function templateField(object: KubeObject): string {
@@ -16,7 +16,7 @@ function templateField(object: KubeObject): string {
 export function warningsOf(kind: Kind, object: KubeObject, old: KubeObject | undefined, gates: FeatureGates = defaultGates): string[] {
   const own = kind.warnings?.(object, old, gates) ?? [];
   const generationOf = kind.templateGeneration ?? (({ metadata }: KubeObject) => metadata.generation);
-  // What was said when a template came is not said again with each change beside it.
+  // Template warnings are repeated only if the generation changes.
   const template = !old || generationOf(object) !== generationOf(old) ? kind.podTemplate?.(object) : undefined;
   return template ? [...own, ...podWarnings(template.spec, template.metadata, `${templateField(object)}.`)] : [...own];
 }

@@ -1,4 +1,4 @@
-// Names that become those of pods.
+// Warnings for object names that are used in pod names.
 import { dns1123Label } from "../names.ts";
 import type { KubeObject } from "../object.ts";
 

@@ -1,4 +1,4 @@
-// Labels of nodes that have newer names (k8s.io/kubernetes/pkg/api/node).
+// Deprecated node labels (k8s.io/kubernetes/pkg/api/node).
 import type * as core from "../gen/core/v1.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { labelValue } from "../names.ts";
@@ -16,7 +16,7 @@ const deprecated: Readonly<Record<string, string>> = {
   "node-role.kubernetes.io/master": 'use "node-role.kubernetes.io/control-plane" instead',
 };
 
-/** What to use instead of a label; undefined where that is fine. */
+/** A label's deprecation message, if it has one. */
 export const deprecatedLabel = (key: string): string | undefined => (Object.hasOwn(deprecated, key) ? deprecated[key] : undefined);
 
 /** The name that has replaced a beta label; other labels are returned as they are. */
@@ -28,7 +28,7 @@ const ofExpressions = (list: readonly { key: string }[] | undefined, field: stri
     return why ? [`${field}.matchExpressions[${i}].key: ${key} is ${why}`] : [];
   });
 
-/** @param checksValues they only make a node preferred, so that nothing else refuses them */
+/** @param checksValues whether to warn about invalid values, which validation allows in preferred terms */
 export function nodeSelectorTerm(term: core.NodeSelectorTerm, field: string, checksValues = false): string[] {
   const found = ofExpressions(term.matchExpressions, field);
   if (!checksValues) return found;

@@ -1,9 +1,9 @@
-// Files of a volume that take each other's place.
+// Warnings for overlapping file paths in a volume.
 import type * as core from "../gen/core/v1.ts";
 
 interface Placed {
   readonly path: string;
-  /** What it comes from, where a volume has several sources. */
+  /** The file's source in a projected volume. */
   readonly source: string;
 }
 
@@ -41,7 +41,7 @@ function ofProjection(source: core.VolumeProjection): Placed[] {
   return bundle ? placed([bundle], `ClusterTrustBundle ${JSON.stringify(bundle.name ?? bundle.signerName ?? "")}`) : [];
 }
 
-/** The files of a volume, and what it is. */
+/** A volume's files, and its description for the warning. */
 function filesOf({ configMap, secret, downwardAPI, projected }: core.Volume): [files: Placed[], what: () => string] | undefined {
   if (projected?.sources) {
     const files: Placed[] = [];

@@ -1,5 +1,4 @@
-// What is taken of a pod or a template and does not do what it seems to
-// (k8s.io/kubernetes/pkg/api/pod/warnings.go).
+// Warnings for pods and pod templates (k8s.io/kubernetes/pkg/api/pod/warnings.go).
 
 import { repeatedIndexes } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
@@ -11,7 +10,7 @@ import { deprecatedLabel, nodeSelectorTerm } from "./node-labels.ts";
 import { overlappingPaths } from "./paths.ts";
 
 type AnyContainer = core.Container | core.EphemeralContainer;
-/** A container and where it stands. */
+/** A container and its field path. */
 type Placed = readonly [container: AnyContainer, field: string];
 
 const annotations: Readonly<Record<string, string>> = {
@@ -22,7 +21,7 @@ const annotations: Readonly<Record<string, string>> = {
 
 const SECCOMP = 'non-functional in v1.27+; use the "seccompProfile" field instead';
 
-/** Volumes by what has become of their plugins. */
+/** The deprecation status of each volume plugin. */
 const plugins: Readonly<Record<string, string>> = {
   photonPersistentDisk: "deprecated in v1.11, non-functional in v1.16+",
   gitRepo: "deprecated in v1.11, and disabled by default in v1.33+",
@@ -45,7 +44,7 @@ export function pluginWarnings(source: object, field: string, names: readonly st
   return found;
 }
 
-/** Bytes come whole; "100m" of memory is a tenth of one. */
+/** Warns about fractional bytes: "100m" of memory is a tenth of a byte. */
 function fractional(found: string[], amounts: Record<string, string> | undefined, field: string, name: string): void {
   const amount = amounts?.[name];
   if (amount !== undefined && toMilli(amount) % 1000 !== 0)
@@ -151,8 +150,14 @@ function nodes({ nodeSelector = {}, affinity: a, topologySpreadConstraints: spre
   ];
 }
 
-/** What annotations say that fields say now, or nobody reads. */
-function noted(found: string[], given: Record<string, string>, spec: core.PodSpec, all: readonly Placed[], root: string): void {
+/** Warns about annotations that fields have replaced, or that have no effect. */
+function annotationWarnings(
+  found: string[],
+  given: Record<string, string>,
+  spec: core.PodSpec,
+  all: readonly Placed[],
+  root: string,
+): void {
   if (!Object.keys(given).some((key) => key.includes(".kubernetes.io/"))) return;
   const tell = (key: string, why: string) => {
     if (key in given) found.push(`${root}metadata.annotations[${key}]: ${why}`);
@@ -186,7 +191,7 @@ const pullSecrets = (list: readonly core.LocalObjectReference[], field: string):
   ...list.flatMap(({ name }, i) => (name ? [] : [`${field}[${i}].name: invalid empty name ""`])),
 ];
 
-/** @param root the path of a template with a dot behind it; "" for a pod */
+/** @param root a template's path with a trailing dot; "" for a pod */
 export function podWarnings(spec: core.PodSpec | undefined, meta: metaV1.ObjectMeta | undefined, root = ""): string[] {
   if (!spec) return [];
   const field = `${root}spec`;
@@ -197,7 +202,7 @@ export function podWarnings(spec: core.PodSpec | undefined, meta: metaV1.ObjectM
     for (const text of texts) found.push(text);
   };
   if (spec.nodeSelector || spec.affinity || spec.topologySpreadConstraints) add([...nodes(spec, field), ...affinity(spec, field)]);
-  if (meta?.annotations) noted(found, meta.annotations, spec, all, root);
+  if (meta?.annotations) annotationWarnings(found, meta.annotations, spec, all, root);
   if (spec.volumes) volumes(found, spec.volumes, `${field}.volumes`);
   const ips = hostAliases?.map(({ ip }) => ip);
   if (ips) add(repeated(ips, (i, ip) => `${field}.hostAliases[${i}].ip: duplicate ip ${JSON.stringify(ip)}`));

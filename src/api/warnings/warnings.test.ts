@@ -7,8 +7,7 @@ import type { KubeObject } from "../object.ts";
 import { cidrWarnings, ipWarnings } from "./addresses.ts";
 import { warningsOf } from "./mod.ts";
 
-/** What a new object is warned of. */
-function told(name: keyof Kinds, object: object): string[] {
+function warningsOnCreate(name: keyof Kinds, object: object): string[] {
   const kind = kindNamed(name);
   const made = copy({ metadata: { name: "a" }, ...object }) as KubeObject;
   kind.defaults?.(made, defaultGates);
@@ -18,7 +17,7 @@ function told(name: keyof Kinds, object: object): string[] {
 const c = (more: object) => ({ name: "c", image: "i", ...more });
 const AT = "spec.containers[0]";
 
-test("a pod is told of what it says twice or in old words", () => {
+test("a pod gets warnings for duplicate and deprecated settings", () => {
   const rows: [spec: object, warnings: string[]][] = [
     [{ containers: [c({})] }, []],
     [
@@ -70,20 +69,23 @@ test("a pod is told of what it says twice or in old words", () => {
       ["spec.volumes[0].rbd: deprecated in v1.28, non-functional in v1.31+"],
     ],
   ];
-  for (const [spec, warnings] of rows) expect(told("v1/Pod", { spec })).toEqual(warnings);
+  for (const [spec, warnings] of rows) expect(warningsOnCreate("v1/Pod", { spec })).toEqual(warnings);
 });
 
-test("a template is told of by its own path, and its object's name with it", () => {
+test("a workload gets warnings for its name, and for its template under the template's path", () => {
   const template = { spec: { nodeSelector: { "node-role.kubernetes.io/master": "" }, containers: [c({})] } };
   expect(
-    told("batch/v1/CronJob", { metadata: { name: "a.b" }, spec: { schedule: "* * * * *", jobTemplate: { spec: { template } } } }),
+    warningsOnCreate("batch/v1/CronJob", {
+      metadata: { name: "a.b" },
+      spec: { schedule: "* * * * *", jobTemplate: { spec: { template } } },
+    }),
   ).toEqual([
     expect.stringMatching(/^metadata.name: this is used in Pod names and hostnames, .*a DNS label is recommended: /),
     'spec.jobTemplate.spec.template.spec.nodeSelector[node-role.kubernetes.io/master]: use "node-role.kubernetes.io/control-plane" instead',
   ]);
 });
 
-test("addresses are told of in the form that they should have", () => {
+test("address warnings show the canonical form", () => {
   expect(ipWarnings("ip", "10.0.0.1")).toEqual([]);
   expect(ipWarnings("ip", "FE80::1")).toEqual(['ip: IPv6 address "FE80::1" should be in RFC 5952 canonical format ("fe80::1")']);
   expect(ipWarnings("ip", "::ffff:1.2.3.4")).toEqual([

@@ -1,4 +1,4 @@
-// Lists as sets, in order, and as one number; optionals.
+// CEL's libraries for lists, sets and optionals.
 import {
   add,
   CHARACTER,
@@ -50,7 +50,7 @@ import {
 const typeA = param("A");
 const optionalType = optional(typeA);
 
-/** The cost of looking at all that a value is made of. */
+/** The cost of traversing a whole value. */
 function traversal(v: Value): number {
   if (typeof v === "string") return Math.trunc(Buffer.byteLength(v) * CHARACTER);
   if (v instanceof Uint8Array) return Math.trunc(v.length * CHARACTER);
@@ -98,15 +98,15 @@ function sum(zero: Value) {
     }, zero);
 }
 
-/** Lists that a call makes anew. */
-const makes = (size: Range, factor = 1): Estimate => ({ cost: add(scale(size, factor), exactly(1 + LIST_COST)), size });
+/** The estimate for a call that allocates a list. */
+const allocationCost = (size: Range, factor = 1): Estimate => ({ cost: add(scale(size, factor), exactly(1 + LIST_COST)), size });
 const made = (size: number, factor = 1) => Math.trunc(size * factor) + 1 + LIST_COST;
 const whole = (v: Value | undefined, fallback: number): number => (typeof v === "bigint" && v >= 0n ? Number(v) : fallback);
 
 /** Every element may be compared with every other one. */
-const compares = (index: number, text: boolean): Cost =>
+const pairwiseCost = (index: number, text: boolean): Cost =>
   cost(
-    (s) => makes(multiply(s.of(index), s.of(index)), text ? 2 + CHARACTER : 2),
+    (s) => allocationCost(multiply(s.of(index), s.of(index)), text ? 2 + CHARACTER : 2),
     (args) => {
       const { items } = args[index] as List;
       const first = items[0];
@@ -134,10 +134,10 @@ function slice({ items }: List, start: bigint, end: bigint): List {
   return new List(items.slice(Number(start), Number(end)));
 }
 
-const MOST_RANGE = 1_000_000n;
+const MAX_RANGE = 1_000_000n;
 function range(count: bigint): List {
-  // Upstream has no limit but the memory's.
-  if (count > MOST_RANGE) throw new CelError(`lists.range(${count}): more than ${MOST_RANGE} elements`);
+  // Upstream is limited only by memory.
+  if (count > MAX_RANGE) throw new CelError(`lists.range(${count}): more than ${MAX_RANGE} elements`);
   return new List(Array.from({ length: Math.max(0, Number(count)) }, (_, i) => BigInt(i)));
 }
 
@@ -251,7 +251,7 @@ export const collections: Functions = {
       list(typeA),
       slice,
       cost(
-        (s) => makes(exactly(Math.max(0, whole(s.constant(2), s.of(0).max) - whole(s.constant(1), 0)))),
+        (s) => allocationCost(exactly(Math.max(0, whole(s.constant(2), s.of(0).max) - whole(s.constant(1), 0)))),
         (_, result) => made(sizeOf(result)),
       ),
     ),
@@ -262,7 +262,7 @@ export const collections: Functions = {
       [list(list(typeA))],
       list(typeA),
       ({ items }: List) => new List(flatten(items, 1n)),
-      cost((s) => makes(s.of(0))),
+      cost((s) => allocationCost(s.of(0))),
     ),
     method(
       "list_flatten_int",
@@ -270,14 +270,14 @@ export const collections: Functions = {
       list(param("B")),
       ({ items }: List, depth: bigint) => new List(flatten(items, depth)),
       cost(
-        (s) => makes(s.of(0), whole(s.constant(1), Number.POSITIVE_INFINITY)),
+        (s) => allocationCost(s.of(0), whole(s.constant(1), Number.POSITIVE_INFINITY)),
         ([all, depth]) => made(sizeOf(all!), Number(depth)),
       ),
     ),
   ],
-  sort: comparable.map((t) => method(`list_${t.kind}_sort`, [list(t)], list(t), (l: List) => sortBy(l, l), compares(0, isText(t)))),
+  sort: comparable.map((t) => method(`list_${t.kind}_sort`, [list(t)], list(t), (l: List) => sortBy(l, l), pairwiseCost(0, isText(t)))),
   "@sortByAssociatedKeys": comparable.map((t) =>
-    method(`list_${t.kind}_sortByAssociatedKeys`, [list(typeA), list(t)], list(typeA), sortBy, compares(1, isText(t))),
+    method(`list_${t.kind}_sortByAssociatedKeys`, [list(typeA), list(t)], list(typeA), sortBy, pairwiseCost(1, isText(t))),
   ),
   "lists.range": [
     global(
@@ -286,7 +286,7 @@ export const collections: Functions = {
       list(intType),
       range,
       cost(
-        (s) => makes(exactly(whole(s.constant(0), Number.POSITIVE_INFINITY))),
+        (s) => allocationCost(exactly(whole(s.constant(0), Number.POSITIVE_INFINITY))),
         (_, result) => made(sizeOf(result)),
       ),
     ),
@@ -297,10 +297,10 @@ export const collections: Functions = {
       [list(typeA)],
       list(typeA),
       ({ items }: List) => new List(items.toReversed()),
-      cost((s) => makes(s.of(0))),
+      cost((s) => allocationCost(s.of(0))),
     ),
   ],
-  distinct: [method("list_distinct", [list(typeA)], list(typeA), distinct, compares(0, false))],
+  distinct: [method("list_distinct", [list(typeA)], list(typeA), distinct, pairwiseCost(0, false))],
   "sets.contains": sets("list_sets_contains_list", containsAll),
   "sets.intersects": sets("list_sets_intersects_list", (a, b) => a.items.some((v) => b.items.some((w) => equal(v, w)))),
   "sets.equivalent": sets("list_sets_equivalent_list", (a, b) => containsAll(a, b) && containsAll(b, a), 2),

@@ -1,4 +1,4 @@
-// "%s is %d".format([name, number]): Go's verbs, in the dress of CEL.
+// CEL's format(), which takes Go's verbs: "%s is %d".format([name, number]).
 
 import type { Type } from "../model/types.ts";
 import {
@@ -87,7 +87,7 @@ export function formatString(v: Value): string {
   throw wrongArgument("s", runtimeType(v));
 }
 
-/** A value inside a list or a map is written as an expression would have it. */
+/** A value inside a list or a map is formatted as a literal. */
 function formatPart(v: Value): string {
   if (typeof v === "string") return quoted(v);
   if (v instanceof Uint8Array) return `b${quoted(Buffer.from(v).toString())}`;
@@ -155,7 +155,7 @@ function clause(v: Value, verb: string, precision = FIXED_DIGITS): string {
   }
 }
 
-/** Replaces each clause by what `write` makes of its argument. */
+/** Replaces each clause with the result of `write` for its argument. */
 export function interpolate<T>(template: string, args: readonly T[], write: (arg: T, verb: string, precision?: number) => string): string {
   let next = 0;
   return template.replace(/%(?:%|(?:\.(\d+))?([\s\S]?))/g, (whole, precision: string | undefined, verb: string | undefined) => {

@@ -1,4 +1,4 @@
-// What Kubernetes adds to CEL: quantities, versions, formats of names, and net.ts.
+// Kubernetes' CEL libraries: quantities, semantic versions, named formats, and those of net.ts.
 import { dns1035Label, dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../../names.ts";
 import { parseQuantity, type Quantity } from "../../quantity.ts";
 import { parseRequestUri } from "../../rules/url.ts";
@@ -86,7 +86,7 @@ class Semver extends Opaque {
   compare(other: Semver): bigint {
     for (const [i, n] of this.numbers.entries()) if (n !== other.numbers[i]) return order(n, other.numbers[i]!);
     const [a, b] = [this.prerelease, other.prerelease];
-    // A version comes after its previews.
+    // A release sorts after its pre-releases.
     if (a.length === 0 || b.length === 0) return BigInt(Math.sign(b.length - a.length));
     for (const [i, part] of a.entries()) {
       const their = b[i];
@@ -104,7 +104,7 @@ function comparePart(a: string, b: string): bigint {
   return a < b ? -1n : 1n;
 }
 
-/** "v1.2" as 1.2.0, where that is asked for. */
+/** With `normalize`, "v1.2" is read as 1.2.0. */
 export function toSemver(text: string, normalize = false): Semver {
   if (!normalize) return new Semver(text);
   const parts = text.replace(/^v/, "").split(/\.(.*)/s, 2);
@@ -115,7 +115,7 @@ export function toSemver(text: string, normalize = false): Semver {
   return new Semver([...given, "0", "0"].slice(0, Math.max(3, given.length)).join("."));
 }
 
-/** Errors of a name that something is going to be appended to. */
+/** Adapts a name check to a prefix, which may end in a dash. */
 const prefix = (check: (text: string) => string[]) => (text: string) => check(text.endsWith("-") ? `${text.slice(0, -1)}a` : text);
 const pattern = (expression: RegExp, error: string) => (text: string) => (expression.test(text) ? [] : [error]);
 const reading = (read: (text: string) => unknown, error: string) => (text: string) => {
@@ -133,7 +133,7 @@ function uri(text: string): string[] {
   return result instanceof Error ? [result.message] : [];
 }
 
-/** By name: the check, and the length of the expression that upstream reckons with. */
+/** Each format's validator, and the regular expression length that upstream uses for its cost. */
 const formats: Readonly<Record<string, readonly [(text: string) => readonly string[], number]>> = {
   dns1123Label: [dns1123Label, 30],
   dns1123Subdomain: [dns1123Subdomain, 60],
@@ -167,10 +167,9 @@ function validate({ name }: Format, text: string): Optional {
   return new Optional(errors.length > 0 ? new List(errors) : undefined);
 }
 
-/** The longest expression of a name's format. */
-const LONGEST = 128;
+const MAX_FORMAT_REGEX_LENGTH = 128;
 const validationCost = cost(
-  (s) => ({ cost: scale(scale(s.of(1), CHARACTER), LONGEST * REGEX_CHARACTER) }),
+  (s) => ({ cost: scale(scale(s.of(1), CHARACTER), MAX_FORMAT_REGEX_LENGTH * REGEX_CHARACTER) }),
   ([format, text]) =>
     multiply(
       exactly(Math.ceil((1 + (text as string).length) * CHARACTER)),

@@ -1,4 +1,4 @@
-// Addresses, networks and URLs: ip("10.0.0.1"), cidr("10.0.0.0/8"), url("https://…").
+// CEL's libraries for IP addresses, CIDRs and URLs: ip("10.0.0.1"), cidr("10.0.0.0/8"), url("https://…").
 import { type Address, contains, formatAddress, networkOf, parseAddress, widthOf } from "../../rules/ip.ts";
 import { escapedPath, isRequestUri, parseRequestUri, parseUrl, queryValues, type UrlParts } from "../../rules/url.ts";
 import { add, CHARACTER, cost, exactly, type Functions, global, method, one, type Range, reads, scale } from "../model/functions.ts";
@@ -26,7 +26,7 @@ class Ip extends Opaque {
 
 class Cidr extends Opaque {
   readonly type = cidrType;
-  /** With bits behind the prefix, if it was written so. */
+  /** The address as written, including any host bits. */
   readonly address: Address;
   readonly prefix: number;
   constructor(address: Address, prefix: number) {

@@ -1,4 +1,4 @@
-// Operators, and what macros are made of.
+// CEL's operators, and the internal functions that macros expand to.
 import {
   add,
   CHARACTER,
@@ -53,8 +53,8 @@ const typeB = param("B");
 
 /** Both sides are read up to the end of the shorter one. */
 function readsBoth(s: Sizes): Estimate {
-  const most = Math.min(s.of(0).max, s.of(1).max);
-  return { cost: scale({ min: most > 0 ? 1 : 0, max: most }, CHARACTER) };
+  const max = Math.min(s.of(0).max, s.of(1).max);
+  return { cost: scale({ min: max > 0 ? 1 : 0, max }, CHARACTER) };
 }
 const comparisonCost = cost(readsBoth, (args) => Math.ceil(Math.min(sizeOf(args[0]!), sizeOf(args[1]!)) * CHARACTER));
 const joinedCost = cost((s) => {
@@ -93,7 +93,7 @@ const nonZero = (what: string, f: (a: bigint, b: bigint) => bigint) => (a: bigin
   return f(a, b);
 };
 
-/** The element, or undefined where there is none. */
+/** The element at an index or key; undefined if it is absent. */
 export function elementOf(container: Value, index: Value): Value | undefined {
   if (container instanceof List) {
     const at =

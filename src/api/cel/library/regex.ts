@@ -1,4 +1,4 @@
-// Regular expressions with RE2's syntax, which take no longer than their text is long.
+// RE2 regular expressions, which match in linear time.
 import { RE2JS } from "re2js";
 import { LruCache } from "../../../platform/lru-cache.ts";
 import { CelError } from "../model/values.ts";
@@ -6,7 +6,7 @@ import { CelError } from "../model/values.ts";
 /** Bounded, because patterns can come from objects. */
 const compiled = new LruCache<RE2JS>(1000);
 
-/** Throws a CelError for what RE2 doesn't take. */
+/** Throws a CelError for an invalid pattern. */
 export function regex(pattern: string): RE2JS {
   try {
     return compiled.get(pattern) ?? compiled.set(pattern, RE2JS.compile(pattern));

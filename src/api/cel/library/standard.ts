@@ -1,4 +1,4 @@
-// CEL's own functions: conversions, sizes, and those of strings.
+// CEL's standard library: conversions, size() and string functions.
 import {
   add,
   CHARACTER,
@@ -53,7 +53,7 @@ const noConversion = (from: Type, to: Type) => new CelError(`type conversion err
 const same = (t: Type) => global(`${t.kind}_to_${t.kind}`, [t], t, (v: Value) => v);
 const size = (v: Value) => BigInt(sizeOf(v));
 
-/** Text that Go's strconv takes for a whole number. */
+/** Parses an integer as Go's strconv does. */
 function wholeNumber(text: string, to: Type): bigint {
   if (!/^[+-]?\d+$/.test(text)) throw noConversion(stringType, to);
   const value = BigInt(text.replace(/^\+/, ""));
@@ -94,7 +94,7 @@ function utf8(bytes: Uint8Array): string {
   }
 }
 
-/** Conversions say in the same words what went wrong, whatever the text was. */
+/** Replaces a parser's error with the generic conversion error. */
 const orNoConversion =
   <T extends Value>(parse: (text: string) => T, to: Type) =>
   (text: string): T => {
@@ -107,7 +107,7 @@ const orNoConversion =
   };
 
 const searchCost = (s: Sizes) => ({ cost: multiply(scale(add(s.of(0), exactly(1)), CHARACTER), scale(s.of(1), REGEX_CHARACTER)) });
-/** Before a call it is the prefix that counts, at a call the text. */
+/** The estimate uses the size of the affix, and the runtime cost that of the string. */
 const affixCost = cost(
   (s) => ({ cost: scale(s.of(1), CHARACTER) }),
   ([text]) => Math.ceil(sizeOf(text!) * CHARACTER),
@@ -237,7 +237,7 @@ export const standard: Functions = {
       "string_find_all_string_int",
       [stringType, stringType, intType],
       list(stringType),
-      (s: string, pattern: string, most: bigint) => new List(findAll(s, pattern, most)),
+      (s: string, pattern: string, max: bigint) => new List(findAll(s, pattern, max)),
       cost((s) => ({
         ...searchCost(s),
         size: { min: 0, max: s.of(0).max },
@@ -246,9 +246,9 @@ export const standard: Functions = {
   ],
 };
 
-function findAll(text: string, pattern: string, most: bigint): string[] {
+function findAll(text: string, pattern: string, max: bigint): string[] {
   const matcher = regex(pattern).matcher(text);
   const found: string[] = [];
-  while ((most < 0n || BigInt(found.length) < most) && matcher.find()) found.push(matcher.group() ?? "");
+  while ((max < 0n || BigInt(found.length) < max) && matcher.find()) found.push(matcher.group() ?? "");
   return found;
 }

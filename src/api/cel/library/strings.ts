@@ -1,4 +1,4 @@
-// More on strings, as cel-go's extension of version 2 has it. Positions count characters, not UTF-16 units.
+// Version 2 of cel-go's strings extension. Positions count code points, not UTF-16 units.
 import { CHARACTER, cost, type Functions, global, method, type Range, reads, type Sizes, scale } from "../model/functions.ts";
 import { dynType, intType, list, stringType } from "../model/types.ts";
 import { CelError, List, type Value } from "../model/values.ts";
@@ -41,16 +41,16 @@ function substring(text: string, start: bigint, end?: bigint): string {
   return runes.slice(Number(start), end === undefined ? undefined : Number(end)).join("");
 }
 
-function replace(text: string, from: string, to: string, most = -1n): string {
-  if (most < 0n) return text.replaceAll(from, () => to);
-  let left = most;
+function replace(text: string, from: string, to: string, max = -1n): string {
+  if (max < 0n) return text.replaceAll(from, () => to);
+  let left = max;
   return text.replaceAll(from, (found) => (left-- > 0n ? to : found));
 }
 
-function split(text: string, separator: string, most = -1n): List {
+function split(text: string, separator: string, max = -1n): List {
   const parts = separator === "" ? [...text] : text.split(separator);
-  if (most < 0n || parts.length <= most) return new List(parts);
-  const kept = Number(most);
+  if (max < 0n || parts.length <= max) return new List(parts);
+  const kept = Number(max);
   return new List(kept === 0 ? [] : [...parts.slice(0, kept - 1), parts.slice(kept - 1).join(separator)]);
 }
 
@@ -71,7 +71,7 @@ const escaped: Readonly<Record<string, string>> = {
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what is quoted
 const quote = (text: string) => `"${text.toWellFormed().replace(/[\x07\b\f\n\r\t\v\\"]/g, (c) => escaped[c]!)}"`;
 
-/** Counted in bytes at a call. */
+/** The runtime cost counts bytes. */
 const searchCost = cost(
   (s) => ({ cost: scale(s.of(0), CHARACTER) }),
   ([text]) => Math.trunc(Buffer.byteLength(text as string) * CHARACTER),
@@ -82,16 +82,16 @@ const sameSizeCost = cost((s) => ({ cost: scale(s.of(0), CHARACTER), size: s.of(
 function replaced(s: Sizes): Range {
   const [text, from, to] = [s.of(0), s.of(1), s.of(2)];
   const bound = (length: number, part: number, by: number, keeps: boolean) =>
-    // Nothing is replaced between any two characters; else as often as the part fits.
+    // An empty pattern matches between any two characters. Others match as often as they fit.
     part === 0 ? (length + 1) * by + length : keeps ? length : Math.ceil(length / part) * by;
   return { min: bound(text.min, from.max, to.min, from.max <= to.min), max: bound(text.max, from.min, to.max, to.max <= from.min) || 0 };
 }
 const replaceCost = cost((s) => ({ cost: scale(s.of(0), 2 * CHARACTER), size: replaced(s) }));
 const splitCost = cost((s) => {
-  const most = s.constant(2);
+  const max = s.constant(2);
   return {
     cost: scale(s.of(0), 2 * CHARACTER),
-    size: { min: 0, max: typeof most === "bigint" ? Number(BigInt.asUintN(64, most)) : s.of(0).max },
+    size: { min: 0, max: typeof max === "bigint" ? Number(BigInt.asUintN(64, max)) : s.of(0).max },
   };
 });
 

@@ -18,7 +18,7 @@ export function parseDuration(text: string): Duration {
   }
 }
 
-/** Digits after the point only where they say something. */
+/** The fraction of a second, without trailing zeros. */
 function decimals(nanos: bigint): string {
   return nanos === 0n ? "" : `.${String(nanos).padStart(9, "0").replace(/0+$/, "")}`;
 }
@@ -65,7 +65,7 @@ function fixedOffset(zone: string): number | undefined {
 
 const formats = new Map<string, Intl.DateTimeFormat>();
 
-/** The moment as a date whose UTC fields are those of the zone's clocks. */
+/** A Date whose UTC fields show the local time in the zone. */
 function inZone(t: Timestamp, zone: string): Date {
   const millis = Number(t.nanos / 1_000_000n) - (t.nanos < 0n && t.nanos % 1_000_000n !== 0n ? 1 : 0);
   if (zone === "" || zone === "UTC") return new Date(millis);

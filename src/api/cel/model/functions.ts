@@ -1,10 +1,9 @@
-// How functions are declared: their signatures, what they do and what they
-// cost. Costs are upstream's to the unit, since they decide which rules a
-// definition may have.
+// Function declarations: signatures, implementations and costs. Costs match upstream's exactly, because they decide
+// which rules a CRD may have.
 import type { Type } from "./types.ts";
 import { runtimeType, sizeOf, type Value } from "./values.ts";
 
-/** From the least to the most; Infinity where nothing is known. */
+/** An inclusive range. `max` is Infinity if it is unknown. */
 export interface Range {
   readonly min: number;
   readonly max: number;
@@ -20,11 +19,11 @@ export const scale = (a: Range, factor: number): Range => ({ min: Math.ceil(time
 
 export interface Estimate {
   cost: Range;
-  /** Of the result, where it has one. */
+  /** The size of the result, if it has one. */
   size?: Range;
 }
 
-/** What an estimate may ask of a call's arguments, the target first. */
+/** Information about a call's arguments for an estimate. The target comes first. */
 export interface Sizes {
   /** size() of an argument. */
   of(index: number): Range;
@@ -36,7 +35,7 @@ export interface Sizes {
   readonly count: number;
 }
 
-/** What a character costs that is looked at, and one of a regular expression. */
+/** The cost per character of traversing a string, and of a regular expression. */
 export const CHARACTER = 0.1;
 export const REGEX_CHARACTER = 0.25;
 export const LIST_COST = 10;
@@ -48,7 +47,7 @@ export interface Cost {
   spent(args: readonly Value[], result: Value): number;
 }
 
-/** The same rule before and at a call: then sizes are exact. */
+/** By default, the runtime cost is the estimate for the exact sizes. */
 export function cost(estimate: (sizes: Sizes) => Estimate, spent?: Cost["spent"]): Cost {
   return {
     estimate,
@@ -67,8 +66,8 @@ export function cost(estimate: (sizes: Sizes) => Estimate, spent?: Cost["spent"]
 
 export const fixed = (n: number): Cost => ({ estimate: () => ({ cost: exactly(n) }), spent: () => n });
 export const one: Cost = fixed(1);
-/** One or more looks at every character of an argument. */
-export const reads = (index = 0, looks = 1): Cost => cost((s) => ({ cost: scale(s.of(index), looks * CHARACTER) }));
+/** The cost of one or more passes over a string argument. */
+export const reads = (index = 0, passes = 1): Cost => cost((s) => ({ cost: scale(s.of(index), passes * CHARACTER) }));
 
 export interface Overload {
   readonly id: string;
@@ -92,7 +91,7 @@ const overload =
     member,
     args,
     result,
-    // Called only with what its signature says.
+    // The arguments always match the signature.
     call: call as (...args: Value[]) => Value,
     cost: costs,
   });

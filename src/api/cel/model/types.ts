@@ -1,4 +1,4 @@
-// Types of CEL expressions, and when one may stand for another.
+// CEL's types and their assignability.
 
 export interface Type {
   readonly kind:
@@ -21,13 +21,13 @@ export interface Type {
     | "param";
   readonly name: string;
   readonly params: readonly Type[];
-  /** Of an object, by the names that expressions use; one without them has any. */
+  /** An object's fields by their escaped names. If absent, any field is allowed. */
   readonly fields?: ReadonlyMap<string, Type>;
-  /** The most characters or entries that a request has room for; what a schema says of a value, so that costs can be estimated. */
+  /** The maximum number of characters or entries, from the schema or the request size limit. Used for cost estimates. */
   readonly most?: number;
-  /** Of the values of a map: `most` also holds where one is selected as a field. */
+  /** For a map's values: `max` also applies to a value that is selected as a field. */
   readonly isSizedAsField?: true;
-  /** Bytes that such a value takes at least as JSON. */
+  /** The minimum size of a value as JSON. */
   readonly leastBytes?: number;
 }
 
@@ -44,13 +44,13 @@ export const durationType = simple("duration", "google.protobuf.Duration");
 export const dynType = simple("dyn");
 export const errorType = simple("error", "!error!");
 export const typeType = simple("type");
-export const list = (element: Type, most?: number): Type => ({ kind: "list", name: "list", params: [element], most });
-export const map = (key: Type, value: Type, most?: number): Type => ({ kind: "map", name: "map", params: [key, value], most });
+export const list = (element: Type, max?: number): Type => ({ kind: "list", name: "list", params: [element], most: max });
+export const map = (key: Type, value: Type, max?: number): Type => ({ kind: "map", name: "map", params: [key, value], most: max });
 export const object = (name: string, fields?: ReadonlyMap<string, Type>): Type => ({ kind: "object", name, params: [], fields });
 export const opaque = (name: string, ...params: Type[]): Type => ({ kind: "opaque", name, params });
 export const optional = (of: Type): Type => opaque("optional_type", of);
 export const typeOf = (of: Type): Type => ({ kind: "type", name: "type", params: [of] });
-/** A type that a call decides, the same wherever the name stands in a signature. */
+/** A type parameter, which is bound for each call. */
 export const param = (name: string): Type => ({ kind: "param", name, params: [] });
 
 export const isOptional = (t: Type): boolean => t.kind === "opaque" && t.name === "optional_type";
@@ -93,7 +93,7 @@ export function sameType(a: Type, b: Type): boolean {
   );
 }
 
-/** Whether `a` says no more than `b`. */
+/** Whether `a` is at least as general as `b`. */
 function isAsGeneral(a: Type, b: Type): boolean {
   if (a.kind === "dyn" || a.kind === "param") return true;
   if (b.kind === "dyn" || b.kind === "param" || a.kind !== b.kind) return false;
@@ -106,11 +106,11 @@ export const moreGeneral = (a: Type, b: Type): Type => (isAsGeneral(a, b) ? a : 
 const nullable = (t: Type): boolean =>
   t.kind === "null" || t.kind === "opaque" || t.kind === "object" || t.kind === "timestamp" || t.kind === "duration";
 
-/** What parameters stand for, as far as an expression has told. */
+/** The bindings of type parameters that have been inferred so far. */
 export class Bindings {
   #bound = new Map<string, Type>();
 
-  /** Whether every `from` may be used where the `to` of its place is wanted. Learns from it only if so. */
+  /** Whether each `from` is assignable to the corresponding `to`. Keeps new bindings only on success. */
   accept(from: readonly Type[], to: readonly Type[]): boolean {
     if (from.length !== to.length) return false;
     const before = new Map(this.#bound);
@@ -119,7 +119,7 @@ export class Bindings {
     return false;
   }
 
-  /** The type with parameters replaced by what they stand for; free ones stay, or become dyn. */
+  /** Substitutes bound type parameters. Free ones stay, or become dyn. */
   resolve(t: Type, freeIsDyn = false): Type {
     if (t.kind === "param") {
       const bound = this.#bound.get(t.name);

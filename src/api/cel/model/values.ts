@@ -1,5 +1,4 @@
-// What CEL expressions work on. int is a bigint, double a number; strings,
-// booleans, null and bytes are JavaScript's own.
+// CEL's runtime values. An int is a bigint and a double is a number. Strings, booleans, null and bytes use JavaScript's types.
 import {
   boolType,
   bytesType,
@@ -41,7 +40,7 @@ export class Duration {
 export class Timestamp {
   /** Since 1970. */
   readonly nanos: bigint;
-  /** Minutes before UTC in which it was written, and is written again. */
+  /** The UTC offset in minutes, which is kept for formatting. */
   readonly offset: number;
   constructor(nanos: bigint, offset = 0) {
     this.nanos = nanos;
@@ -64,7 +63,7 @@ export class TypeValue {
   }
 }
 
-/** How the elements of a list are told apart, where its schema says so: then order means nothing to equality, and "+" merges. */
+/** The key of an element in a list of type set or map. For such lists, equality ignores order and "+" merges. */
 export type Identity = (element: Value) => string;
 
 export class List {
@@ -74,7 +73,7 @@ export class List {
     this.#items = items;
     this.identity = identity;
   }
-  /** Converted when somebody looks. */
+  /** Converted on first access. */
   get items(): Value[] {
     if (typeof this.#items === "function") this.#items = this.#items();
     return this.#items;
@@ -85,10 +84,10 @@ export interface MapValue {
   readonly isMap: true;
   readonly size: number;
   get(key: Value): Value | undefined;
-  /** For a map that has a value for other keys than its own: whether this one is. */
+  /** Whether the key is present, for maps whose `get` has a default value. */
   has?(key: Value): boolean;
   keys(): Value[];
-  /** Whether what no key leads to is the same, too. */
+  /** Whether the fields that expressions cannot access are equal too. */
   restEquals?(other: MapValue): boolean;
 }
 
@@ -110,7 +109,7 @@ export type Value =
 
 export const isMap = (v: Value): v is MapValue => typeof v === "object" && v !== null && "isMap" in v;
 
-/** An expression that could not be evaluated, in upstream's words. */
+/** An evaluation error, with upstream's message. */
 export class CelError extends Error {
   override name = "CelError";
 }
@@ -128,7 +127,7 @@ export function uint(value: bigint): Uint {
   return new Uint(value);
 }
 
-/** The same for numbers that are equal, whatever their type. */
+/** Equal numbers of different types have the same key. */
 function mapKey(key: Value): string {
   if (typeof key === "string") return `s${key}`;
   if (typeof key === "boolean") return `b${key}`;
@@ -142,7 +141,7 @@ function mapKey(key: Value): string {
 export class Entries implements MapValue {
   readonly isMap = true;
   readonly #entries = new Map<string, readonly [Value, Value]>();
-  /** Of an object, as in Object.spec{…}. */
+  /** The type of an object literal, as in Object.spec{…}. */
   readonly typeName: string | undefined;
 
   constructor(typeName?: string) {
@@ -160,7 +159,7 @@ export class Entries implements MapValue {
   keys(): Value[] {
     return [...this.#entries.values()].map(([key]) => key);
   }
-  /** Throws on a key that is there. */
+  /** Throws on a duplicate key. */
   add(key: Value, value: Value): this {
     if (this.has(key)) throw new CelError(`insert failed: key ${show(key)} already exists`);
     return this.set(key, value);
@@ -194,7 +193,7 @@ export function runtimeType(v: Value): Type {
   return map(dynType, dynType);
 }
 
-/** What size() says, and what costs grow with; 1 for what has none. */
+/** The result of size(), on which costs depend; 1 for values without a size. */
 export function sizeOf(v: Value): number {
   if (typeof v === "string") return runeCount(v);
   if (v instanceof Uint8Array) return v.length;
@@ -219,7 +218,7 @@ export function runeCount(text: string): number {
 const numeric = (v: Value): bigint | number | undefined =>
   typeof v === "bigint" || typeof v === "number" ? v : v instanceof Uint ? v.value : undefined;
 
-/** Beside a double, an integer is rounded to one, as in cel-go. */
+/** An integer that is compared with a double is converted to one, as in cel-go. */
 function compareNumbers(a: bigint | number, b: bigint | number): number | undefined {
   const [x, y] = typeof a === typeof b ? [a, b] : [Number(a), Number(b)];
   return x < y ? -1 : x > y ? 1 : x <= y ? 0 : undefined;
@@ -258,7 +257,7 @@ function equalLists(a: List, b: List): boolean {
   });
 }
 
-/** "+" of two lists: the right one's elements replace those that they are the same as, where the schema says what that is. */
+/** Concatenates two lists. In a list of type set or map, elements of `b` replace those with the same key. */
 export function concat(a: List, b: List): List {
   if (!a.identity) return new List([...a.items, ...b.items]);
   const merged = new Map(a.items.map((v) => [a.identity!(v), v]));
@@ -266,7 +265,7 @@ export function concat(a: List, b: List): List {
   return new List([...merged.values()], a.identity);
 }
 
-/** Negative, 0 or positive; undefined where one of them is no number (NaN). */
+/** Negative, 0 or positive; undefined if either value is NaN. */
 export function compare(a: Value, b: Value): number | undefined {
   const [x, y] = [numeric(a), numeric(b)];
   if (x !== undefined && y !== undefined) return compareNumbers(x, y);

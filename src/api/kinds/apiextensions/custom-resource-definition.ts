@@ -43,7 +43,7 @@ export const customResourceDefinition: Rules<apiextensions.CustomResourceDefinit
   },
   defaults(definition) {
     const { names } = definition.spec;
-    // None is refused further on, where all else is looked at too.
+    // Validation rejects an empty list later.
     definition.spec.versions ??= [];
     names.singular ||= names.kind.toLowerCase();
     if (names.kind) names.listKind ||= `${names.kind}List`;

@@ -31,8 +31,8 @@ export const daemonSet: Rules<apps.DaemonSet> = {
     d.spec.revisionHistoryLimit ??= 10;
     defaultPodTemplate(d.spec.template);
   },
-  validate(d, errors, old, door) {
-    if (door === "status") {
+  validate(d, errors, old, subresource) {
+    if (subresource === "status") {
       counts(d, ["currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady"], errors);
       counts(d, ["observedGeneration", "updatedNumberScheduled", "numberAvailable", "numberUnavailable"], errors);
       collisions(d, old, errors);

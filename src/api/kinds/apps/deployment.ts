@@ -28,8 +28,8 @@ export const deployment: Rules<apps.Deployment> = {
     spec.progressDeadlineSeconds ??= 600;
     defaultPodTemplate(spec.template);
   },
-  validate(d, errors, old, door) {
-    if (door === "status") {
+  validate(d, errors, old, subresource) {
+    if (subresource === "status") {
       counts(d, ["observedGeneration", "unavailableReplicas", "terminatingReplicas"], errors);
       replicas(d, ["updatedReplicas"], errors);
       collisions(d, old, errors);

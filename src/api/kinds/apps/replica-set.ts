@@ -17,8 +17,8 @@ export const replicaSet: Rules<apps.ReplicaSet> = {
     r.spec.replicas ??= 1;
     defaultPodTemplate(r.spec.template);
   },
-  validate(r, errors, old, door) {
-    if (door === "status") {
+  validate(r, errors, old, subresource) {
+    if (subresource === "status") {
       counts(r, ["observedGeneration", "terminatingReplicas"], errors);
       replicas(r, ["fullyLabeledReplicas"], errors);
       return;

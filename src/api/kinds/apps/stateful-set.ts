@@ -13,7 +13,7 @@ import { claimWarnings } from "../../warnings/pod.ts";
 import { claimDefaults } from "../core/persistent-volume-claim.ts";
 import type { Rules } from "../model/kind.ts";
 
-/** What may change of one that is there. */
+/** The spec fields that an update may change. */
 const mutable: readonly string[] = [
   "replicas",
   "ordinals",
@@ -33,21 +33,20 @@ function withClaims({ template, volumeClaimTemplates = [] }: apps.StatefulSetSpe
   const names = new Set(volumeClaimTemplates.map((c) => c.metadata?.name ?? ""));
   const claims = [...names].map((name): core.Volume => ({ name, persistentVolumeClaim: { claimName: name } }));
   const volumes = [...claims, ...(template.spec.volumes ?? []).filter((v) => !names.has(v.name))];
-  // Those that say where the pods are called are the controller's.
+  // The controller sets the hostname and the subdomain.
   const { hostname: _, subdomain: __, ...spec } = template.spec;
   return { ...template, spec: { ...spec, volumes } };
 }
 
 const claimKind = { apiVersion: "v1", kind: "PersistentVolumeClaim" };
 
-/** What an update has to leave as it is. */
-const fixed = (spec: apps.StatefulSetSpec): Partial<apps.StatefulSetSpec> => ({
+const immutablePart = (spec: apps.StatefulSetSpec): Partial<apps.StatefulSetSpec> => ({
   ...Object.fromEntries(Object.entries(spec).filter(([k]) => !mutable.includes(k))),
   // Earlier versions stored them without their kind.
   volumeClaimTemplates: spec.volumeClaimTemplates?.map((claim) => ({ ...claim, ...claimKind })),
 });
 
-function own(spec: apps.StatefulSetSpec, old: apps.StatefulSetSpec | undefined, errors: Errors): void {
+function validateSpec(spec: apps.StatefulSetSpec, old: apps.StatefulSetSpec | undefined, errors: Errors): void {
   const { updateStrategy, ordinals, persistentVolumeClaimRetentionPolicy: retention } = spec;
   const mayRecreate = errors.gates.enabled("StatefulSetRecreateStrategy") || old?.updateStrategy?.type === "Recreate";
   if (updateStrategy && !["RollingUpdate", "OnDelete", ...(mayRecreate ? ["Recreate"] : [])].includes(updateStrategy.type ?? "")) {
@@ -63,14 +62,14 @@ function own(spec: apps.StatefulSetSpec, old: apps.StatefulSetSpec | undefined, 
   }
 }
 
-/** What earlier versions have let in, and can't be changed. */
-function fresh({ serviceName, volumeClaimTemplates = [] }: apps.StatefulSetSpec, errors: Errors): void {
+/** These fields are immutable, and earlier versions accepted invalid values. */
+function validateOnCreate({ serviceName, volumeClaimTemplates = [] }: apps.StatefulSetSpec, errors: Errors): void {
   if (serviceName) errors.names("spec.serviceName", serviceName, dns1123Label(serviceName));
   volumeClaimTemplates.forEach((claim, i) => claimSpec(claim.spec ?? {}, `spec.volumeClaimTemplates[${i}].spec`, errors));
 }
 
 export const statefulSet: Rules<apps.StatefulSet> = {
-  // Its pods have it in their hostnames.
+  // The name is part of the pods' hostnames.
   nameErrors: dns1123Label,
   generation: ["spec"],
   podTemplate: (s) => s.spec?.template,
@@ -78,7 +77,7 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     const spec = s.spec;
     spec.podManagementPolicy ||= "OrderedReady";
     spec.updateStrategy ??= {};
-    // Not for a type that is given: a later change to OnDelete would be refused for the leftover.
+    // Only without an explicit type: a leftover rollingUpdate would make a later change to OnDelete invalid.
     if (!spec.updateStrategy.type) spec.updateStrategy.rollingUpdate ??= {};
     spec.updateStrategy.type ||= "RollingUpdate";
     if (spec.updateStrategy.type === "RollingUpdate" && spec.updateStrategy.rollingUpdate) {
@@ -96,8 +95,8 @@ export const statefulSet: Rules<apps.StatefulSet> = {
       Object.assign(claim, claimKind);
     }
   },
-  validate(s, errors, old, door) {
-    if (door === "status") {
+  validate(s, errors, old, subresource) {
+    if (subresource === "status") {
       counts(s, ["observedGeneration"], errors);
       replicas(s, ["currentReplicas", "updatedReplicas"], errors, "status.readyReplicas");
       collisions(s, old, errors);
@@ -114,10 +113,10 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     part(maxUnavailable, `${at}.maxUnavailable`, errors);
     if (maxUnavailable !== undefined && numberOf(maxUnavailable) === 0)
       errors.invalid(`${at}.maxUnavailable`, maxUnavailable, "cannot be 0");
-    own(s.spec, old?.spec, errors);
-    if (!old) return fresh(s.spec, errors);
+    validateSpec(s.spec, old?.spec, errors);
+    if (!old) return validateOnCreate(s.spec, errors);
     errors.skip("spec.volumeClaimTemplates");
-    const [next, before] = [fixed(s.spec), fixed(old.spec)];
+    const [next, before] = [immutablePart(s.spec), immutablePart(old.spec)];
     if (errors.gates.has("StatefulSetErrorPerField")) {
       for (const key of ["selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"] as const)
         if (!deepEqual(next[key], before[key])) errors.invalid(`spec.${key}`, s.spec[key], IMMUTABLE);

@@ -11,8 +11,8 @@ const scaleUp: autoscaling.HPAScalingPolicy[] = [
 
 const scaleDown: autoscaling.HPAScalingPolicy[] = [{ type: "Percent", value: 100, periodSeconds: 15 }];
 
-/** "now/wanted" of a metric. */
-function reached(metric: autoscaling.MetricSpec, status: autoscaling.MetricStatus | undefined): string {
+/** Formats a metric as "current/target". */
+function metricCell(metric: autoscaling.MetricSpec, status: autoscaling.MetricStatus | undefined): string {
   const { resource, containerResource, pods, object, external } = metric;
   const source = (["resource", "containerResource", "pods", "object", "external"] as const).find((name) => metric[name]);
   const used = resource ?? containerResource;
@@ -29,7 +29,7 @@ function reached(metric: autoscaling.MetricSpec, status: autoscaling.MetricStatu
 const SHOWN_METRICS = 2;
 
 function targets({ spec: { metrics = [] }, status }: autoscaling.HorizontalPodAutoscaler): string {
-  const shown = metrics.slice(0, SHOWN_METRICS).map((metric, i) => reached(metric, status?.currentMetrics?.[i]));
+  const shown = metrics.slice(0, SHOWN_METRICS).map((metric, i) => metricCell(metric, status?.currentMetrics?.[i]));
   const more = metrics.length - shown.length;
   return `${shown.join(", ") || "<none>"}${more > 0 ? ` + ${more} more...` : ""}`;
 }
@@ -47,8 +47,8 @@ export const horizontalPodAutoscaler: Rules<autoscaling.HorizontalPodAutoscaler>
     behavior.scaleUp = { stabilizationWindowSeconds: 0, selectPolicy: "Max", policies: scaleUp, ...behavior.scaleUp };
     behavior.scaleDown = { selectPolicy: "Max", policies: scaleDown, ...behavior.scaleDown };
   },
-  validate(h, errors, old, door) {
-    if (door !== "status") return scaler(h, errors, old);
+  validate(h, errors, old, subresource) {
+    if (subresource !== "status") return scaler(h, errors, old);
     counts(h, ["currentReplicas", "desiredReplicas"], errors);
     h.status?.conditions?.forEach(({ observedGeneration }, i) =>
       errors.nonNegative(`status.conditions[${i}].observedGeneration`, observedGeneration),

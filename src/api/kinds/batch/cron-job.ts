@@ -13,7 +13,7 @@ import { defaultJobTemplate } from "./job.ts";
 function schedule(spec: batch.CronJobSpec, old: batch.CronJobSpec | undefined, errors: Errors): void {
   const text = spec.schedule;
   const refuse = (why: string) => errors.invalid("spec.schedule", text, why);
-  // What is stored was taken before all of it was checked, and must not keep the rest from being changed.
+  // A stored schedule may predate this check, and must not block other updates.
   if (text !== old?.schedule) {
     try {
       parseSchedule(text);
@@ -58,7 +58,7 @@ export const cronJob: Rules<batch.CronJob> = {
     if (!old || old.spec.timeZone !== spec.timeZone) timeZone(spec.timeZone, errors);
     for (const key of ["startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit"] as const)
       errors.nonNegative(`spec.${key}`, spec[key]);
-    // Those with longer names that are there already can still be changed.
+    // Existing CronJobs with longer names can still be updated.
     if (!old && (c.metadata.name?.length ?? 0) > 52) errors.invalid("metadata.name", c.metadata.name, "must be no more than 52 characters");
     const template = spec.jobTemplate?.spec;
     if (!template) {

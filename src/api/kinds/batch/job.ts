@@ -63,7 +63,7 @@ function selector(job: batch.Job, old: batch.Job | undefined, errors: Errors): v
   if (!matches(labels)) errors.invalid("spec.template.metadata.labels", labels ?? {}, "`selector` does not match template `labels`");
 }
 
-/** A Job waits suspended for a queue that then says where its pods run; what they run stays. */
+/** The template without its scheduling directives, which a queue controller may change while the Job is suspended. */
 const withoutScheduling = ({ metadata, spec }: batch.JobSpec["template"] = {}): batch.JobSpec["template"] => ({
   metadata: { ...metadata, labels: undefined, annotations: undefined },
   spec: spec && { ...withoutPlace(spec), tolerations: undefined, schedulingGates: undefined },
@@ -116,10 +116,10 @@ export const job: Rules<batch.Job> = {
     if (labels && (!j.metadata.labels || Object.keys(j.metadata.labels).length === 0)) j.metadata.labels = labels;
     defaultJobSpec(j.spec);
   },
-  validate(j, errors, old, door) {
-    if (old && door === "status") return statusUpdate(j, old, errors);
+  validate(j, errors, old, subresource) {
+    if (old && subresource === "status") return statusUpdate(j, old, errors);
     const { spec } = j;
-    // What is stored was taken before all of it was checked, and its finalizers must stay changeable.
+    // A stored spec may predate these checks, and the Job's finalizers must stay removable.
     if (old && deepEqual(spec, old.spec)) return;
     jobSpec(spec, "spec", errors);
     if (spec.completionMode === "Indexed" && spec.completions) {

@@ -75,11 +75,11 @@ function conditions(list: readonly Condition[], errors: Errors): void {
   });
 }
 
-/** Who decided stays on record, and decides through /approval alone. */
+/** Approved and Denied conditions cannot be removed, and can be set only through /approval. */
 function update(
   r: certificates.CertificateSigningRequest,
   old: certificates.CertificateSigningRequest,
-  door: string,
+  subresource: string,
   errors: Errors,
 ): void {
   for (const type of [...decisions, "Failed"]) {
@@ -87,7 +87,7 @@ function update(
     const say = (verb: string) =>
       errors.forbidden("status.conditions", `updates may not ${verb} a condition of type ${JSON.stringify(type)}`);
     if (now!.length < before!.length) say("remove");
-    else if (door === "approval" || type === "Failed") continue;
+    else if (subresource === "approval" || type === "Failed") continue;
     else if (now!.length > before!.length) say("add");
     else if (!deepEqual(now, before)) say("modify");
   }
@@ -95,7 +95,7 @@ function update(
   if ((certificate ?? "") === (issued ?? "")) return;
   const problem = certificate && certificateProblem(certificate);
   if (problem) errors.invalid("status.certificate", "<certificate data>", problem);
-  if (door !== "status") errors.forbidden("status.certificate", "updates may not set certificate content");
+  if (subresource !== "status") errors.forbidden("status.certificate", "updates may not set certificate content");
   else if (issued) errors.forbidden("status.certificate", "updates may not modify existing certificate content");
 }
 
@@ -112,10 +112,10 @@ export const certificateSigningRequest: Rules<certificates.CertificateSigningReq
   fields: {
     "spec.signerName": (c) => c.spec?.signerName,
   },
-  validate(r, errors, old, door) {
+  validate(r, errors, old, subresource) {
     if (!old) return spec(r.spec, errors);
     conditions(r.status?.conditions ?? [], errors);
-    update(r, old, door ?? "", errors);
+    update(r, old, subresource ?? "", errors);
   },
   table: {
     columns: [nameColumn, ageColumn, text("SignerName"), text("Requestor"), text("RequestedDuration"), text("Condition")],

@@ -13,7 +13,7 @@ const source = (e: core.Event) => {
 
 type Field = (e: core.Event) => string | undefined;
 
-/** What the event is about, as a selector names it in this group and in events.k8s.io. */
+/** Field selectors for the involved object, in this group and in events.k8s.io. */
 const about = (prefix: string): Record<string, Field> =>
   Object.fromEntries(
     (["kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath"] as const).map((key): [string, Field] => [
@@ -40,7 +40,7 @@ export const event: Rules<core.Event> = {
   createOnUpdate: true,
   dependents: "None",
   fields: eventFields,
-  /** An event lies in the namespace of what it is about; one with a time of its own also tells by whom and why. */
+  /** An event must be in its involved object's namespace. With eventTime, it also needs a reporter and a reason. */
   validate(e, errors) {
     const { namespace = "" } = e.metadata;
     const about = e.involvedObject?.namespace ?? "";
@@ -51,7 +51,7 @@ export const event: Rules<core.Event> = {
     const { reportingComponent: reporter = "" } = e;
     if (!reporter) errors.required("reportingComponent");
     errors.names("reportingComponent", reporter, qualifiedName(reporter));
-    for (const [key, most] of [
+    for (const [key, max] of [
       ["reportingInstance", 128],
       ["action", 128],
       ["reason", 128],
@@ -59,7 +59,7 @@ export const event: Rules<core.Event> = {
     ] as const) {
       const said = e[key] ?? "";
       if (!said && key !== "message") errors.required(key);
-      if (said.length > most) errors.invalid(key, "", `can have at most ${most} characters`);
+      if (said.length > max) errors.invalid(key, "", `can have at most ${max} characters`);
     }
   },
   table: {

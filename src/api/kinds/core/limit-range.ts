@@ -69,7 +69,7 @@ export const limitRange: Rules<core.LimitRange> = {
   defaults(l) {
     for (const item of l.spec.limits ?? []) {
       if (item.type !== "Container") continue;
-      // What is not given follows from what is stricter: max → default → defaultRequest → min.
+      // default falls back to max. defaultRequest falls back to default, then to min.
       if (item.max) item.default = { ...item.max, ...item.default };
       if (item.min || item.default) item.defaultRequest = { ...item.min, ...item.default, ...item.defaultRequest };
     }

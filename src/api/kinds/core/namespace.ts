@@ -17,12 +17,12 @@ export const namespace: Rules<core.Namespace> = {
     n.status ??= {};
     n.status.phase ||= "Active";
   },
-  validate(n, errors, _, door) {
+  validate(n, errors, _, subresource) {
     const [phase, when] = n.metadata.deletionTimestamp ? ["Terminating", "not empty"] : ["Active", "empty"];
-    if (door === "status" && n.status?.phase !== phase)
+    if (subresource === "status" && n.status?.phase !== phase)
       errors.invalid("status.Phase", n.status?.phase, `may only be '${phase}' if \`deletionTimestamp\` is ${when}`);
     (n.spec?.finalizers ?? []).forEach((f, i) => {
-      const at = door === "finalize" ? `spec.finalizers[${i}]` : "spec.finalizers";
+      const at = subresource === "finalize" ? `spec.finalizers[${i}]` : "spec.finalizers";
       errors.names(at, f, qualifiedName(f));
       if (!isQualified(f)) errors.invalid(at, f, "name is neither a standard finalizer name nor is it fully qualified");
     });

@@ -30,7 +30,7 @@ const orUnknown = (s: string | undefined) => s || "<unknown>";
 
 const effects = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
-/** They were annotations once, and upstream still says "metadata" of them. */
+/** Taints were once annotations, and upstream still reports their errors under "metadata". */
 function taints(list: readonly core.Taint[] | undefined, errors: Errors): void {
   const seen = new Set<string>();
   (list ?? []).forEach((t, i) => {
@@ -90,14 +90,14 @@ export const node: Rules<core.Node> = {
   fields: {
     "spec.unschedulable": (n) => String(n.spec?.unschedulable ?? false),
   },
-  /** Whoever says what a node has and not what of it can be given out means all of it. */
+  /** Allocatable defaults to capacity. */
   defaults({ spec, status }) {
-    // The first of several networks also has a field of its own, which counts where the two differ.
+    // Sync podCIDR with the first of podCIDRs. If they differ, podCIDR wins.
     if (spec?.podCIDR && spec.podCIDRs?.[0] !== spec.podCIDR) spec.podCIDRs = [spec.podCIDR];
     else if (spec?.podCIDRs?.length) spec.podCIDR = spec.podCIDRs[0];
     if (status?.capacity) status.allocatable ??= { ...status.capacity };
   },
-  validate(n, errors, old, door) {
+  validate(n, errors, old, subresource) {
     (n.spec.podCIDRs ?? (n.spec.podCIDR ? [n.spec.podCIDR] : [])).forEach((cidr, i) => range(cidr, `spec.podCIDRs[${i}]`, errors));
     const { podCIDRs = [] } = n.spec;
     if (podCIDRs.length > 1 && !(podCIDRs.every(isRange) && isDualStack(podCIDRs)))
@@ -107,7 +107,7 @@ export const node: Rules<core.Node> = {
       for (const [name, quantity] of Object.entries(n.status?.[key] ?? {}))
         resourceQuantity(name, quantity, `status.${key}.${name}`, errors);
     const swap = n.status?.nodeInfo?.swap?.capacity;
-    if (door !== "status" && swap !== undefined && swap <= 0)
+    if (subresource !== "status" && swap !== undefined && swap <= 0)
       errors.invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero");
     declaredFeatures(n.status?.declaredFeatures, errors);
     // An earlier kubun stored it without validation, and such a Node must still take updates.

@@ -10,10 +10,10 @@ import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { claimWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
 
-/** What came before the field storageClassName. */
+/** The predecessor of storageClassName. */
 export const STORAGE_CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class";
 
-/** Those of a StatefulSet's templates too. */
+/** Also applies to a StatefulSet's volumeClaimTemplates. */
 export function claimDefaults(c: core.PersistentVolumeClaim): void {
   c.status ??= {};
   c.status.phase ||= "Pending";
@@ -83,8 +83,8 @@ function status(given: core.PersistentVolumeClaimStatus, errors: Errors): void {
 export const persistentVolumeClaim: Rules<core.PersistentVolumeClaim> = {
   returnsDeleted: true,
   defaults: claimDefaults,
-  validate(claim, errors, old, door) {
-    if (door === "status") return status(claim.status ?? {}, errors);
+  validate(claim, errors, old, subresource) {
+    if (subresource === "status") return status(claim.status ?? {}, errors);
     claimSpec(claim.spec, "spec", errors);
     if (old) update(claim, old, errors);
   },

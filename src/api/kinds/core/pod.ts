@@ -15,7 +15,7 @@ import { nameWarnings } from "../../warnings/names.ts";
 import { podWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
 
-/** Not for templates: there a blank stands for an image that another program fills in. */
+/** Templates are exempt: they may have a blank image that another program fills in. */
 function images(spec: core.PodSpec, errors: Errors): void {
   for (const key of ["containers", "initContainers"] as const)
     (spec[key] ?? []).forEach(({ image = "" }, i) => {
@@ -67,12 +67,12 @@ export const pod: Rules<core.Pod> = {
   resetFields: { status: ["spec", "metadata.deletionTimestamp", "metadata.ownerReferences"] },
 
   defaults: podDefaults,
-  validate(p, errors, old, door) {
-    // Of these only the status changes, or what the registry itself writes.
-    if (door === "binding") return;
+  validate(p, errors, old, subresource) {
+    // A binding changes only the status and fields that the registry writes.
+    if (subresource === "binding") return;
     podAnnotations(p.metadata.annotations, p.spec, "metadata.annotations", errors);
-    if (old && door !== "resize") podAnnotationsUpdate(p.metadata.annotations, old.metadata.annotations, errors);
-    if (door === "status") return podStatusUpdate(p, old!, errors);
+    if (old && subresource !== "resize") podAnnotationsUpdate(p.metadata.annotations, old.metadata.annotations, errors);
+    if (subresource === "status") return podStatusUpdate(p, old!, errors);
     ownVolumes(p, errors);
     podSpec(p.spec, "spec", errors, p.spec.ephemeralContainers);
     images(p.spec, errors);
@@ -93,11 +93,11 @@ export const pod: Rules<core.Pod> = {
       if (p.spec.nodeName && p.spec.schedulingGates?.length)
         errors.forbidden("spec.nodeName", "cannot be set until all schedulingGates have been cleared");
       annotationsMatchFields(p.metadata.annotations, p.spec, "spec", errors);
-    } else if (door === "ephemeralcontainers") ephemeralUpdate(p, old, errors);
-    else if (door === "resize") resizeUpdate(p, old, errors);
+    } else if (subresource === "ephemeralcontainers") ephemeralUpdate(p, old, errors);
+    else if (subresource === "resize") resizeUpdate(p, old, errors);
     else podUpdate(p, old, errors);
   },
-  // Programs change pods, and often.
+  // Updates get no warnings, because they are frequent and come from controllers.
   warnings: (p, old) => (old ? [] : [...nameWarnings(p, "the Pod's hostname"), ...podWarnings(p.spec, p.metadata)]),
   statusWarnings: ({ status }) =>
     (["podIPs", "hostIPs"] as const).flatMap(

@@ -4,7 +4,7 @@ import { age, ageColumn, containers, name, nameColumn, number, wide } from "../.
 import { formatLabelSelector, selectorFromSet } from "../../rules/selectors.ts";
 import { counts, replicas } from "../../validation/counts.ts";
 import { podTemplate } from "../../validation/pod.ts";
-import { staysUp } from "../../validation/workload.ts";
+import { longRunningTemplate } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -25,8 +25,8 @@ export const replicationController: Rules<core.ReplicationController> = {
     r.spec.replicas ??= 1;
     defaultPodTemplate(r.spec.template);
   },
-  validate(r, errors, _, door) {
-    if (door === "status") {
+  validate(r, errors, _, subresource) {
+    if (subresource === "status") {
       counts(r, ["observedGeneration"], errors);
       replicas(r, ["fullyLabeledReplicas"], errors);
       return;
@@ -36,7 +36,7 @@ export const replicationController: Rules<core.ReplicationController> = {
     if (!Object.keys(r.spec.selector ?? {}).length) errors.required("spec.selector");
     if (!r.spec.template) return errors.required("spec.template");
     podTemplate(r.spec.template, "spec.template", errors);
-    staysUp("ReplicationController", r.spec.template, errors);
+    longRunningTemplate("ReplicationController", r.spec.template, errors);
     if (!selectorFromSet(r.spec.selector).matches(r.spec.template?.metadata?.labels)) {
       errors.invalid(
         "spec.template.metadata.labels",

@@ -6,18 +6,18 @@ import { resourceQuantity } from "../../validation/quantities.ts";
 import { isStandardForQuota, quotaResourceName } from "../../validation/resource-names.ts";
 import type { Rules } from "../model/kind.ts";
 
-const ofPods = ["pods", "cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory"];
-/** By scope, which standard limits it may be of. */
+const podResources = ["pods", "cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory"];
+/** The standard resources that a quota with each scope may limit. */
 const scopes: Readonly<Record<core.ResourceQuotaScope, readonly string[]>> = {
-  Terminating: ofPods,
-  NotTerminating: ofPods,
+  Terminating: podResources,
+  NotTerminating: podResources,
   BestEffort: ["pods"],
-  NotBestEffort: ofPods,
-  PriorityClass: ofPods,
-  CrossNamespacePodAffinity: ofPods,
+  NotBestEffort: podResources,
+  PriorityClass: podResources,
+  CrossNamespacePodAffinity: podResources,
   VolumeAttributesClass: ["persistentvolumeclaims", "requests.storage"],
 };
-const opposites = [
+const conflictingScopes = [
   ["BestEffort", "NotBestEffort"],
   ["Terminating", "NotTerminating"],
 ] as const;
@@ -30,7 +30,7 @@ function checkScopes({ hard = {}, scopes: listed = [], scopeSelector }: core.Res
       else if (standard.some((limit) => !scopes[name].includes(limit)))
         errors.invalid(at, value ?? scopeSelector, "unsupported scope applied to resource");
     }
-    if (opposites.some((pair) => pair.every((name) => names.includes(name)))) errors.invalid(at, listed, "conflicting scopes");
+    if (conflictingScopes.some((pair) => pair.every((name) => names.includes(name)))) errors.invalid(at, listed, "conflicting scopes");
   };
   check(listed, "spec.scopes", "spec.scopes", listed);
   const at = "spec.scopeSelector.matchExpressions";
@@ -78,10 +78,10 @@ function requestsAboveLimits(hard: Record<string, string>): string[] {
 
 export const resourceQuota: Rules<core.ResourceQuota> = {
   returnsDeleted: true,
-  validate({ spec, status }, errors, old, door) {
+  validate({ spec, status }, errors, old, subresource) {
     if (old && new Set(spec?.scopes).symmetricDifference(new Set(old.spec?.scopes)).size > 0)
       errors.invalid("spec.scopes", spec?.scopes, IMMUTABLE);
-    if (door !== "status") {
+    if (subresource !== "status") {
       limits(spec?.hard, "spec.hard", errors);
       checkScopes(spec ?? {}, errors);
     }

@@ -39,7 +39,7 @@ export const secret: Rules<core.Secret> = {
   defaults(s) {
     s.type ||= "Opaque";
     if (!s.stringData) return;
-    // It is for writing alone: admission and the managers of fields see what it becomes.
+    // stringData is write-only. Admission and the field manager see it merged into data.
     const written = Object.entries(s.stringData).map(([key, value]) => [key, Buffer.from(value).toString("base64")]);
     s.data = { ...s.data, ...Object.fromEntries(written) };
     delete s.stringData;

@@ -1,5 +1,5 @@
-// What a Service may say about its addresses, whatever the cluster has
-// (pkg/apis/core/validation, ValidateServiceClusterIPsRelatedFields).
+// Validates a Service's cluster IPs, independently of the cluster's CIDRs (pkg/apis/core/validation,
+// ValidateServiceClusterIPsRelatedFields).
 import type * as core from "../../gen/core/v1.ts";
 import { parseAddress } from "../../rules/ip.ts";
 import { clusterIPsOf } from "../../rules/services.ts";
@@ -38,8 +38,8 @@ export function serviceAddresses(spec: core.ServiceSpec, errors: Errors): void {
   });
 }
 
-/** What a Service has got stays, but for a second address, which may come and go. */
-export function serviceAddressesKept(spec: core.ServiceSpec, old: core.ServiceSpec, errors: Errors): void {
+/** Cluster IPs are immutable, except that a secondary one can be added or removed. */
+export function serviceAddressesUpdate(spec: core.ServiceSpec, old: core.ServiceSpec, errors: Errors): void {
   if (old.type === "ExternalName" || spec.type === "ExternalName" || !old.clusterIP) return;
   if (old.clusterIP === "None" && spec.clusterIP === "None") return;
   const ips = spec.clusterIPs?.length ? spec.clusterIPs : [spec.clusterIP ?? ""];

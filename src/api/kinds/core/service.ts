@@ -11,7 +11,7 @@ import { labels } from "../../validation/meta.ts";
 import { serviceName } from "../../validation/service-name.ts";
 import { cidrWarnings, ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
-import { serviceAddresses, serviceAddressesKept } from "./service-addresses.ts";
+import { serviceAddresses, serviceAddressesUpdate } from "./service-addresses.ts";
 
 function ports(s: core.Service, errors: Errors): void {
   const list = s.spec.ports ?? [];
@@ -134,9 +134,9 @@ export const service: Rules<core.Service> = {
     if (spec.type === "LoadBalancer") spec.allocateLoadBalancerNodePorts ??= true;
     for (const ingress of status?.loadBalancer?.ingress ?? []) if (ingress.ip) ingress.ipMode ??= "VIP";
   },
-  validate(s, errors, old, door) {
+  validate(s, errors, old, subresource) {
     const spec = s.spec;
-    if (door === "status") {
+    if (subresource === "status") {
       if (spec.type === "LoadBalancer") loadBalancerStatus(s.status, errors);
       else if (s.status?.loadBalancer?.ingress?.length)
         errors.forbidden(INGRESS_FIELD, "may only be used when `spec.type` is 'LoadBalancer'");
@@ -190,7 +190,7 @@ export const service: Rules<core.Service> = {
       errors.invalid("spec.externalTrafficPolicy", spec.externalTrafficPolicy, "may only be set for externally-accessible services");
       errors.skip("spec.externalTrafficPolicy");
     }
-    if (old) serviceAddressesKept(spec, old.spec, errors);
+    if (old) serviceAddressesUpdate(spec, old.spec, errors);
   },
   warnings,
   statusWarnings: ({ status }) =>

@@ -7,14 +7,14 @@ import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
-/** For whom an endpoint is near: zones by what nodes' labels say, and nodes by their names. */
+/** Validates topology hints: zones must be label values, and nodes must be node names. */
 function hints(given: discovery.EndpointHints | undefined, field: string, errors: Errors): void {
   for (const [key, wrong] of [
     ["forZones", labelValue],
     ["forNodes", dns1123Subdomain],
   ] as const) {
     const names = (given?.[key] ?? []).map(({ name }) => name);
-    if (names.length > MOST_HINTS) return errors.tooMany(`${field}.${key}`, names.length, MOST_HINTS);
+    if (names.length > MAX_HINTS) return errors.tooMany(`${field}.${key}`, names.length, MAX_HINTS);
     names.forEach((name, i) => {
       if (names.indexOf(name) < i) errors.duplicate(`${field}.${key}[${i}].name`, name);
       errors.names(`${field}.${key}[${i}].name`, name, wrong(name));
@@ -22,8 +22,8 @@ function hints(given: discovery.EndpointHints | undefined, field: string, errors
   }
 }
 
-const MOST_HINTS = 8;
-const MOST_PORTS = 20_000;
+const MAX_HINTS = 8;
+const MAX_PORTS = 20_000;
 
 function domainName(text: string, field: string, errors: Errors): void {
   if (!text) return errors.required(field);
@@ -71,7 +71,7 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
       if (e.hostname !== undefined) errors.names(`${at}.hostname`, e.hostname, dns1123Label(e.hostname));
       e.addresses?.forEach((text, j) => addressOfType(s.addressType, text, `${at}.addresses`, j, errors));
     });
-    if ((s.ports?.length ?? 0) > MOST_PORTS) return errors.tooMany("ports", s.ports!.length, MOST_PORTS);
+    if ((s.ports?.length ?? 0) > MAX_PORTS) return errors.tooMany("ports", s.ports!.length, MAX_PORTS);
     const names = new Set<string>();
     (s.ports ?? []).forEach((p, i) => {
       if (p.name) errors.names(`ports[${i}].name`, p.name, dns1123Label(p.name));

@@ -5,7 +5,7 @@ import { IMMUTABLE } from "../../validation/errors.ts";
 import { qualifiedFinalizers } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 
-/** What earlier clients told in the core group, by the names that it has there. */
+/** The deprecated fields, and their names in the core group. */
 const outdated = {
   deprecatedFirstTimestamp: "firstTimestamp",
   deprecatedLastTimestamp: "lastTimestamp",
@@ -33,7 +33,7 @@ export const event: Rules<events.Event> = {
   expires: true,
   createOnUpdate: true,
   dependents: "None",
-  /** Besides what holds for all events: these stay as they are, but for their series. */
+  /** In addition to the core group's rules, these events are immutable except for their series. */
   validate(e, errors, old) {
     qualifiedFinalizers(e.metadata.finalizers, errors);
     if (!old || !deepEqual(e.series, old.series)) {

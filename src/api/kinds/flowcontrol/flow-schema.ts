@@ -8,8 +8,8 @@ export const flowSchema: Rules<flowcontrol.FlowSchema> = {
   defaults(f) {
     f.spec.matchingPrecedence ||= 1000;
   },
-  validate: (object, errors, _, door) =>
-    door === "status" ? flowControlStatus(object.status?.conditions, errors) : flowSchemaRules(object, errors),
+  validate: (object, errors, _, subresource) =>
+    subresource === "status" ? flowControlStatus(object.status?.conditions, errors) : flowSchemaRules(object, errors),
   table: {
     columns: [
       nameColumn,

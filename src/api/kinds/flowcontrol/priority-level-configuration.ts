@@ -20,8 +20,8 @@ export const priorityLevelConfiguration: Rules<flowcontrol.PriorityLevelConfigur
     queuing.queues ||= 64;
     queuing.queueLengthLimit ||= 50;
   },
-  validate: (object, errors, _, door) =>
-    door === "status" ? flowControlStatus(object.status?.conditions, errors) : priorityLevelRules(object, errors),
+  validate: (object, errors, _, subresource) =>
+    subresource === "status" ? flowControlStatus(object.status?.conditions, errors) : priorityLevelRules(object, errors),
   table: {
     columns: [
       nameColumn,

@@ -1,5 +1,4 @@
-// What is said of a kind is held to the kind's own type: a line below that
-// compiled would be an error of the type check.
+// Rules are typed by their kind. The type check fails if one of the invalid lines below compiles.
 import { expect, test } from "bun:test";
 import type * as core from "../../gen/core/v1.ts";
 import { kindNamed, kindOf, kinds } from "../mod.ts";
@@ -21,7 +20,7 @@ test("a misspelt field of a kind does not compile", () => {
   expect(kindNamed("v1/Secrte")).toBeUndefined();
 });
 
-test("a kind is one value, however it is asked for", () => {
+test("all lookups of a kind return the same value", () => {
   const pod = kindNamed("v1/Pod");
   expect(kindOf({ group: "", version: "v1", kind: "Pod" })).toBe(pod);
   expect(kinds).toContain(pod);

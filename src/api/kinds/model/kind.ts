@@ -1,6 +1,5 @@
-// A kind as a value: its names, its shape, and the rules that hold for its
-// objects. Everybody who treats kinds differently asks the kind. Those of proto/
-// stand in kinds/, a file each; others are made at run time.
+// A Kind holds the names, schema and rules of one type of object, and is the source of all kind-specific behavior.
+// Built-in kinds have one file each in kinds/. Custom kinds are created at run time.
 
 import { type Format, patchMediaTypes } from "../../codec/media.ts";
 import type { FeatureGates } from "../../features/gates.ts";
@@ -24,13 +23,13 @@ export interface KindInfo {
   readonly kind: string;
   readonly listKind: string;
   readonly singular: string;
-  /** The resource; "" for kinds that are no resource of their own (lists, options). */
+  /** The resource name; "" for lists and options. */
   readonly plural: string;
   readonly namespaced: boolean;
   readonly shortNames: readonly string[];
   readonly categories: readonly string[];
   readonly subresources: readonly string[];
-  /** Where the store holds the objects of all versions in another one. */
+  /** The version in which objects are stored, if it is not this one. */
   readonly storageVersion?: string;
   /** The Kubernetes version that added it. */
   readonly since?: string;
@@ -38,7 +37,7 @@ export interface KindInfo {
   readonly listSchema: MessageSchema;
 }
 
-/** What is one way for most kinds and another way for some: the switches of upstream's strategies and storages (pkg/registry). */
+/** The per-kind switches of upstream's strategies and storage (pkg/registry). */
 export interface Traits {
   /** Answered by a function, and never stored. */
   readonly virtual: boolean;
@@ -50,9 +49,9 @@ export interface Traits {
   readonly unconditionalUpdate: boolean;
   /** DELETE answers with the object and not with a Status. */
   readonly returnsDeleted: boolean;
-  /** What becomes of dependents where neither the request nor a finalizer says; "None" has none, whatever is asked. */
+  /** The default propagation policy. "None" disables garbage collection, regardless of the request. */
   readonly dependents: "Background" | "Orphan" | "None";
-  /** Told to who deletes an object and leaves its dependents behind because nothing says what becomes of them. */
+  /** The warning for a deletion that orphans dependents by default. */
   readonly orphansWarning?: string;
   /** What a status update leaves as it was, besides the spec. */
   readonly statusKeeps?: "labels" | "metadata";
@@ -60,9 +59,9 @@ export interface Traits {
   readonly statusWithSpec: boolean;
   /** The Kubernetes version that added the status subresource, where proto/ lists none. */
   readonly statusSince?: KubernetesVersion;
-  /** Finalizers can be without a domain, which those of most kinds that come with Kubernetes can't. */
+  /** Allows finalizers without a domain, which most built-in kinds reject. */
   readonly anyFinalizer: boolean;
-  /** metadata.generation is 1 from the beginning, where it is counted at all. */
+  /** metadata.generation starts at 1, if the kind has one. */
   readonly countsFromCreation: boolean;
   /** metadata.generation is counted only while this is on. */
   readonly generationGate?: Asked;
@@ -74,7 +73,7 @@ export interface Traits {
   readonly resetFields?: Readonly<Record<string, readonly string[]>>;
   /** Its objects are deleted after --event-ttl. */
   readonly expires?: true;
-  /** The store has objects as JSON, whatever it has others as. */
+  /** Objects are stored as JSON, regardless of the storage media type. */
   readonly storedAsJson: boolean;
   /** It is served only while this is on. */
   readonly gate?: Feature;
@@ -92,31 +91,31 @@ export type FieldOf<T> =
   | `metadata.${Members<metaV1.ObjectMeta>}`
   | (T extends { spec?: infer S } ? `spec.${Members<NonNullable<S>>}` : never);
 
-/** What metadata.generation counts changes of; "content" is all but metadata, and a status that has a door of its own. */
+/** The fields whose changes increment metadata.generation. "content" is everything except metadata and a status subresource. */
 type Counted<F> = readonly F[] | "content";
 
-/** What holds for objects of a kind and not for all. */
+/** The behavior that is specific to a kind. */
 export interface Rules<T> extends Partial<Traits> {
-  /** Of the resource, sorted; those that all have unless it says otherwise. */
+  /** The resource's verbs, sorted. Defaults to all standard verbs. */
   readonly verbs?: readonly string[];
-  /** The kinds of subresources' bodies, where they are of their own. */
+  /** The body kinds of subresources that do not use the resource's kind. */
   readonly bodies?: Readonly<Record<string, GroupVersionKind>>;
   /** The kind that the store holds, where this is another version of it. */
   readonly storedAs?: keyof Kinds;
-  /** The version that upstream stores, where that is an older one: clients are told so by the storageVersionHash. */
+  /** Upstream's storage version, if it is older. Clients see it in storageVersionHash. */
   readonly storageVersion?: string;
-  /** Where objects lie below the store's prefix; by the plural unless it says otherwise. */
+  /** The key prefix of the objects in the store. Defaults to the plural. */
   readonly collection?: string;
   readonly generation?: Counted<FieldOf<T>>;
-  /** How objects can be written; in every format unless it says otherwise. */
+  /** The supported encodings. Defaults to all. */
   readonly formats?: readonly Format[];
-  /** What is wrong with a name, in upstream's sentences; DNS subdomains are fine unless it says otherwise. */
+  /** Validates a name. The default requires a DNS subdomain. */
   readonly nameErrors?: (name: string, gates: FeatureGates) => string[];
-  /** Fields that stay as they were made: somebody has acted on them, or a history is of use only while it tells the truth. */
+  /** Fields that an update cannot change. */
   readonly immutable?: readonly FieldOf<T>[];
   /** What field selectors can name besides metadata.name and metadata.namespace. */
   readonly fields?: Readonly<Record<string, (object: T) => string | undefined>>;
-  /** Fields that so many select by that lists and watches find their objects by them. */
+  /** Fields that are indexed for lists and watches. */
   readonly indexes?: readonly string[];
   /** What its pods are made from. */
   podTemplate?(object: T): core.PodTemplateSpec | undefined;
@@ -124,23 +123,23 @@ export interface Rules<T> extends Partial<Traits> {
   templateGeneration?(object: T): string | undefined;
   /** Fills in what a client left out, in place, as upstream's defaulting functions do. */
   defaults?(object: T, gates: FeatureGates): void;
-  /** Finds what is wrong with a defaulted object besides what is checked for all. */
+  /** Validates a defaulted object, in addition to the generic checks. */
   validate?: Validator<T>;
-  /** What may not do what its author wants, of an object that is taken. Templates of pods are looked at in any case. */
+  /** Warnings for a valid object. Those for pod templates are added automatically. */
   warnings?(object: T, old: T | undefined, gates: FeatureGates): readonly string[];
   /** The same for a write of the status. */
   statusWarnings?(object: T): readonly string[];
-  /** What `kubectl get` shows; name and age unless it says otherwise. */
+  /** The table for `kubectl get`. Defaults to name and age. */
   readonly table?: Printer<T>;
 }
 
-/** A kind with all that holds for it. */
+/** A kind with its rules and all their defaults. */
 export interface Kind extends KindInfo, Traits {
   readonly verbs: readonly string[];
   readonly bodies: Readonly<Record<string, GroupVersionKind>>;
   /** The kind that the store holds, where this is another version of it. */
   readonly storedAs?: Kind;
-  /** Of a custom kind. */
+  /** The CRD of a custom kind. */
   readonly definition?: CustomResourceDefinition;
   /** Of a custom kind: another of its versions, served or not. */
   readonly inVersion?: (version: string) => Kind | undefined;
@@ -183,11 +182,11 @@ const common = {
   table: generic,
 } as const satisfies Partial<Kind>;
 
-/** Rules that have lost the type of their kind. */
+/** Rules with the object type erased. */
 export type AnyRules = Omit<Rules<KubeObject>, "storedAs" | "immutable" | "generation"> &
   Partial<Pick<Kind, "storedAs" | "definition" | "inVersion" | "immutable" | "generation">>;
 
-/** Media types of patches: strategies of merging are told in proto/, and definitions have none. */
+/** The supported patch media types. Custom kinds have no strategic merge patch. */
 export const patchTypesOf = ({ schema }: Pick<Kind, "schema">): readonly string[] =>
   schema.own ? patchMediaTypes.filter((type) => !type.includes("strategic")) : patchMediaTypes;
 
@@ -214,7 +213,7 @@ export function makeKind(info: KindInfo, rules: AnyRules = {}): Kind {
   };
 }
 
-/** What differs where a kind is defined at run time: upstream's storage of custom resources. */
+/** The traits of custom resources. */
 const defined = {
   unconditionalUpdate: false,
   anyFinalizer: true,

@@ -12,7 +12,7 @@ import { ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
 function reference({ apiGroup, ...names }: core.TypedLocalObjectReference, field: string, errors: Errors): void {
-  // What is left out of it is null.
+  // An omitted apiGroup is null.
   if (typeof apiGroup === "string") errors.names(`${field}.apiGroup`, apiGroup, dns1123Subdomain(apiGroup));
   for (const key of ["kind", "name"] as const)
     if (names[key]) errors.names(`${field}.${key}`, names[key], pathSegment(names[key]));
@@ -52,7 +52,7 @@ function path(p: networking.HTTPIngressPath, field: string, errors: Errors): voi
   backend(p.backend ?? {}, `${field}.backend`, errors);
 }
 
-/** A certificate can be for an address too, a rule can't. */
+/** A TLS host may be an IP address, but a rule's host may not. */
 function host(name: string, field: string, errors: Errors, forAddress = false): void {
   if (!forAddress && isAddress(name)) errors.invalid(field, name, "must be a DNS name, not an IP address");
   else errors.names(field, name, dns1123Subdomain(name.replace(/^\*\./, "")));
@@ -61,8 +61,8 @@ function host(name: string, field: string, errors: Errors, forAddress = false): 
 export const ingress: Rules<networking.Ingress> = {
   collection: "ingress",
   generation: ["spec"],
-  validate({ metadata, spec = {}, status }, errors, old, door) {
-    if (door === "status") return loadBalancerStatus(status, errors);
+  validate({ metadata, spec = {}, status }, errors, old, subresource) {
+    if (subresource === "status") return loadBalancerStatus(status, errors);
     const older = metadata.annotations?.["kubernetes.io/ingress.class"];
     if (!old && older !== undefined && spec.ingressClassName !== undefined && older !== spec.ingressClassName)
       errors.invalid("annotations.kubernetes.io/ingress.class", older, "must match `ingressClassName` when both are specified");

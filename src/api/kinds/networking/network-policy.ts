@@ -23,7 +23,7 @@ const cidrsOf = (spec: Spec) =>
 const isWithin = (inner: Network, outer: Network) =>
   contains(outer, { family: inner.family, value: inner.base }) && inner.prefix > outer.prefix;
 
-/** `known`: networks that the policy had before, which stay whatever they are. */
+/** @param known the stored policy's CIDRs, which are not validated again */
 function ipBlock({ cidr, except = [] }: networking.IPBlock, field: string, known: ReadonlySet<string>, errors: Errors): void {
   if (!cidr) return errors.required(`${field}.cidr`);
   const check = (text: string, at: string) => {

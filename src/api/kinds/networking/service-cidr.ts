@@ -7,7 +7,7 @@ import type { Rules } from "../model/kind.ts";
 
 export const serviceCidr: Rules<networking.ServiceCIDR> = {
   statusKeeps: "metadata",
-  /** A range that Services have addresses of stays; one of the other family can come to it. */
+  /** Existing CIDRs are immutable, but one of the other IP family can be added. */
   validate({ spec }, errors, old) {
     const [now, before] = [spec?.cidrs ?? [], old?.spec?.cidrs ?? []];
     if (!now.length) errors.required("spec.cidrs", "at least one CIDR required");

@@ -14,8 +14,8 @@ export const podDisruptionBudget: Rules<policy.PodDisruptionBudget> = {
   nameErrors: pathSegment,
   anyFinalizer: true,
   generation: ["spec"],
-  validate(budget, errors, _, door) {
-    if (door === "status") {
+  validate(budget, errors, _, subresource) {
+    if (subresource === "status") {
       conditions(budget.status?.conditions, "status.conditions", errors);
       counts(budget, ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"], errors);
       return;

@@ -1,5 +1,4 @@
-// What roles have in common, and what bindings do, whether they hold in a
-// namespace or in the whole cluster.
+// Rules shared by Role and ClusterRole, and by their bindings.
 import { deepEqual } from "../../equal.ts";
 import type * as rbac from "../../gen/rbac/v1.ts";
 import { dns1123Subdomain, pathSegment } from "../../names.ts";
@@ -45,7 +44,7 @@ function subject(s: rbac.Subject, at: string, errors: Errors, namespaced: boolea
   }
 }
 
-/** `kinds` are the roles that it may refer to: authorization and the check of escalations know them by kind and group. */
+/** @param kinds the allowed kinds of roleRef, on which authorization and the escalation check rely */
 export const binding =
   (namespaced: boolean, ...kinds: string[]): Validator<rbac.RoleBinding> =>
   (b, errors, old) => {

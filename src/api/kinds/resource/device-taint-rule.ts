@@ -17,8 +17,8 @@ export const deviceTaintRule: Rules<resource.DeviceTaintRule> = {
     spec.taint ??= {} as resource.DeviceTaint;
     spec.taint.timeAdded ??= timestamp(Date.now());
   },
-  validate({ spec, status }, errors, _old, door) {
-    if (door === "status") {
+  validate({ spec, status }, errors, _old, subresource) {
+    if (subresource === "status") {
       const count = status?.conditions?.length ?? 0;
       conditions(status?.conditions, "status.conditions", errors);
       if (count > MAX_CONDITIONS) errors.tooMany("status.conditions", count, MAX_CONDITIONS);

@@ -17,8 +17,8 @@ export const resourceClaim: Rules<resource.ResourceClaim> = {
   statusKeeps: "metadata",
   immutable: ["spec"],
   defaults: (c) => deviceDefaults(c.spec?.devices),
-  validate(c, errors, old, door) {
-    if (door === "status") claimStatus(c, old, errors);
+  validate(c, errors, old, subresource) {
+    if (subresource === "status") claimStatus(c, old, errors);
     if (old) errors.skip("spec");
     else deviceClaim(c.spec.devices, "spec.devices", errors);
   },

@@ -13,7 +13,7 @@ function systemProblem({ metadata: { name = "" }, value, globalDefault }: schedu
 }
 
 export const priorityClass: Rules<scheduling.PriorityClass> = {
-  // It is 1 for ever.
+  // The generation is always 1.
   generation: [],
   immutable: ["preemptionPolicy"],
   defaults(p) {

@@ -54,7 +54,7 @@ export const csiNode: Rules<storage.CSINode> = {
         errors.names(at, key, qualifiedName(key));
       });
       const before = old?.spec.drivers?.find((d) => d.name === driver.name);
-      // How many volumes a node takes is what a driver finds out.
+      // A driver may update its allocatable volume count.
       if (before && !deepEqual({ ...driver, allocatable: undefined }, { ...before, allocatable: undefined }))
         errors.invalid("spec.drivers", driver, IMMUTABLE);
     });

@@ -1,15 +1,15 @@
-// What the kinds of storage say alike of drivers.
+// Validation shared by the kinds of storage.k8s.io.
 import { dns1123Subdomain, qualifiedName } from "../../names.ts";
 import type { Errors } from "../../validation/errors.ts";
 
-/** The name of a CSI driver, as drivers tell it of themselves. */
+/** Validates the name of a CSI driver. */
 export function driverName(name: string | undefined, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
   if (name.length > 63) errors.tooLong(field, 63);
   errors.names(field, name, dns1123Subdomain(name.toLowerCase()));
 }
 
-/** Who makes volumes: a driver, or a plugin such as "kubernetes.io/no-provisioner". */
+/** A provisioner is a CSI driver, or a plugin such as "kubernetes.io/no-provisioner". */
 export function provisioner(name: string | undefined, field: string, errors: Errors): void {
   if (!name) errors.required(field);
   else errors.names(field, name, qualifiedName(name.toLowerCase()));

@@ -10,8 +10,8 @@ import { parameters, provisioner } from "./shared.ts";
 
 const reclaimPolicies = ["Delete", "Retain"];
 
-/** The same for terms that say the same in another order. */
-const meaningOf = ({ matchLabelExpressions = [] }: core.TopologySelectorTerm): string =>
+/** A key for a term that does not depend on its order. */
+const termKey = ({ matchLabelExpressions = [] }: core.TopologySelectorTerm): string =>
   JSON.stringify(matchLabelExpressions.map(({ key, values }) => [key, ...[...new Set(values ?? [])].sort()]).sort());
 
 function topology(term: core.TopologySelectorTerm, at: string, errors: Errors): void {
@@ -52,12 +52,12 @@ export const storageClass: Rules<storage.StorageClass> = {
     parameters(c.parameters, errors);
     if (c.reclaimPolicy && !reclaimPolicies.includes(c.reclaimPolicy))
       errors.notSupported("reclaimPolicy", c.reclaimPolicy, reclaimPolicies);
-    // To upstream those without expressions are always there already.
-    const terms = new Set([meaningOf({})]);
+    // Upstream always reports an empty term as a duplicate.
+    const terms = new Set([termKey({})]);
     (c.allowedTopologies ?? []).forEach((term, i) => {
       const at = `allowedTopologies[${i}].matchLabelExpressions`;
       topology(term, at, errors);
-      const text = meaningOf(term);
+      const text = termKey(term);
       if (terms.has(text)) errors.duplicate(at, "");
       terms.add(text);
     });

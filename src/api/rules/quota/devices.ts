@@ -1,4 +1,4 @@
-// (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/resource_claims.go)
+// The quota evaluator for ResourceClaims (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/resource_claims.go).
 import type * as core from "../../gen/core/v1.ts";
 import type * as resource from "../../gen/resource/v1.ts";
 import { classProviding, DEVICE_CLASS_PREFIX, EXTENDED_CLAIM } from "../extended-resources.ts";
@@ -8,27 +8,28 @@ import { pods } from "./pods.ts";
 
 const COUNT = "count/resourceclaims.resource.k8s.io";
 /** "gpu.deviceclass.resource.k8s.io/devices" is how many devices of the class gpu claims may ask for. */
-const OF_CLASS = ".deviceclass.resource.k8s.io/devices";
-/** "All" may turn out to be as many as a claim can have. */
-const MOST = 32;
+const CLASS_SUFFIX = ".deviceclass.resource.k8s.io/devices";
+/** The allocation mode "All" is charged as the maximum for a claim. */
+const MAX_ALLOCATED_DEVICES = 32;
 
-type Asked = Pick<resource.ExactDeviceRequest, "deviceClassName" | "allocationMode" | "count">;
+type DeviceRequest = Pick<resource.ExactDeviceRequest, "deviceClassName" | "allocationMode" | "count">;
 
-const devices = ({ allocationMode, count: n }: Asked) => (allocationMode === "All" ? MOST : allocationMode === "ExactCount" ? (n ?? 0) : 0);
+const devices = ({ allocationMode, count: n }: DeviceRequest) =>
+  allocationMode === "All" ? MAX_ALLOCATED_DEVICES : allocationMode === "ExactCount" ? (n ?? 0) : 0;
 
 export const resourceClaims: Evaluator<resource.ResourceClaim> = {
-  counts: (name) => name === COUNT || name.endsWith(OF_CLASS),
+  counts: (name) => name === COUNT || name.endsWith(CLASS_SUFFIX),
   usage({ spec }) {
     const usage = new Map([[COUNT, one]]);
     for (const { exactly, firstAvailable } of spec.devices?.requests ?? []) {
-      // One of several is chosen later, so each class counts with the most that it can be.
-      const asked = new Map<string, number>();
+      // The subrequest is chosen later, so each class is charged its worst case.
+      const requested = new Map<string, number>();
       for (const choice of firstAvailable?.length ? firstAvailable : exactly ? [exactly] : [])
-        asked.set(choice.deviceClassName, Math.max(asked.get(choice.deviceClassName) ?? 0, devices(choice)));
-      for (const [of, n] of asked) {
+        requested.set(choice.deviceClassName, Math.max(requested.get(choice.deviceClassName) ?? 0, devices(choice)));
+      for (const [of, n] of requested) {
         if (n === 0 && !exactly) continue;
-        const before = usage.get(of + OF_CLASS)?.nano ?? 0n;
-        usage.set(of + OF_CLASS, { nano: before + BigInt(n) * one.nano, format: one.format });
+        const before = usage.get(of + CLASS_SUFFIX)?.nano ?? 0n;
+        usage.set(of + CLASS_SUFFIX, { nano: before + BigInt(n) * one.nano, format: one.format });
       }
     }
     return usage;
@@ -69,8 +70,8 @@ export const claimsWithExtendedResources = (lookup: DeviceLookup): Evaluator<res
   usage(claim, now) {
     const usage = resourceClaims.usage(claim, now);
     const charged = chargedToPod(claim, lookup, now);
-    for (const [limit, amount] of [...usage].filter(([limit]) => limit.endsWith(OF_CLASS))) {
-      const className = limit.slice(0, -OF_CLASS.length);
+    for (const [limit, amount] of [...usage].filter(([limit]) => limit.endsWith(CLASS_SUFFIX))) {
+      const className = limit.slice(0, -CLASS_SUFFIX.length);
       const explicit = lookup.classes().find(({ metadata }) => metadata.name === className)?.spec?.extendedResourceName;
       for (const name of [DEVICE_CLASS_PREFIX + className, ...(explicit ? [explicit] : [])]) {
         const nano = amount.nano - (charged?.get(`requests.${name}`)?.nano ?? 0n);

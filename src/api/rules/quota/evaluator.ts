@@ -4,22 +4,25 @@ import type { KubeObject } from "../../object.ts";
 import type { Quantity } from "../../quantity.ts";
 import type { Quantities } from "../resources.ts";
 
-/** One of a quota's conditions on objects; a name in `spec.scopes` is one that has to exist. */
+/** A scope requirement. A name in `spec.scopes` has the operator Exists. */
 export type Scope = core.ScopedResourceSelectorRequirement;
 
-/** How objects of one resource count. */
+/** Computes the quota usage of one resource's objects. */
 export interface Evaluator<T = KubeObject> {
-  /** Whether a quota's limit of that name is about them. */
+  /** Whether this evaluator handles a quota resource name. */
   counts(name: string): boolean;
-  /** What one uses, by the names of limits. @param now milliseconds since the epoch */
+  /**
+   * An object's usage by quota resource name.
+   * @param now milliseconds since the epoch
+   */
   usage(object: T, now: number): Quantities;
   /** An object's usage can change while the object does not. */
   readonly dependsOnOthers?: boolean;
-  /** Whether one is in a scope; none is where this is not there. */
+  /** Whether an object matches a scope. Without this method, none does. */
   isIn?(scope: Scope, object: T): boolean;
   /** Whether an update may use more. Creating always does. */
   mayGrow?(next: T, old: T, subresource: string): boolean;
-  /** What an object has to say and does not, where limits of these names hold; undefined where nothing is amiss. */
+  /** The error if an object omits values that these limits require (upstream's Constraints). */
   missing?(names: readonly string[], object: T): string | undefined;
 }
 

@@ -1,5 +1,4 @@
-// What objects use of a ResourceQuota: the apiserver charges by these rules, and
-// the controller counts by them (k8s.io/apiserver/pkg/quota/v1).
+// ResourceQuota evaluators, shared by admission and the quota controller (k8s.io/apiserver/pkg/quota/v1). Start at evaluator.ts.
 import type * as core from "../../gen/core/v1.ts";
 import type { KubeObject } from "../../object.ts";
 import { formatQuantity } from "../../quantity.ts";
@@ -30,7 +29,7 @@ const special = new Map<string, [GroupResource, Evaluator]>(
 /** Resources of the core group that a limit can also name without "count/". */
 const short = ["configmaps", "resourcequotas", "replicationcontrollers", "secrets"];
 
-/** How objects of a resource count; undefined where no quota holds for them. */
+/** A resource's evaluator; undefined if it is exempt from quota. */
 export function evaluatorOf(of: GroupResource, devices?: DeviceLookup): Evaluator | undefined {
   if (of.resource === "events" && (of.group === "" || of.group === "events.k8s.io")) return undefined;
   const name = countName(of);
@@ -41,7 +40,7 @@ export function evaluatorOf(of: GroupResource, devices?: DeviceLookup): Evaluato
   return { counts: (n) => names.includes(n), usage: () => usage };
 }
 
-/** The resource that a limit is about; undefined where there is no such limit. */
+/** The API resource that a quota resource name limits, if any. */
 export function limitedBy(name: string): GroupResource | undefined {
   for (const [of, { counts }] of special.values()) if (counts(name)) return of;
   if (short.includes(name)) return { group: "", resource: name };
@@ -55,6 +54,6 @@ export const inScopes = ({ isIn }: Evaluator, { scopes, scopeSelector }: core.Re
     (scope) => isIn?.(scope, object) ?? false,
   );
 
-/** As a status has it. */
+/** Formats quantities as a sorted ResourceList. */
 export const listOf = (quantities: Quantities): Record<string, string> =>
   Object.fromEntries([...quantities].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, quantity]) => [name, formatQuantity(quantity)]));

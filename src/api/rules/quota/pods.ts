@@ -1,4 +1,4 @@
-// (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/pods.go)
+// The quota evaluator for pods (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/pods.go).
 import type * as core from "../../gen/core/v1.ts";
 import { DEVICE_CLASS_PREFIX } from "../extended-resources.ts";
 import { isTerminal } from "../pods.ts";
@@ -9,12 +9,12 @@ import { isWanted } from "./scope.ts";
 
 const computed = ["cpu", "memory", "ephemeral-storage"];
 const names = new Set(["count/pods", "pods", ...computed.flatMap((name) => [name, `requests.${name}`, `limits.${name}`])]);
-/** Limits on these want every container to say what it takes. Upstream regrets it, and adds none. */
+/** A quota on one of these requires every container to specify it. Upstream does not extend this legacy list. */
 const wanted = new Set(["cpu", "memory"].flatMap((name) => [name, `requests.${name}`, `limits.${name}`]));
 
 const hasDeadline = ({ spec }: core.Pod) => (spec.activeDeadlineSeconds ?? -1) >= 0;
 
-const reachesOut = ({ spec: { affinity } }: core.Pod) =>
+const hasCrossNamespaceAffinity = ({ spec: { affinity } }: core.Pod) =>
   [affinity?.podAffinity, affinity?.podAntiAffinity].some((a) =>
     [
       ...(a?.requiredDuringSchedulingIgnoredDuringExecution ?? []),
@@ -22,7 +22,7 @@ const reachesOut = ({ spec: { affinity } }: core.Pod) =>
     ].some((term) => term.namespaces?.length || term.namespaceSelector),
   );
 
-/** A pod that has ended, or should have long ago on a node that is lost, takes nothing. */
+/** A pod is not charged if it is terminal, or past its deletion grace period, as on a lost node. */
 function isCharged(pod: core.Pod, now: number): boolean {
   const { deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata;
   if (isTerminal(pod)) return false;
@@ -65,7 +65,7 @@ export const pods: Evaluator<core.Pod> = {
       case "PriorityClass":
         return isWanted(scope, pod.spec.priorityClassName);
       case "CrossNamespacePodAffinity":
-        return reachesOut(pod);
+        return hasCrossNamespaceAffinity(pod);
       default:
         return false;
     }

@@ -25,7 +25,7 @@ test("a pod counts with what it requests, extended resources and huge pages incl
   });
 });
 
-test("while a pod is resized, the most of what it wants and has counts", () => {
+test("a pod that is being resized is charged the larger of its desired and actual resources", () => {
   const status = (reason: string) => ({
     conditions: [{ type: "PodResizePending", reason }],
     containerStatuses: [{ name: "c", resources: { requests: { cpu: "1" } }, allocatedResources: { cpu: "1500m" } }],
@@ -34,7 +34,7 @@ test("while a pod is resized, the most of what it wants and has counts", () => {
   expect(usage(pods, pod({ cpu: "3" }, {}, status("Infeasible")))["requests.cpu"]).toBe("1500m");
 });
 
-test("a pod that has ended, or should have, is only an object", () => {
+test("a terminal pod, or one past its grace period, counts only as an object", () => {
   const gone = { ...pod({ cpu: "1" }), metadata: { deletionTimestamp: "2026-01-01T11:00:00Z", deletionGracePeriodSeconds: 30 } };
   for (const object of [pod({ cpu: "1" }, {}, { phase: "Failed" }), gone]) expect(usage(pods, object)).toEqual({ "count/pods": "1" });
 });
@@ -50,7 +50,7 @@ test("a claim counts in whole bytes, also for its storage class", () => {
   });
 });
 
-test("a claim on one of several devices counts with the most that it can be", () => {
+test("a claim with subrequests is charged its worst case", () => {
   const exactly = { deviceClassName: "gpu", allocationMode: "ExactCount", count: 2 };
   const firstAvailable = [{ ...exactly, count: 5 }, { ...exactly, deviceClassName: "nic", allocationMode: "All" }, exactly];
   const claim = { metadata: {}, spec: { devices: { requests: [{ exactly }, { firstAvailable }] } } };

@@ -1,4 +1,4 @@
-// (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/services.go)
+// The quota evaluator for Services (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/services.go).
 import type * as core from "../../gen/core/v1.ts";
 import type { Quantity } from "../../quantity.ts";
 import { type Evaluator, one } from "./evaluator.ts";
@@ -6,7 +6,7 @@ import { type Evaluator, one } from "./evaluator.ts";
 const names = ["count/services", "services", "services.nodeports", "services.loadbalancers"];
 const times = (n: number): Quantity => ({ nano: BigInt(n) * one.nano, format: one.format });
 
-/** Node ports that a Service will have: they are given out after it was charged. */
+/** Predicts the number of node ports, because they are allocated after quota admission. */
 function nodePorts({ type, ports = [], allocateLoadBalancerNodePorts }: core.ServiceSpec): number {
   if (type !== "NodePort" && type !== "LoadBalancer") return 0;
   const isOnlyWanted = type === "LoadBalancer" && allocateLoadBalancerNodePorts === false;

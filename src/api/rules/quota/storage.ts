@@ -1,4 +1,4 @@
-// (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/persistent_volume_claims.go)
+// The quota evaluator for PVCs (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/persistent_volume_claims.go).
 import type * as core from "../../gen/core/v1.ts";
 import { compareQuantity, parseQuantity, type Quantity } from "../../quantity.ts";
 import { type Evaluator, one } from "./evaluator.ts";
@@ -6,12 +6,12 @@ import { isWanted } from "./scope.ts";
 
 const names = ["persistentvolumeclaims", "requests.storage"];
 /** "gold.storageclass.storage.k8s.io/requests.storage" is what claims of the class gold may ask for. */
-const OF_CLASS = ".storageclass.storage.k8s.io/";
+const CLASS_SUFFIX = ".storageclass.storage.k8s.io/";
 
 const classOf = ({ metadata, spec }: core.PersistentVolumeClaim) =>
   metadata.annotations?.["volume.beta.kubernetes.io/storage-class"] ?? spec?.storageClassName;
 
-/** Whole bytes of what it asks for, or of what it was given if that is more. */
+/** The larger of the requested and the allocated storage, in whole bytes. */
 function storageOf({ spec, status }: core.PersistentVolumeClaim): Quantity | undefined {
   const [asked, given] = [spec?.resources?.requests?.storage, status?.allocatedResources?.storage];
   if (asked === undefined) return undefined;
@@ -20,7 +20,7 @@ function storageOf({ spec, status }: core.PersistentVolumeClaim): Quantity | und
   return { nano: rest > 0n ? nano - rest + one.nano : nano, format };
 }
 
-/** Those that it has, wants, or is on its way to. */
+/** The PVC's desired, current and target VolumeAttributesClasses. */
 const attributeClasses = ({ spec, status }: core.PersistentVolumeClaim) =>
   [
     spec?.volumeAttributesClassName,
@@ -29,7 +29,7 @@ const attributeClasses = ({ spec, status }: core.PersistentVolumeClaim) =>
   ].filter((name) => !!name);
 
 export const persistentVolumeClaims: Evaluator<core.PersistentVolumeClaim> = {
-  counts: (name) => name === "count/persistentvolumeclaims" || names.some((n) => name === n || name.endsWith(OF_CLASS + n)),
+  counts: (name) => name === "count/persistentvolumeclaims" || names.some((n) => name === n || name.endsWith(CLASS_SUFFIX + n)),
   usage(claim) {
     const [of, storage] = [classOf(claim), storageOf(claim)];
     const usage = new Map([
@@ -37,7 +37,7 @@ export const persistentVolumeClaims: Evaluator<core.PersistentVolumeClaim> = {
       ["persistentvolumeclaims", one],
     ]);
     if (storage) usage.set("requests.storage", storage);
-    if (of) for (const name of names) if (usage.has(name)) usage.set(of + OF_CLASS + name, usage.get(name)!);
+    if (of) for (const name of names) if (usage.has(name)) usage.set(of + CLASS_SUFFIX + name, usage.get(name)!);
     return usage;
   },
   isIn(scope, claim) {

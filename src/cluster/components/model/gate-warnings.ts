@@ -28,8 +28,8 @@ export async function gateWarnings(components: readonly string[], features: Feat
     throw new UsageError(`--feature-gates: ${(error as Error).message}`);
   }
   // It reads every type of the API.
-  const { unasked } = await import("../../../api/features/asked.ts");
-  const without = unasked(components, gates.changed).map((name) =>
+  const { unusedGates } = await import("../../../api/features/unused.ts");
+  const without = unusedGates(components, gates.changed).map((name) =>
     unenforced[name] && gates.allEnabled(name)
       ? notEnforced(`feature gate ${name}`, unenforced[name])
       : `Ignoring feature gate ${name}: it has no effect on this component`,

@@ -1,10 +1,9 @@
-// Whom a feature gate changes something for, so that one that is given to others is not
-// passed over in silence.
+// Finds feature gates that have no effect on the components that they were passed to, so that they can be reported.
 import { allMessages } from "../schema.ts";
 import { fieldName, keptFields } from "./fields.ts";
 import { askedBy, unimplemented } from "./table.ts";
 
-/** Gates of fields that a write loses while they are off. */
+/** The gates that guard API fields. */
 export function gatesOfFields(): Set<string> {
   const found = new Set<string>();
   for (const message of allMessages())
@@ -13,8 +12,8 @@ export function gatesOfFields(): Set<string> {
   return found;
 }
 
-/** Those of `given` that nobody in these components asks. */
-export function unasked(components: readonly string[], given: readonly string[]): string[] {
+/** The gates in `given` that none of these components reads. */
+export function unusedGates(components: readonly string[], given: readonly string[]): string[] {
   const own = new Set<string>(Object.entries(askedBy).flatMap(([name, gates]) => (components.includes(name) ? gates : [])));
   const fields = components.includes("apiserver") && given.length > 0 ? gatesOfFields().difference(unimplemented) : new Set();
   return given.filter((name) => !own.has(name) && !fields.has(name));
