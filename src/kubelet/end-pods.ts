@@ -1,5 +1,4 @@
-// Ends the programs of a node as a deletion of their pods would, for `kubun
-// down`: no kubelet runs any more, and the pods stay in the API for the next one.
+// Gracefully stops a node's containers for `kubun down`, after the kubelet has exited. The pods stay in the API.
 import { constants } from "node:os";
 import { type Logger, logger } from "../platform/log.ts";
 import { notices } from "../platform/process.ts";
@@ -11,30 +10,30 @@ import { Grace } from "./pod/grace.ts";
 import { gracePeriod, killContainers } from "./pod/killer.ts";
 
 export interface EndPodsOptions {
-  /** Of the kubelet whose pods end; without it all of the runtime's do. */
+  /** Selects the pods of the kubelet with this root directory. Defaults to all pods. */
   rootDir?: string;
   runtimeEndpoint: string;
-  /** Seconds that no pod gets more than; without it each gets what its spec says. */
+  /** Caps each pod's grace period, in seconds. */
   limit?: number;
-  /** Aborts when somebody does not want to wait any longer: all have two seconds then. */
+  /** Aborting it shortens all grace periods to two seconds. */
   hurry?: AbortSignal;
-  /** Told after a while which pods have not ended, and how many seconds the slowest of them has left. */
+  /** Called after a delay with the pods that still run and the longest remaining grace period. */
   waiting?(pods: string[], seconds: number): void;
 }
 
-/** Milliseconds after which whoever waits wants to know what for. */
-const SILENCE = 2000;
+/** Milliseconds before `waiting` is called. */
+const PROGRESS_DELAY = 2000;
 
-/** What images name as their stop signal; older runtimes don't tell which it is. */
+/** Common stop signals, for older runtimes that do not report a container's. */
 const stopSignals = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH"];
 
-async function wouldNotice(cri: Cri, containerId: string, log: Logger): Promise<boolean> {
+async function handlesStopSignal(cri: Cri, containerId: string, log: Logger): Promise<boolean> {
   try {
     const { status, info } = await cri.runtime.containerStatus({ containerId, verbose: true });
     const { pid } = JSON.parse(info.info ?? "{}") as { pid?: number };
     const names = status?.stopSignal ? [Signal[status.stopSignal]!] : stopSignals;
     const numbers = names.map((name) => (constants.signals as Record<string, number | undefined>)[name]);
-    // Without a process or a number nobody can say that it would not.
+    // If the PID or the signal is unknown, assume that the signal is handled.
     return !pid || numbers.some((signal) => signal === undefined || notices(pid, signal));
   } catch (error) {
     if (!isRpcNotFound(error))
@@ -43,7 +42,7 @@ async function wouldNotice(cri: Cri, containerId: string, log: Logger): Promise<
   }
 }
 
-/** Ends the containers of pods; what is left of them stays. */
+/** Stops the pods' containers without removing them. */
 export async function endPods(options: EndPodsOptions): Promise<void> {
   const { rootDir, limit = Number.POSITIVE_INFINITY, hurry, waiting } = options;
   const log = logger("kubelet");
@@ -52,7 +51,7 @@ export async function endPods(options: EndPodsOptions): Promise<void> {
     const pleg = new Pleg({ cri, log, changed: () => {}, trouble: () => {} });
     await pleg.relist();
     const pods = [...pleg.all.values()].filter((rt) => (rootDir === undefined || rt.owner === rootDir) && rt.containers.some(isLive));
-    const context = { cri, log, hostIPs: [], events: { event: () => {} }, notices: (id: string) => wouldNotice(cri, id, log) };
+    const context = { cri, log, hostIPs: [], events: { event: () => {} }, notices: (id: string) => handlesStopSignal(cri, id, log) };
     const left = new Map<string, Grace>();
     const ends = pods.map(async (rt) => {
       const pod = restoredPod(rt);
@@ -72,7 +71,7 @@ export async function endPods(options: EndPodsOptions): Promise<void> {
     if (hurry?.aborted) hasten();
     hurry?.addEventListener("abort", hasten, { once: true });
     const tell = () => {
-      // Those whose time is over are being ended by force.
+      // Pods whose grace period has expired are already being killed.
       const waited = [...left].filter(([, grace]) => grace.left > 0);
       if (waited.length > 0)
         waiting?.(
@@ -80,7 +79,7 @@ export async function endPods(options: EndPodsOptions): Promise<void> {
           Math.ceil(Math.max(...waited.map(([, grace]) => grace.left))),
         );
     };
-    const timer = setTimeout(tell, SILENCE);
+    const timer = setTimeout(tell, PROGRESS_DELAY);
     await Promise.all(ends);
     clearTimeout(timer);
     hurry?.removeEventListener("abort", hasten);

@@ -1,5 +1,5 @@
-// No field of a pod is passed over: some source of the kubelet names it, or this
-// list says who else heeds it.
+// Checks that no pod field is silently ignored: either the kubelet's source mentions it, or
+// the list below names the component that handles it.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -50,7 +50,7 @@ function sources(): string {
   return [...own, ...rules].map((file) => readFileSync(join(import.meta.dirname, file), "utf8")).join("\n");
 }
 
-test("each field of a pod's spec is heeded, or said to be someone else's", () => {
+test("each pod spec field is handled by the kubelet or listed as exempt", () => {
   const words = new Set(sources().match(/\w+/g));
   const plugins = new Set<string>(volumePlugins.map((p) => p.type));
   const forgotten: string[] = [];

@@ -1,5 +1,4 @@
-// The kubelet: brings the pods that are bound to its node to life by CRI, and
-// tells the apiserver of them and of the node.
+// The kubelet runs its node's pods through the CRI, and reports pod and node status to the API server.
 
 import { join } from "node:path";
 import { nativeHistograms } from "../api/features/component-metrics.ts";
@@ -61,7 +60,7 @@ import { staged } from "./volumes/csi-data.ts";
 import { uniqueName } from "./volumes/csi-names.ts";
 import { VolumeUpkeep } from "./volumes/upkeep.ts";
 
-/** A runtime that comes up beside us is tried again this soon, in milliseconds. */
+/** Milliseconds between attempts to connect to a runtime that is starting. */
 const DIAL_PERIOD = 20;
 const DIAL_TIMEOUT = 60_000;
 
@@ -122,7 +121,7 @@ export class Kubelet implements Component {
     });
     this.#devices = new Devices({
       rootDir: this.#options.rootDir,
-      // Until all pods are known, any may be.
+      // Until the pods are synced, any pod may be active.
       isActive: (uid) => !this.#pods?.isSynced || this.#isActive(uid),
       changed: () => {
         void this.#node?.update();
@@ -145,7 +144,7 @@ export class Kubelet implements Component {
     const o = this.#options;
     const gates = gatesOf(o);
     const sysctls = new SysctlAllowlist(o.allowedUnsafeSysctls, gates);
-    // The root directory may be one that the user made for everybody. Volumes in these have the modes that pods ask for.
+    // The root directory may be world-readable, and pods choose the modes of the volumes in these directories.
     for (const name of ["pods", "plugins"]) makePrivateDirectory(join(o.rootDir, name));
     const events = new EventRecorder(o.transport, { component: "kubelet", host: o.nodeName, log: this.#log });
     this.#events = events;
@@ -265,7 +264,7 @@ export class Kubelet implements Component {
     });
     informer.start();
     const registered = node.start();
-    // New pods are compared with the node as the apiserver has it.
+    // Admission needs the registered Node.
     void Promise.all([informer.synced, registered]).then(() => {
       if (this.#stopped) return;
       mirrors?.synced();
@@ -299,7 +298,7 @@ export class Kubelet implements Component {
     for (const work of periodic) work.start();
     if (this.#shutdownGroups.length > 0) this.#shutdown = this.#watchShutdown(manager, node);
     await registered;
-    // Drivers are told to the apiserver by way of the node.
+    // Driver registration updates the Node.
     const plugins = new PluginRegistry({
       rootDir: o.rootDir,
       paths,
@@ -356,7 +355,7 @@ export class Kubelet implements Component {
     return shutdown;
   }
 
-  /** The machine shuts down, and no logind says so. Resolves when the pods have ended; undefined where they are not to be told. */
+  /** Starts a graceful node shutdown without logind. Resolves when the pods have terminated; undefined if the feature is off. */
   shutDown(): Promise<void> | undefined {
     return this.#shutdown?.shutDown();
   }
@@ -438,12 +437,12 @@ export class Kubelet implements Component {
     if (this.#node?.node) void this.#node.update();
   }
 
-  /** A hint that a container or a sandbox has ended or is about to: its pod is looked at now, not with the next list. */
+  /** Hints that a container or sandbox is exiting, so that its pod is refreshed before the next relist. */
   expectEnd(containerId: string): void {
     this.#pleg?.expectEnd(containerId);
   }
 
-  /** Ends the kubelet; containers keep running. */
+  /** Stops the kubelet. Containers keep running. */
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;

@@ -20,7 +20,7 @@ test("keeps as many files as asked, the older ones compressed", () => {
   expect(plan(files, 3)).toEqual({ remove: files.slice(0, 2), compress: ["0.log.20260101-000003"] });
 });
 
-test("a full log is rotated, and one that a killed kubelet left renamed is opened anew", async () => {
+test("a full log is rotated, and a log is reopened after an interrupted rotation", async () => {
   const path = (name: string) => join(dir, `${name}.log`);
   const containers = ["full", "short", "lost"].map((name) => container(name, { id: name, logPath: path(name) }));
   containers.push(exited("gone", 0, { id: "gone", logPath: path("gone") }));

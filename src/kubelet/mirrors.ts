@@ -46,7 +46,7 @@ export class MirrorKeeper {
     this.#compare(nameOf(pod));
   }
 
-  /** The mirror pods that the apiserver has are known. */
+  /** Called once the API server's mirror pods have been listed. */
   synced(): void {
     this.#synced = true;
     for (const name of new Set([...this.#static.keys(), ...this.#mirrors.keys()])) this.#compare(name);
@@ -62,7 +62,7 @@ export class MirrorKeeper {
     else if (pod && !mirror) void this.#until(name, this.#api.create(pod, this.#nodeName));
   }
 
-  /** Compares again in a while where the apiserver did not do it: nothing else would. */
+  /** Retries with backoff if the API call failed, because no event would trigger another attempt. */
   async #until(name: string, done: Promise<boolean>): Promise<void> {
     if (await done) {
       this.#backoffs.delete(name);

@@ -8,7 +8,7 @@ import type { KubeletSettings } from "./settings.ts";
 
 type Needed = "containerRuntimeEndpoint" | "rootDir";
 
-/** What a kubelet needs to be told; the other settings have upstream's defaults. */
+/** Options of a kubelet. Omitted settings have upstream's defaults. */
 export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, Pick<KubeletSettings, Needed> {
   transport: ApiTransport;
   /** What /flagz shows; by default the settings. */
@@ -20,7 +20,7 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, 
   /** Answers GET /flows, with the messages of proto/kubun/cluster/v1/flows.proto. */
   listFlows?: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;
   nodeName: string;
-  /** Folder of the containers' logs; by default <rootDir>/logs. */
+  /** Directory of the containers' logs; by default <rootDir>/logs. */
   podLogsDir?: string;
   /** Directory of the symbolic links to the containers' logs; by default <rootDir>/container-logs. */
   containerLogsDir?: string;

@@ -1,4 +1,4 @@
-// Puts together what all pods of a kubelet share.
+// Builds the context that all pod workers share.
 
 import { join } from "node:path";
 import { gatesOf } from "../api/features/gates.ts";
@@ -51,9 +51,9 @@ export interface Parts {
   csiDrivers: CsiDrivers;
   deviceDrivers: DeviceDrivers;
   devices: Devices;
-  /** A probe of a pod has another result. */
+  /** Called when a probe result changes. */
   probed(uid: string): void;
-  /** The node has other volumes in use. */
+  /** Called when the volumes in use change. */
   volumesChanged(): void;
   cri: Cri;
   runtimeName: string;
@@ -63,7 +63,7 @@ export interface Parts {
   events: EventRecorder;
   hostIPs: string[];
   serviceInformer: Informer<coreV1.Service>;
-  /** What of the node is for pods. */
+  /** Node allocatable. */
   room: Record<string, string>;
   /** Bytes that all pods may use together; undefined where nothing limits that. */
   memoryLimit: number | undefined;

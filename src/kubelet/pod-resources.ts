@@ -1,5 +1,4 @@
-// The socket at which exporters of GPUs' metrics, network plugins and schedulers'
-// agents ask what each container has (upstream's pkg/kubelet/apis/podresources).
+// The PodResources API, which lists each container's devices, CPUs and memory (upstream's pkg/kubelet/apis/podresources).
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { FeatureGates } from "../api/features/gates.ts";
@@ -32,7 +31,7 @@ const device = ({ resource, id, node }: PlacedDevice) => ({
   topology: node === undefined ? undefined : topologyOf([node]),
 });
 
-/** What NUMA nodes have is counted together with their devices. */
+/** Per-NUMA amounts include devices as well as memory. */
 const isMemory = (resource: string) => resource === "memory" || resource.startsWith("hugepages-");
 
 function ofContainer(o: PodResourcesOptions, pod: coreV1.Pod, container: coreV1.Container) {
@@ -71,7 +70,7 @@ function allocatable({ devices, topology }: PodResourcesOptions) {
   const { cpus = [], reserved = [], amounts = {} } = topology?.supply ?? {};
   return {
     devices: devices.healthy().map(device),
-    // The static policy always keeps some, and without it no container gets any for itself.
+    // The static policy always reserves CPUs. Without that policy, no CPU is exclusively allocatable.
     cpuIds: reserved.length === 0 ? [] : cpus.filter(({ id }) => !reserved.includes(id)).map(({ id }) => BigInt(id)),
     memory: Object.entries(amounts).flatMap(([memoryType, byNode]) =>
       Object.entries(byNode)
@@ -81,7 +80,7 @@ function allocatable({ devices, topology }: PodResourcesOptions) {
   };
 }
 
-/** Undefined where no socket can be, as on some network file systems. */
+/** Returns undefined if the file system does not support sockets. */
 export async function servePodResources(o: PodResourcesOptions): Promise<RpcListener | undefined> {
   const { createRpcServer, service } = await import("../rpc/server.ts");
   const lister = service(PodResourcesLister, {

@@ -46,7 +46,7 @@ async function* watch(source: PodSource, signal: AbortSignal) {
   }
 }
 
-/** Undefined where no socket can be, as on some network file systems. */
+/** Returns undefined if the file system does not support sockets. */
 export async function servePods(rootDir: string, source: PodSource, log: Logger): Promise<RpcListener | undefined> {
   const pods = service(Pods, {
     listPods: () => ({ pods: sortedPods(source).map(encode) }),

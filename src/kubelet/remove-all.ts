@@ -14,22 +14,22 @@ import { IMAGES_FOLDER } from "./images/pull-records.ts";
 import { cgroupDrivers, podsCgroup, rootCgroup } from "./model/cgroup-names.ts";
 import { OWNER_ANNOTATION } from "./model/labels.ts";
 import { DEVICES_FILE } from "./plugins/device-checkpoint.ts";
-import { removeLogs } from "./pod/log-folders.ts";
+import { removeLogs } from "./pod/log-directories.ts";
 import { SHUTDOWN_FILE } from "./shutdown/manager.ts";
 import { ASSIGNMENTS_FILE } from "./topology/checkpoint.ts";
 import { removePodDir } from "./volumes/manager.ts";
 
 export interface RemoveAllOptions {
   rootDir: string;
-  /** Without one only what stands below rootDir is removed. */
+  /** If omitted, the runtime's pods are not removed. */
   runtimeEndpoint?: string;
-  /** Of a kubelet whose logs are not below rootDir. */
+  /** Needed if pod logs are outside rootDir. */
   podLogsDir?: string;
-  /** Of a kubelet whose links to the logs are not below rootDir. */
+  /** Needed if log links are outside rootDir. */
   containerLogsDir?: string;
-  /** Of a kubelet whose cgroups nobody else removes. */
+  /** If set, the pods' cgroups are removed too. */
   cgroupRoot?: string;
-  /** Also what the same pods need when they start again: which credentials have pulled an image, and which devices they have. */
+  /** Also removes image pull records and device checkpoints. */
   purge?: boolean;
 }
 
@@ -46,9 +46,8 @@ async function removeSandboxes(cri: Cri, rootDir: string): Promise<void> {
 }
 
 /**
- * Ends and removes all pods of the kubelet with this root directory, their
- * mounts and their folders. The directory itself may be a disk of the user's:
- * it goes where it is an empty folder.
+ * Stops and removes a kubelet's pods, mounts and directories. The root may be the user's disk, so it is removed only if
+ * it is an empty directory.
  */
 export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
   const rootDir = realPath(options.rootDir);
@@ -63,7 +62,7 @@ export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
   }
   const uids = await namesIn(join(rootDir, "pods"));
   await Promise.all(uids.map((uid) => removePodDir(rootDir, uid)));
-  // What storage drivers have staged is theirs.
+  // Unmount staged CSI volumes, so that their data is not deleted.
   detachAllUnder(join(rootDir, "plugins"));
   await Promise.all(
     [
@@ -92,7 +91,7 @@ export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
   }
   const { cgroupRoot } = options;
   if (cgroupRoot === undefined) return;
-  // The runtime may be gone, and with it the answer which driver it had.
+  // The runtime may be gone, so try both cgroup drivers.
   const groups = cgroupDrivers.map((cgroupDriver) => ({ cgroupRoot, cgroupDriver })).flatMap((l) => [podsCgroup(l), rootCgroup(l)]);
   // Another kubelet of the machine may have pods there.
   for (const group of groups) if (group !== "/" && cgroupPids(group).length === 0) await releaseCgroup(group);

@@ -1,4 +1,4 @@
-// What a kubelet can be told, by upstream's names and with its defaults.
+// The kubelet's settings, with upstream's names and defaults.
 
 import { parseDuration } from "../api/codec/time.ts";
 import { FeatureGates } from "../api/features/gates.ts";
@@ -71,7 +71,7 @@ const defaultSysctls: Option<Readonly<Record<string, string>>> = {
   merge: (before, next) => ({ ...before, ...next }),
 };
 
-/** Names with texts, as `a=1,b=2`; upstream writes thresholds as `a<1`. */
+/** A key-value option such as `a=1,b=2`. Upstream writes thresholds as `a<1`. */
 const pairs = (
   placeholder: string,
   fallback: Readonly<Record<string, string>>,

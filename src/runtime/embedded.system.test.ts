@@ -85,7 +85,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("stopping asks first and kills after the grace period", async () => {
+  test("stopping sends the stop signal, then kills after the grace period", async () => {
     const pod = await runPod(host);
     const kind = await startContainer(host, pod, "trap 'exit 0' TERM; echo up; while :; do sleep 0.05; done");
     const stubborn = await startContainer(host, pod, "trap '' TERM; echo up; while :; do sleep 0.05; done");
@@ -94,14 +94,14 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     expect((await statusOf(host, kind)).exitCode).toBe(0);
     const began = performance.now();
     await host.runtime.stopContainer({ containerId: stubborn, timeout: 1n });
-    // Timers may be early by their grain.
+    // Timers may fire slightly early.
     expect(performance.now() - began).toBeGreaterThan(990);
     expect((await statusOf(host, stubborn)).exitCode).toBe(137);
     await host.runtime.stopContainer({ containerId: stubborn, timeout: 1n });
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("a command that doesn't exist is told at the start, and the container says so", async () => {
+  test("a missing command fails the start and shows in the container's status", async () => {
     const pod = await runPod(host);
     const config = { metadata: { name: "no" }, image: { image: "test.local/busybox:1" }, command: ["/no/such"], linux: {} };
     const { containerId } = await host.runtime.createContainer({ podSandboxId: pod.id, config, sandboxConfig: pod.config });
@@ -263,7 +263,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
         linux: { resources: { memoryLimitInBytes: BigInt(16 << 20), memorySwapLimitInBytes: 0n } },
       };
       const { containerId } = await host.runtime.createContainer({ podSandboxId: pod.id, config, sandboxConfig: pod.config } as never);
-      // Where conmon would leave word of it, which may also come too late.
+      // conmon's OOM marker, which may also be written too late.
       if (!told) symlinkSync("/nowhere/at/all", join(layout.containerDir(host.options, containerId), "oom"));
       await host.runtime.startContainer({ containerId });
       const status = await ended(host, containerId);
@@ -290,7 +290,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const { status } = await host.runtime.podSandboxStatus({ podSandboxId: pod.id });
     expect(status?.network?.ip).toBe("");
     const links = () => readdirSync("/sys/class/net").sort();
-    // Links of others come and go, so it counts when none did meanwhile.
+    // Other tests add and remove links, so compare only when the list was stable.
     const [before, inside] = await until(async () => {
       const before = links();
       const id = await startContainer(host, pod, "ls /sys/class/net");
@@ -301,7 +301,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("events tell of every change at once", async () => {
+  test("every change emits an event immediately", async () => {
     const stop = new AbortController();
     const seen: string[] = [];
     const stream = (async () => {
@@ -346,7 +346,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     for (const { id } of [pod, other]) await host.runtime.removePodSandbox({ podSandboxId: id });
   });
 
-  test("a pod has users of its own, who own its files as the machine's own theirs", async () => {
+  test("a pod in a user namespace sees ID-mapped file owners", async () => {
     const ids = [{ containerId: 0, hostId: 1_000_000, length: 65_536 }];
     const namespaceOptions = { pid: NamespaceMode.POD, usernsOptions: { mode: NamespaceMode.POD, uids: ids, gids: ids } };
     const linux = { securityContext: { namespaceOptions }, sysctls: { "net.ipv4.ip_unprivileged_port_start": "1" } };
@@ -449,7 +449,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("a container whose end can't be noted down, as on a full disk, has ended all the same", async () => {
+  test("a container's exit is reported even if it cannot be saved", async () => {
     const pod = await runPod(host);
     const id = await startContainer(host, pod, "sleep 0.3; exit 7");
     const record = join(host.options.root, "containers", id, "state.json");
@@ -459,7 +459,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removeContainer({ containerId: id });
   });
 
-  test("a process that is killed from outside is told at once", async () => {
+  test("an external kill is reported immediately", async () => {
     const pod = await runPod(host);
     const id = await startContainer(host, pod, "sleep 1000");
     const { info } = await host.runtime.containerStatus({ containerId: id, verbose: true });
@@ -468,7 +468,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("what is missing or wrong is said in the words users know", async () => {
+  test("errors use familiar messages", async () => {
     const pod = await runPod(host);
     const absent = await refused(
       host.runtime.createContainer({ podSandboxId: pod.id, config: { image: { image: "absent:1" } }, sandboxConfig: pod.config }),

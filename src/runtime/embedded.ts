@@ -32,7 +32,7 @@ import { Sandboxes } from "./sandbox/sandboxes.ts";
 import { StreamingServer } from "./streaming/server.ts";
 
 export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
-  /** Eight hex digits that mark what is made on the machine. */
+  /** Eight hex digits that identify the cluster's host resources. */
   clusterId: string;
   /** At most 107 bytes. */
   socketPath: string;
@@ -44,14 +44,14 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   installedPlugins?: InstalledPluginsOptions;
   /** For the paths in CDI specs. */
   hostPathOf?: HostPathOf;
-  /** Group of pods for which the kubelet names none. */
+  /** The default parent cgroup of pods. */
   cgroupParent: string;
   /** Path of runc or crun; found on PATH if absent. */
   ociRuntime?: string;
 }
 
-/** Milliseconds that a stop waits for the disk to have what was pulled last. */
-const DISK_PATIENCE = 5000;
+/** Milliseconds that a stop waits for pulled layers to be synced to disk. */
+const SYNC_TIMEOUT = 5000;
 
 interface Running {
   lock: number;
@@ -100,7 +100,7 @@ export class EmbeddedRuntime implements Component {
     try {
       if (!tryLock(lock)) throw new Error(`${o.root} is in use by another runtime`);
       for (const dir of layout.privateDirs(o)) makePrivateDirectory(dir);
-      // An OCI runtime that is cut short leaves processes in the container, which then could never end.
+      // An interrupted OCI runtime leaves orphans in the container, which cannot exit until they are reaped.
       adoptOrphans();
       const oci = new OciRuntime(o.ociRuntime ?? findOciRuntime(), layout.runcRoot(o));
       const settings: layout.Settings = {
@@ -178,7 +178,7 @@ export class EmbeddedRuntime implements Component {
     running.containers.close();
     running.plugins?.stop();
     await Promise.all([running.listener.close(), running.streaming.stop(), running.stopRepairs()]);
-    await waitAtMost(running.images.settled(), DISK_PATIENCE);
+    await waitAtMost(running.images.settled(), SYNC_TIMEOUT);
     rmSync(this.#options.socketPath, { force: true });
     closeSync(running.lock);
   }

@@ -23,7 +23,7 @@ describe.skipIf(lacks(...containers))("the machine is safe from containers that 
     const id = await startContainer(host, pod, "cat /proc/self/mounts");
     await ended(host, id);
     const mounts = (await logOf(host, id)).split("\n").map((line) => line.split(" "));
-    /** Of the mount that a path is on: the deepest, and the last of several on one point. */
+    /** Uses the mount that contains the path: the deepest, and the last one on that mount point. */
     const options = (path: string) =>
       mounts
         .filter(([, point]) => path === point || path.startsWith(point === "/" ? "/" : `${point}/`))
@@ -116,7 +116,7 @@ describe.skipIf(lacks(...containers))("the machine is safe from containers that 
     for (const { id } of [pod, other]) await host.runtime.removePodSandbox({ podSandboxId: id });
   });
 
-  test("a program hears its stop signal once, however often it is asked to end", async () => {
+  test("the stop signal is sent only once for repeated stops", async () => {
     const pod = await runPod(host);
     const id = await startContainer(
       host,

@@ -1,6 +1,5 @@
-// Undoes everything that the runtimes of one cluster did to the machine. Works
-// from names and what is on disk, so it makes no difference whether a runtime
-// crashed, or whether its files are whole. Images stay: they are data.
+// Removes a cluster's runtime state from the host, except images. It works from names and on-disk state, so it also
+// handles crashes and corrupt files.
 
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -29,7 +28,7 @@ import { runtimeOptions } from "./settings.ts";
 
 export interface RemoveAllOptions extends layout.RuntimePaths {
   clusterId: string;
-  /** The node's group where the cluster has several nodes; then what the others have stays. */
+  /** The node's cgroup in a multi-node cluster. If set, state shared with other nodes is kept. */
   cgroupParent?: string;
   /** Plugins that run in this process. */
   cniPrograms?: CniPrograms | undefined;
@@ -37,7 +36,7 @@ export interface RemoveAllOptions extends layout.RuntimePaths {
 
 const log = logger("cri-runtime");
 /** Milliseconds that monitors of killed containers may take to end by themselves. */
-const CONMON_PATIENCE = 2000;
+const CONMON_EXIT_TIMEOUT = 2000;
 
 const entries = (dir: string) => (existsSync(dir) ? readdirSync(dir) : []);
 
@@ -51,7 +50,7 @@ export function storedSettings(paths: layout.RuntimePaths): Partial<layout.Setti
   }
 }
 
-/** Monitors of containers, checked by their command line, since a pid alone may be another's by now. */
+/** Finds conmon processes. The command line is checked, because PIDs are reused. */
 function monitors(paths: layout.RuntimePaths): ProcessId[] {
   const found: ProcessId[] = [];
   for (const id of entries(layout.containers(paths))) {
@@ -87,16 +86,12 @@ async function leaveNetwork(
   }
 }
 
-/** Where host-local keeps addresses unless it is told otherwise. */
+/** host-local's default data directory. */
 const ADDRESSES = "/var/lib/cni/networks";
-/** What host-local keeps in a network's folder besides a file an address. */
+/** host-local's files that are not IP allocations. */
 const IPAM_OWN = /^(lock|last_reserved_ip\.\d+)$/;
 
-/**
- * Frees the addresses that our sandboxes still have: host-local keeps a file of
- * each, whose first line is the sandbox. Other runtimes of the machine may be on
- * the same network.
- */
+/** Releases the host-local IPs of our sandboxes, identified by each file's first line. Other runtimes may share the network. */
 function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<string>): void {
   if (confDir === undefined || !existsSync(confDir)) return;
   try {
@@ -135,12 +130,12 @@ export async function removeAll(given: RemoveAllOptions): Promise<void> {
     const oci = new OciRuntime(set.ociRuntime ?? findOciRuntime(), layout.runcRoot(options));
     await Promise.all(known.map((id) => oci.delete(id)));
   }
-  await killAfter(conmons, CONMON_PATIENCE);
+  await killAfter(conmons, CONMON_EXIT_TIMEOUT);
   for (const id of [...entries(layout.containers(options)), ...entries(layout.sandboxes(options))]) closeRoot(id);
   const sandboxes = new Set([...entries(layout.sandboxes(options)), ...entries(join(options.runDir, "ns"))]);
   for (const id of entries(layout.sandboxes(options))) await leaveNetwork(options, id, binDirs);
   for (const id of entries(join(options.runDir, "ns"))) await releaseKernelState(options, id);
-  // A node of several has its host ports in its own network, which goes as a whole.
+  // In a multi-node cluster, host ports disappear with the node's network namespace.
   if (options.cgroupParent === undefined && existsSync("/usr/sbin/nft")) await removeAllHostPorts(options.clusterId);
   if (options.cgroupParent === undefined) removeProfile(profileName(options.clusterId));
   freeAddresses(set.cniConfDir, sandboxes);

@@ -1,4 +1,4 @@
-// What the embedded runtime can be told of the network of pods, by containerd's names.
+// The embedded runtime's CNI settings, with containerd's names.
 import { list, text } from "../api/options/option.ts";
 
 export const runtimeOptions = {

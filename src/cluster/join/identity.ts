@@ -9,8 +9,8 @@ import { AGENT_GROUP, AGENT_PREFIX, NODE_REQUEST_LABEL } from "../../api/rules/n
 import type { HttpTransport } from "../../client/http.ts";
 import { waitToRetry } from "../../client/retry-now.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { after, duePart, writePrivate } from "../../kubelet/certificates/keeping.ts";
 import { CertificateRefused, type CertificateRequest, kubeletRequest, requestCertificate } from "../../kubelet/certificates/request.ts";
+import { lifetimePoint, rotationFraction, writePrivate } from "../../kubelet/certificates/rotation.ts";
 import { Backoff } from "../../platform/backoff.ts";
 import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
@@ -36,7 +36,7 @@ class RequestedCertificate implements RenewedCertificate {
   readonly path: string;
   readonly #request: CertificateRequest;
   readonly #consumers: ((pair: KeyPair) => unknown)[] = [];
-  readonly #duePart = duePart();
+  readonly #rotationFraction = rotationFraction();
   /** It is used until it is replaced, which the cluster may refuse until other nodes have published their new addresses. */
   #isForOtherAddress: boolean;
   #state: { pair: KeyPair; from: number; due: number; expiry: number } | undefined;
@@ -91,7 +91,12 @@ class RequestedCertificate implements RenewedCertificate {
   }
 
   #use(pair: KeyPair): void {
-    this.#state = { pair, from: after(0, pair.cert), due: after(this.#duePart, pair.cert), expiry: after(1, pair.cert) };
+    this.#state = {
+      pair,
+      from: lifetimePoint(0, pair.cert),
+      due: lifetimePoint(this.#rotationFraction, pair.cert),
+      expiry: lifetimePoint(1, pair.cert),
+    };
   }
 }
 

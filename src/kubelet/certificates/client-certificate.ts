@@ -1,5 +1,5 @@
-// The certificate by which the apiserver knows a kubelet: the first one is asked for with other
-// credentials (TLS bootstrapping), and each further one with the one before.
+// The kubelet's client certificate. The first is requested with bootstrap credentials (TLS bootstrapping), and each
+// renewal with the current certificate.
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
@@ -12,8 +12,8 @@ import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
-import { after, duePart, PERIOD, writePrivate } from "./keeping.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
+import { lifetimePoint, PERIOD, rotationFraction, writePrivate } from "./rotation.ts";
 
 const log = logger("kubelet");
 const FIRST_RETRY = 1000;
@@ -22,16 +22,16 @@ export interface ClientCertificateOptions {
   nodeName: string;
   /** Written after bootstrapping, if it is not there. */
   kubeconfig: string;
-  /** Used while there is no certificate that holds; "" for none. */
+  /** Used while there is no valid certificate; "" for none. */
   bootstrapKubeconfig: string;
   certDir: string;
-  /** Ends all waiting. */
+  /** Cancels pending requests and rotation. */
   signal: AbortSignal;
 }
 
-const hasEnded = ({ cert }: RestConfig, now: number) => cert !== undefined && after(1, cert) <= now;
+const isExpired = ({ cert }: RestConfig, now: number) => cert !== undefined && lifetimePoint(1, cert) <= now;
 
-/** The same cluster, without the credentials of before. */
+/** Replaces the credentials of a config. */
 const withPair = ({ server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl }: RestConfig, pair: KeyPair): RestConfig => ({
   ...{ server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl },
   ...pair,
@@ -60,7 +60,7 @@ export class ClientCertificate {
   readonly #o: ClientCertificateOptions;
   /** Certificate and key in one, so that they change together. */
   readonly #file: string;
-  readonly #due = duePart();
+  readonly #due = rotationFraction();
   #config!: RestConfig;
 
   constructor(options: ClientCertificateOptions) {
@@ -68,34 +68,34 @@ export class ClientCertificate {
     this.#file = resolve(options.certDir, "kubelet-client-current.pem");
   }
 
-  /** How to reach the apiserver. Without a certificate that holds, it asks for one until it has one. */
+  /** Returns the client config. Without a valid certificate, it first bootstraps one, retrying until it succeeds. */
   async open(now = Date.now()): Promise<RestConfig> {
     const { bootstrapKubeconfig } = this.#o;
-    const known = await this.#known().catch((error: unknown) => {
+    const known = await this.#loadConfig().catch((error: unknown) => {
       if (!bootstrapKubeconfig) throw error;
       log.info("No valid client certificate found; starting TLS bootstrap", { err: error });
     });
-    this.#config = known && !(bootstrapKubeconfig && hasEnded(known, now)) ? known : await this.#bootstrap();
+    this.#config = known && !(bootstrapKubeconfig && isExpired(known, now)) ? known : await this.#bootstrap();
     return this.#config;
   }
 
-  /** Returns the next certificate, if it was time for one. */
+  /** Returns a new certificate if rotation is due. */
   async renew(now = Date.now()): Promise<KeyPair | undefined> {
     const { cert } = this.#config;
-    if (cert === undefined || now < after(this.#due, cert)) return undefined;
+    if (cert === undefined || now < lifetimePoint(this.#due, cert)) return undefined;
     const { bootstrapKubeconfig } = this.#o;
-    const isTooLate = bootstrapKubeconfig && hasEnded(this.#config, now);
-    const pair = await this.#ask(isTooLate ? await loadKubeconfig(bootstrapKubeconfig) : this.#config);
+    const isTooLate = bootstrapKubeconfig && isExpired(this.#config, now);
+    const pair = await this.#requestCertificate(isTooLate ? await loadKubeconfig(bootstrapKubeconfig) : this.#config);
     this.#config = withPair(this.#config, pair);
     return pair;
   }
 
-  /** Renews it whenever that is due, until the signal. */
+  /** Rotates the certificate until the signal aborts. */
   async rotate(use: (pair: KeyPair) => void): Promise<void> {
     const { signal } = this.#o;
     while (!signal.aborted) {
       try {
-        if (this.#config.cert) certificateExpiries.set("client", after(1, this.#config.cert));
+        if (this.#config.cert) certificateExpiries.set("client", lifetimePoint(1, this.#config.cert));
         await delay(PERIOD, undefined, { signal });
         const pair = await this.renew();
         if (pair) use(pair);
@@ -107,20 +107,20 @@ export class ClientCertificate {
     }
   }
 
-  /** The kubeconfig, with the certificate that was asked for last unless its own is newer. */
-  async #known(): Promise<RestConfig> {
+  /** Loads the kubeconfig, with the newer of its certificate and the stored one. */
+  async #loadConfig(): Promise<RestConfig> {
     const config = await defaultConfig(this.#o.kubeconfig || undefined);
     const both = readText(this.#file);
-    const isNewer = both !== undefined && config.cert !== undefined && after(0, both) >= after(0, config.cert);
+    const isNewer = both !== undefined && config.cert !== undefined && lifetimePoint(0, both) >= lifetimePoint(0, config.cert);
     return isNewer ? withPair(config, { cert: both, key: both }) : config;
   }
 
   async #bootstrap(): Promise<RestConfig> {
     const { bootstrapKubeconfig, kubeconfig, signal } = this.#o;
     for (let retries = 0; ; retries++) {
-      // Each time, since somebody may have put a new token there.
+      // Reloaded for each attempt, because the token may have been replaced.
       const config = await loadKubeconfig(bootstrapKubeconfig);
-      const pair = await this.#ask(config).catch((error: unknown) =>
+      const pair = await this.#requestCertificate(config).catch((error: unknown) =>
         log.error("Failed to obtain a client certificate by TLS bootstrap; will retry", error),
       );
       if (pair) {
@@ -131,10 +131,10 @@ export class ClientCertificate {
     }
   }
 
-  async #ask(as: RestConfig): Promise<KeyPair> {
+  async #requestCertificate(as: RestConfig): Promise<KeyPair> {
     const transport = new HttpTransport(as, { userAgent: userAgentOf("kubelet") });
     const pair = await requestCertificate(transport, kubeletRequest(this.#o.nodeName), this.#o.signal).finally(() => transport.close());
-    const until = new Date(after(1, pair.cert)).toISOString();
+    const until = new Date(lifetimePoint(1, pair.cert)).toISOString();
     writePrivate(this.#file, pair.cert + pair.key);
     log.info("Obtained a new client certificate", { until });
     return pair;

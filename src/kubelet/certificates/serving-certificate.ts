@@ -1,5 +1,5 @@
-// The certificate of the kubelet's own API, asked of the cluster (serverTLSBootstrap). Nothing
-// approves such requests by itself: the apiserver can't know that the addresses are the node's.
+// Requests the kubelet's serving certificate (serverTLSBootstrap). These CSRs are not approved automatically, because
+// the API server cannot verify the node's addresses.
 
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
@@ -10,23 +10,23 @@ import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
-import { after, duePart, PERIOD, writePrivate } from "./keeping.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
+import { lifetimePoint, PERIOD, rotationFraction, writePrivate } from "./rotation.ts";
 
 const log = logger("kubelet");
 
 export interface ServingCertificateOptions {
   transport: ApiTransport;
   nodeName: string;
-  /** The names and addresses that the node tells. */
+  /** The node's host names and IP addresses. */
   hosts: readonly string[];
   certDir: string;
   use(pair: KeyPair): Promise<void>;
-  /** Ends all waiting. */
+  /** Cancels pending requests and rotation. */
   signal: AbortSignal;
 }
 
-function isFor(cert: string, hosts: readonly string[]): boolean {
+function coversHosts(cert: string, hosts: readonly string[]): boolean {
   const read = new X509Certificate(cert);
   return hosts.every((host) => (isIP(host) ? read.checkIP(host) : read.checkHost(host)) !== undefined);
 }
@@ -35,7 +35,7 @@ export class ServingCertificate {
   readonly #o: ServingCertificateOptions;
   /** Certificate and key in one, so that they change together. */
   readonly #file: string;
-  readonly #due = duePart();
+  readonly #due = rotationFraction();
   #cert: string | undefined;
 
   constructor(options: ServingCertificateOptions) {
@@ -43,18 +43,18 @@ export class ServingCertificate {
     this.#file = resolve(options.certDir, "kubelet-server-current.pem");
   }
 
-  /** Uses the one of the last start, and asks for another where that is old or for other addresses. */
+  /** Loads the stored certificate, and requests a new one if rotation is due or the addresses changed. */
   async renew(now = Date.now()): Promise<void> {
     const { transport, nodeName, hosts, signal } = this.#o;
-    if (this.#cert === undefined) await this.#useKept();
-    if (this.#cert !== undefined && now < after(this.#due, this.#cert) && isFor(this.#cert, hosts)) return;
+    if (this.#cert === undefined) await this.#loadStored();
+    if (this.#cert !== undefined && now < lifetimePoint(this.#due, this.#cert) && coversHosts(this.#cert, hosts)) return;
     const pair = await requestCertificate(transport, kubeletRequest(nodeName, hosts), signal);
     await this.#use(pair);
     writePrivate(this.#file, pair.cert + pair.key);
-    log.info("Obtained a new serving certificate", { until: new Date(after(1, pair.cert)).toISOString() });
+    log.info("Obtained a new serving certificate", { until: new Date(lifetimePoint(1, pair.cert)).toISOString() });
   }
 
-  /** Renews it whenever that is due, until the signal. */
+  /** Rotates the certificate until the signal aborts. */
   async rotate(): Promise<void> {
     const { signal } = this.#o;
     for (let wait = 0; !signal.aborted; wait = PERIOD) {
@@ -69,7 +69,7 @@ export class ServingCertificate {
     }
   }
 
-  async #useKept(): Promise<void> {
+  async #loadStored(): Promise<void> {
     const both = readText(this.#file);
     if (both === undefined) return;
     await this.#use({ cert: certificatesIn(both).join("\n"), key: both }).catch((error: unknown) =>
@@ -80,6 +80,6 @@ export class ServingCertificate {
   async #use(pair: KeyPair): Promise<void> {
     await this.#o.use(pair);
     this.#cert = pair.cert;
-    certificateExpiries.set("server", after(1, pair.cert));
+    certificateExpiries.set("server", lifetimePoint(1, pair.cert));
   }
 }

@@ -1,5 +1,4 @@
-// Which claims are prepared, over a restart of the kubelet: the file that upstream's
-// has, so that either can go on where the other ended.
+// The checkpoint of prepared ResourceClaims. It has upstream's format, so either kubelet can replace the other.
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { readJson, writeDurable } from "../../platform/files.ts";

@@ -1,4 +1,4 @@
-// A driver of the test's own, registered as real ones are, and pods with claims.
+// Tests ResourceClaims with a test DRA driver that uses the real registration protocol.
 import { afterAll, beforeAll, beforeEach, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -82,7 +82,7 @@ test("a driver prepares a claim for the first pod that uses it, and takes it bac
   expect(driver.calls).toEqual(["prepare shared", "unprepare shared"]);
 });
 
-test("the next kubelet knows what is prepared, and gives back what pods have left meanwhile", async () => {
+test("a restarted kubelet restores prepared claims and unprepares those of deleted pods", async () => {
   const pods = [podWith("c", "kept"), podWith("d", "left")] as const;
   await claim("kept", pods[0]);
   await claim("left", pods[1]);
@@ -98,7 +98,7 @@ test("the next kubelet knows what is prepared, and gives back what pods have lef
   rmSync(join(dir, "dra_manager_state"));
 });
 
-test("a pod hears why it can't have its devices", async () => {
+test("a preparation failure reports its cause", async () => {
   const [owner, other] = [podWith("e", "taken"), podWith("f", "taken")];
   await claim("taken", owner);
   const m = manager();
@@ -149,7 +149,7 @@ test("a call that all of a driver's devices skip is not made, also after a resta
   await expect(skipping(false).prepare(podWith("skips-all", "skips-all"))).rejects.toThrow("feature gate is disabled");
 });
 
-test("devices of a driver that has left go from the API, and its node takes no pods for them", async () => {
+test("an unregistered driver's ResourceSlices are deleted, and its claims cannot be prepared", async () => {
   const slices = resource(api, resourceSlices);
   const slice = (name: string, of: string): dra.ResourceSlice => ({
     metadata: { name },

@@ -1,5 +1,4 @@
-// Drivers of devices that have registered on the node, and what becomes of the
-// devices that they publish when they leave (upstream's pkg/kubelet/cm/dra/plugin).
+// Tracks registered DRA drivers, and deletes the ResourceSlices of drivers that are gone (upstream's pkg/kubelet/cm/dra/plugin).
 
 import { isNotFound } from "../../api/status.ts";
 import { resourceSlices } from "../../client/resources.ts";
@@ -31,38 +30,38 @@ export interface DriversOptions {
   /** Without it the health of devices is not watched. */
   healthChanged?: (() => void) | undefined;
   log: Logger;
-  /** Milliseconds that a driver may be away before its devices are taken from the API. */
+  /** Milliseconds that a driver may be down before its ResourceSlices are deleted. */
   patience?: number;
 }
 
-/** Services of drivers, in the words of their registration. */
+/** gRPC service names, as drivers register them. */
 const V1 = "v1.DRAPlugin";
 const V1BETA1 = "v1beta1.DRAPlugin";
 /** Long enough to replace a driver's pod. */
-const PATIENCE = 30_000;
+const WIPING_DELAY = 30_000;
 const RETRY = 10_000;
-/** Milliseconds between two looks at whether drivers still listen. */
-const LOOK = 5000;
+/** Milliseconds between checks of the drivers' connections. */
+const CONNECTION_CHECK_PERIOD = 5000;
 
 export class DeviceDrivers implements PluginHandler {
   readonly #o: DriversOptions;
   /** By driver: while one is replaced there are two. The newest is the last. */
   readonly #plugins = new Map<string, Plugin[]>();
-  /** Of drivers that are away: when their devices go. */
-  readonly #leaving = new Map<string, ReturnType<typeof setTimeout>>();
-  #looking: ReturnType<typeof setInterval> | undefined;
+  /** Timers that delete the ResourceSlices of disconnected drivers. */
+  readonly #pendingWipes = new Map<string, ReturnType<typeof setTimeout>>();
+  #checkTimer: ReturnType<typeof setInterval> | undefined;
   #stopped = false;
 
   constructor(options: DriversOptions) {
     this.#o = options;
   }
 
-  /** No driver has registered yet, and some never may: nobody should come for their devices. */
+  /** Deletes the node's ResourceSlices, because their drivers may never register again. */
   start(): void {
-    void this.#withdraw();
+    void this.#wipeResourceSlices();
   }
 
-  /** Throws an Error for one that is not registered. */
+  /** Throws if the driver is not registered. */
   get(name: string): DriverClient {
     const plugins = this.#plugins.get(name) ?? [];
     const found = plugins.findLast((p) => p.channel.state === "ready") ?? plugins.at(-1);
@@ -96,9 +95,9 @@ export class DeviceDrivers implements PluginHandler {
     const health = this.#o.healthChanged && new DriverHealth(this.#o.healthChanged);
     void health?.watch(channel, versions);
     this.#plugins.set(name, [...plugins, { endpoint, channel, client, health }]);
-    this.#looking ??= setInterval(() => void this.#look(), LOOK);
-    this.#looking.unref?.();
-    await this.#look();
+    this.#checkTimer ??= setInterval(() => void this.#checkConnections(), CONNECTION_CHECK_PERIOD);
+    this.#checkTimer.unref?.();
+    await this.#checkConnections();
   }
 
   gone(name: string, endpoint: string): void {
@@ -118,15 +117,15 @@ export class DeviceDrivers implements PluginHandler {
 
   stop(): void {
     this.#stopped = true;
-    clearInterval(this.#looking);
-    for (const timer of this.#leaving.values()) clearTimeout(timer);
+    clearInterval(this.#checkTimer);
+    for (const timer of this.#pendingWipes.values()) clearTimeout(timer);
     [...this.#plugins.values()].flat().forEach(close);
   }
 
   /** A driver that was killed leaves its sockets behind. */
-  async #look(): Promise<void> {
+  async #checkConnections(): Promise<void> {
     const answers = ({ channel }: Plugin) =>
-      channel.ready(AbortSignal.timeout(LOOK / 2)).then(
+      channel.ready(AbortSignal.timeout(CONNECTION_CHECK_PERIOD / 2)).then(
         () => true,
         () => false,
       );
@@ -135,29 +134,29 @@ export class DeviceDrivers implements PluginHandler {
       if (!this.#plugins.has(name)) continue;
       if (!there.includes(true)) this.#away(name);
       else {
-        clearTimeout(this.#leaving.get(name));
-        this.#leaving.delete(name);
+        clearTimeout(this.#pendingWipes.get(name));
+        this.#pendingWipes.delete(name);
       }
     }
   }
 
   #away(name: string): void {
-    if (this.#leaving.has(name) || this.#stopped) return;
-    const timer = setTimeout(() => void this.#withdraw(name), this.#o.patience ?? PATIENCE);
+    if (this.#pendingWipes.has(name) || this.#stopped) return;
+    const timer = setTimeout(() => void this.#wipeResourceSlices(name), this.#o.patience ?? WIPING_DELAY);
     timer.unref?.();
-    this.#leaving.set(name, timer);
+    this.#pendingWipes.set(name, timer);
   }
 
-  /** Takes the devices that a driver has published for this node, or all drivers, from the API. */
-  async #withdraw(driver?: string): Promise<void> {
+  /** Deletes this node's ResourceSlices for one driver, or for all. */
+  async #wipeResourceSlices(driver?: string): Promise<void> {
     const { transport, nodeName, log } = this.#o;
     const fieldSelector = `spec.nodeName=${nodeName}${driver ? `,spec.driver=${driver}` : ""}`;
-    while (!this.#stopped && (driver === undefined || this.#leaving.has(driver))) {
+    while (!this.#stopped && (driver === undefined || this.#pendingWipes.has(driver))) {
       try {
         await transport.deleteCollection(resourceSlices, { fieldSelector });
         return;
       } catch (error) {
-        // An apiserver that has no such objects.
+        // The API server does not serve ResourceSlices.
         if (isNotFound(error)) return;
         log.warn("Failed to delete the ResourceSlices of an unregistered DRA driver; will retry", { driver: driver ?? "any", err: error });
         await new Promise((resolve) => setTimeout(resolve, RETRY).unref?.());

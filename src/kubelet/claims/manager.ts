@@ -1,5 +1,5 @@
-// Has drivers prepare the devices of a pod's claims before its containers start, and
-// take them back after the last pod that uses them (upstream's pkg/kubelet/cm/dra).
+// Prepares a pod's ResourceClaims before its containers start, and unprepares each after its last pod (upstream's
+// pkg/kubelet/cm/dra).
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
@@ -20,7 +20,7 @@ export interface ClaimManagerOptions {
   log: Logger;
 }
 
-/** Milliseconds that a driver has for an answer. */
+/** Timeout of driver calls, in milliseconds. */
 const TIMEOUT = 45_000;
 
 const keyOf = (namespace: string | undefined, name: string) => `${namespace}/${name}`;
@@ -30,7 +30,7 @@ export class ClaimManager {
   readonly #o: ClaimManagerOptions;
   /** By "namespace/name". */
   readonly #claims: Map<string, PreparedClaim>;
-  /** Those that drivers have prepared since this kubelet started. */
+  /** Claims that were prepared since this kubelet started. */
   readonly #ready = new Set<string>();
   /** By claim. */
   readonly #lock = new KeyedLock();
@@ -41,7 +41,7 @@ export class ClaimManager {
     this.#claims = new Map(readCheckpoint(options.rootDir).map((c) => [keyOf(c.Namespace, c.ClaimName), c]));
   }
 
-  /** Throws why the pod can't have its devices yet. */
+  /** Throws if the pod's claims cannot be prepared yet. */
   async prepare(pod: core.Pod): Promise<void> {
     if (!pod.spec.resourceClaims?.length && !pod.status?.extendedResourceClaimStatus) return;
     try {
@@ -61,7 +61,7 @@ export class ClaimManager {
     });
   }
 
-  /** The containers of the pod have ended: drivers take back what no other pod uses. May be asked again. */
+  /** Unprepares the claims of a terminated pod that no other pod uses. Idempotent. */
   async unprepare(pod: string): Promise<void> {
     const keys = [...this.#claims].flatMap(([key, c]) => (pod in c.PodUIDs ? [key] : []));
     if (keys.length === 0) return;
@@ -72,7 +72,7 @@ export class ClaimManager {
     }
   }
 
-  /** Lets go of what pods have left that are gone without a word. */
+  /** Unprepares the claims of pods that are no longer active. */
   async reconcile(active: ReadonlySet<string>): Promise<void> {
     const pods = new Set([...this.#claims.values()].flatMap((c) => Object.keys(c.PodUIDs)));
     for (const pod of pods.difference(active))
@@ -81,7 +81,7 @@ export class ClaimManager {
       );
   }
 
-  /** Names of devices, as the Container Device Interface has them, for a container of a prepared pod. */
+  /** Returns the CDI device names for a container of a prepared pod. */
   devicesOf(pod: core.Pod, container: core.Container): string[] {
     const ids = usesOf(pod, container).flatMap(({ name, request }) => {
       const claim = claimsOf(pod).find((c) => c.pod === name);
@@ -114,7 +114,7 @@ export class ClaimManager {
   }
 
   async #prepare(pod: core.Pod): Promise<void> {
-    // All that can go wrong before a driver is asked comes first: a pod that fails here has nothing to give back.
+    // Validate before calling any driver, so that a failure leaves nothing to unprepare.
     const wanted = await Promise.all(claimsOf(pod).map((c) => this.#fetch(pod, c)));
     for (const [driver, state] of wanted.flatMap((claim) => Object.entries(driverStates(claim)))) {
       if (state.skipNodeOperations && !this.#o.skipsNodeOperations)
@@ -203,7 +203,7 @@ function checked<R extends { error: string }>(call: string, asked: readonly Prep
 }
 
 interface PodClaim {
-  /** What the pod calls it. */
+  /** The claim's name in the pod spec. */
   pod: string;
   name: string;
   /** Made for this pod alone. */
@@ -221,7 +221,7 @@ function usesOf({ status }: core.Pod, container: core.Container): core.ResourceC
   return [...(container.resources?.claims ?? []), ...mappings.map(({ requestName }) => ({ name: EXTENDED, request: requestName }))];
 }
 
-/** Throws an Error while one has not been made. */
+/** Throws if a claim has not been created yet. */
 function claimsOf({ metadata, spec, status }: core.Pod): PodClaim[] {
   const named = (spec.resourceClaims ?? []).flatMap(({ name: pod, resourceClaimName }): PodClaim[] => {
     if (resourceClaimName !== undefined) return [{ pod, name: resourceClaimName, isOwn: false }];

@@ -4,7 +4,7 @@ import { MemoryApi } from "../../testing/memory-api.ts";
 import { makePod } from "../testing/pods.ts";
 import { ObjectCache } from "./objects.ts";
 
-test("what a pod refers to is named as upstream's kubelet does when it is missing, and found when it comes", async () => {
+test("a missing object gives upstream's error, and is found once it is created", async () => {
   const api = new MemoryApi();
   const came = Promise.withResolvers<string>();
   const cache = new ObjectCache(api, came.resolve);

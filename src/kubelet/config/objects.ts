@@ -1,6 +1,5 @@
-// The objects that pods of this node refer to. Each ConfigMap and Secret is watched by
-// itself while a pod uses it (upstream's watch-based manager), so that the
-// kubelet needs no right to list all of them and a change arrives at once.
+// Caches the objects that pods refer to (upstream's watch-based manager). Each ConfigMap and Secret in use has a
+// separate watch, so the kubelet needs no permission to list them all.
 import type * as certificatesV1 from "../../api/gen/certificates/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -16,8 +15,8 @@ interface Entry {
   users: Set<string>;
 }
 
-/** How long the first look at an object may take, in milliseconds. */
-const FIRST_LOOK = 30_000;
+/** Timeout of a watch's initial sync, in milliseconds. */
+const SYNC_TIMEOUT = 30_000;
 
 export class ObjectCache {
   readonly #transport: ApiTransport;
@@ -43,7 +42,7 @@ export class ObjectCache {
     return (await this.#watch(clusterTrustBundles, pod, {})).list();
   }
 
-  /** Those of the pod. A node may watch only with a selector for itself. */
+  /** Returns the pod's PodCertificateRequests. A node may watch them only with a selector for itself. */
   certificateRequests(pod: coreV1.Pod, nodeName: string): Promise<Lister<certificatesV1.PodCertificateRequest>> {
     const { namespace, name } = pod.metadata;
     return this.#watch(podCertificateRequests, pod, { namespace, fieldSelector: `spec.nodeName=${nodeName},spec.podName=${name}` });
@@ -52,7 +51,7 @@ export class ObjectCache {
   async #get<T extends KubeObject>(of: Collection<T>, pod: coreV1.Pod, name: string): Promise<T> {
     const namespace = pod.metadata.namespace ?? "";
     const object = (await this.#watch(of, pod, { namespace, fieldSelector: `metadata.name=${name}` })).get(`${namespace}/${name}`);
-    // As upstream's kubelet says it: in the singular, whatever the apiserver's own answer would be.
+    // Upstream's kubelet uses the singular in this message.
     if (!object) throw notFound({ group: of.group, resource: of.resource.replace(/s$/, "") }, name);
     return object;
   }
@@ -74,12 +73,12 @@ export class ObjectCache {
     entry.users.add(pod.metadata.uid ?? "");
     if (!entry.informer.hasSynced) {
       const error = () => new Error(`failed to sync ${of.resource} cache: timed out waiting for the condition`);
-      await withTimeout(entry.informer.synced, FIRST_LOOK, error);
+      await withTimeout(entry.informer.synced, SYNC_TIMEOUT, error);
     }
     return entry.informer.lister as Lister<T>;
   }
 
-  /** A pod is gone: what only it used is watched no longer. */
+  /** Stops the watches that only this pod used. */
   release(podUid: string): void {
     for (const [key, entry] of this.#entries) {
       if (!entry.users.delete(podUid) || entry.users.size > 0) continue;

@@ -12,7 +12,7 @@ const file = (metadata: object, spec: object = {}) => ({
   spec: { containers: [{ name: "c", image: "i", ports: [{ containerPort: 80 }], livenessProbe: { httpGet: { port: 80 } } }], ...spec },
 });
 
-test("a static pod is checked as the apiserver would, since its names become folders", () => {
+test("a static pod is validated, because its names become directory names", () => {
   expect(staticPod(file({}), "n1", "s.yaml").metadata.name).toBe("s-n1");
   const refusals = [
     [file({ name: "../../home" }), 's.yaml: invalid pod: metadata.name: Invalid value: "../../home-n1"'],
@@ -24,7 +24,7 @@ test("a static pod is checked as the apiserver would, since its names become fol
   for (const [pod, message] of refusals) expect(() => staticPod(pod, "n1", "s.yaml")).toThrow(message);
 });
 
-test("after a look at the files that failed, the next change is seen", async () => {
+test("changes are still seen after a failed read of the manifests", async () => {
   const path = mkdtempSync(join(tmpdir(), "static-pods-"));
   const seen: string[] = [];
   const errors: string[] = [];

@@ -1,6 +1,4 @@
-// Pods from files (upstream's staticPodPath): each runs as long as its file is
-// there, and shows in the API as a mirror pod that nothing but the kubelet acts
-// upon.
+// Static pods (staticPodPath). Each runs while its manifest file exists, and appears in the API as a mirror pod.
 
 import { createHash } from "node:crypto";
 import type { FSWatcher } from "node:fs";
@@ -26,9 +24,9 @@ import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../model/label
 /** The file is read this often even when no change was noticed, in milliseconds. */
 const REREAD_PERIOD = 20_000;
 /** Editors write in several steps. */
-const SETTLE = 20;
+const DEBOUNCE_DELAY = 20;
 
-/** Makes the pod of this node from what a file says. Throws an Error for what is no pod. */
+/** Builds a static pod from a manifest. Throws if the manifest is not a valid pod. */
 export function staticPod(object: unknown, nodeName: string, file: string, gates: FeatureGates = defaultGates): coreV1.Pod {
   const kind = kindNamed("v1/Pod");
   const given = object as Partial<coreV1.Pod> | null;
@@ -58,7 +56,7 @@ export function staticPod(object: unknown, nodeName: string, file: string, gates
       nodeName,
     },
   });
-  // The apiserver never saw it, and its names become folders.
+  // The API server has not validated this pod, and its names become directory names.
   kind.defaults?.(made, gates);
   const errors = validate(kind, made, undefined, "", gates);
   if (errors.length > 0) throw new Error(`${file}: invalid pod: ${errors.map((e) => `${e.field}: ${e.message}`).join(", ")}`);
@@ -87,11 +85,11 @@ export class StaticPods {
     this.#o = options;
   }
 
-  /** Resolves when the files that are there have been read. */
+  /** Resolves when the existing manifests have been read. */
   async start(): Promise<void> {
     await this.#read();
     try {
-      this.#watcher = watchDirectory(this.#o.path, () => this.#soon(SETTLE));
+      this.#watcher = watchDirectory(this.#o.path, () => this.#soon(DEBOUNCE_DELAY));
     } catch (error) {
       this.#o.log.warn("Failed to watch the static pod path; falling back to polling", { path: this.#o.path, err: error });
     }
@@ -140,7 +138,7 @@ export class StaticPods {
   }
 }
 
-/** Shows static pods in the API; what it answers is whether nothing is left to be done. */
+/** Creates and deletes mirror pods. The methods return false if a retry is needed. */
 export class MirrorPods {
   readonly #transport: ApiTransport;
   readonly #nodeUid: () => string | undefined;

@@ -1,5 +1,4 @@
-// Tokens of service accounts for pods (TokenRequest API): asked for once, kept,
-// and renewed when a fifth of their time is left or they are a day old.
+// Caches service account tokens for pods (TokenRequest API). A token is renewed after 80% of its lifetime, or after a day.
 import type * as authenticationV1 from "../../api/gen/authentication/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { serviceAccounts } from "../../client/resources.ts";
@@ -19,7 +18,7 @@ export class TokenManager {
   readonly #transport: ApiTransport;
   readonly #now: () => number;
   readonly #entries = new Map<string, Promise<Entry>>();
-  /** When those that were handed out want to be renewed. */
+  /** Renewal times of the tokens in use. */
   readonly #renewals = new Map<string, number>();
 
   constructor(transport: ApiTransport, now: () => number = Date.now) {
@@ -27,7 +26,7 @@ export class TokenManager {
     this.#now = now;
   }
 
-  /** A token that holds; throws StatusError when the apiserver refuses one. */
+  /** Returns a valid token. Throws StatusError if the API server denies the request. */
   async get(pod: coreV1.Pod, projection: coreV1.ServiceAccountTokenProjection): Promise<string> {
     const key = this.#key(pod, projection);
     const { token, renewAt } = await this.#entry(key, pod, projection);
@@ -35,7 +34,7 @@ export class TokenManager {
     return token;
   }
 
-  /** The same with the time until which it holds. */
+  /** Returns a valid token with its expiration time. */
   async issue(pod: coreV1.Pod, projection: coreV1.ServiceAccountTokenProjection): Promise<authenticationV1.TokenRequestStatus> {
     const { token, expires } = await this.#entry(this.#key(pod, projection), pod, projection);
     return { token, expirationTimestamp: new Date(expires).toISOString().replace(/\.\d+Z$/, "Z") };
@@ -46,7 +45,7 @@ export class TokenManager {
     if (known) {
       const entry = await known.catch(() => undefined);
       if (entry && this.#now() < entry.renewAt) return entry;
-      // A renewal that fails leaves the old one, while it holds.
+      // If renewal fails, use the old token until it expires.
       if (entry && this.#now() < entry.expires) {
         try {
           return await this.#request(key, pod, projection);
@@ -59,7 +58,7 @@ export class TokenManager {
     return this.#request(key, pod, projection);
   }
 
-  /** Milliseconds since the epoch when the first of a pod's tokens wants to be renewed; undefined without any. */
+  /** Returns the earliest renewal time of a pod's tokens, in milliseconds since the epoch. */
   renewal(podUid: string): number | undefined {
     const due = [...this.#renewals].filter(([key]) => key.startsWith(`${podUid}/`)).map(([, at]) => at);
     return due.length > 0 ? Math.min(...due) : undefined;

@@ -1,5 +1,4 @@
-// The runtime as the kubelet sees it: two typed clients on one channel, and
-// what their answers mean in the kubelet's words.
+// The CRI clients, and the conversion of their responses to the kubelet's types.
 
 import { labelText } from "../../platform/metrics.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
@@ -21,7 +20,7 @@ export function socketPath(endpoint: string): string {
   return endpoint.replace(/^unix:(\/\/)?/, "");
 }
 
-/** Milliseconds after which a call counts as lost, so that no worker waits for ever (upstream's runtime-request-timeout). */
+/** Timeout of CRI calls, in milliseconds (upstream's --runtime-request-timeout). */
 export const CALL_TIMEOUT = 120_000;
 type TimeoutOf = (request: { timeout?: bigint }) => number | undefined;
 const timeouts: Record<string, TimeoutOf> = {

@@ -8,7 +8,7 @@ const log = Buffer.from(
 );
 const shown = (data: Buffer) => [...parseLogLines(data)].map((l) => `${l.time} ${l.stream} ${l.partial} ${l.content}`);
 
-test("lines are read by their tags, and the beginning of another is left out", () => {
+test("lines are parsed with their tags, and a trailing fragment is skipped", () => {
   const lines = [
     "2026-01-02T03:04:05.000000006Z stdout false one",
     "2026-01-02T03:04:05Z stderr true tw",
@@ -18,7 +18,7 @@ test("lines are read by their tags, and the beginning of another is left out", (
   expect(shown(log.subarray(0, -3))).toEqual(lines.slice(0, 2));
 });
 
-test("a damaged log is read as far as it is one", () => {
+test("malformed lines are skipped", () => {
   const random = seeded();
   for (let round = rounds(3000); round > 0; round--) {
     const lines = [...parseLogLines(Buffer.from(damaged(log, random)))];

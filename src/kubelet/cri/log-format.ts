@@ -13,7 +13,7 @@ export interface LogLine {
 const SPACE = 0x20;
 const NEWLINE = 0x0a;
 
-/** Parses a line without its newline; undefined when it is none. */
+/** Parses a line without its newline. Returns undefined if it is malformed. */
 export function parseLogLine(line: Buffer): LogLine | undefined {
   const a = line.indexOf(SPACE);
   const b = a < 0 ? -1 : line.indexOf(SPACE, a + 1);
@@ -31,7 +31,7 @@ export function parseLogLine(line: Buffer): LogLine | undefined {
   };
 }
 
-/** Parses whole lines; what is none is left out, and so is the beginning of one at the end. */
+/** Parses complete lines, skipping malformed ones and a trailing fragment. */
 export function* parseLogLines(data: Buffer): Generator<LogLine> {
   for (let start = 0; start < data.length; ) {
     const end = data.indexOf(NEWLINE, start);

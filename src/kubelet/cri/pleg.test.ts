@@ -14,7 +14,7 @@ import { Pleg } from "./pleg.ts";
 
 const labels = { [POD_UID_LABEL]: "u1" };
 
-/** A runtime that has nothing in its lists, and tells of these events. */
+/** A runtime that has empty lists and emits these events. */
 function telling(events: readonly object[]) {
   const asked: string[] = [];
   const lists =
@@ -55,7 +55,7 @@ test("an event that has the pod's state is enough to know it", async () => {
   expect(asked).toEqual([]);
 });
 
-test("a runtime whose event lacks the container that it is about is asked", async () => {
+test("the runtime is queried if an event lacks its container's status", async () => {
   const { asked } = await follow([{ ...started, containersStatuses: [] }]);
   expect(asked).toEqual(["sandboxes", "containers"]);
 });

@@ -1,7 +1,6 @@
-// The pod lifecycle event generator: keeps what the runtime holds of each pod,
-// and tells which pods changed. A runtime with an event stream is followed by
-// it; one without is listed each second. After the kubelet's own actions the
-// pod concerned is read at once, so no tick stands in the path of a start.
+// The pod lifecycle event generator (PLEG) caches each pod's runtime state and reports changes. It follows the
+// runtime's event stream, or else relists every second. A pod is also refreshed right after the kubelet acts on it, so
+// starts never wait for a relist.
 
 import type { Logger } from "../../platform/log.ts";
 import { retry } from "../../platform/wait.ts";
@@ -16,25 +15,25 @@ import { terminationMessage } from "./termination-message.ts";
 const LIST_PERIOD = 1000;
 const LIST_PERIOD_WITH_EVENTS = 60_000;
 const RETRY_PERIOD = 1000;
-const FIRST_LOOK = 15;
+const FIRST_POLL_DELAY = 15;
 /** Milliseconds that the first list may fail: a runtime that has just started may answer some calls before others. */
 const START_TIME = 20_000;
 const START_PERIOD = 50;
-/** One failure may be one pod's; so many in a row are the runtime's. */
-const TROUBLESOME = 3;
+/** Consecutive failures that indicate a problem with the runtime rather than with one pod. */
+const FAILURE_THRESHOLD = 3;
 
 export interface PlegOptions {
   cri: Cri;
   log: Logger;
-  /** Called for each pod of which something changed. */
+  /** Called for each pod that changed. */
   changed(uid: string): void;
   /** Called with every state that is read, also the empty one of a pod that is gone. */
   observed?(pod: RuntimePod): void;
-  /** Tells of trouble with the runtime, and of its end with undefined. */
+  /** Reports a runtime error, or undefined on recovery. */
   trouble(text: string | undefined): void;
 }
 
-/** What tells two states of a pod apart. */
+/** Summarizes a pod's state for change detection. */
 const fingerprint = ({ sandboxes, containers }: Pick<RuntimePod, "sandboxes" | "containers">): string =>
   [...sandboxes.map((s) => `${s.id} ${s.ready}`), ...containers.map((c) => `${c.id} ${c.state}`)].sort().join();
 
@@ -51,7 +50,7 @@ const newestFirst = (containers: readonly RuntimeContainer[]): RuntimeContainer[
   [...containers].sort((a, b) => b.createdAt - a.createdAt || b.restartCount - a.restartCount);
 
 /** Whether an event has the state of its whole pod. Some runtimes leave out the container that it is about. */
-const tellsAll = ({ containerId, containerEventType, podSandboxStatus, containersStatuses }: pb.ContainerEventResponse): boolean =>
+const hasFullPodStatus = ({ containerId, containerEventType, podSandboxStatus, containersStatuses }: pb.ContainerEventResponse): boolean =>
   podOf(podSandboxStatus?.labels ?? {}) !== undefined &&
   containerEventType !== ContainerEventType.CONTAINER_DELETED_EVENT &&
   (containerId === podSandboxStatus!.id || containersStatuses.some((c) => c.id === containerId));
@@ -100,7 +99,7 @@ export class Pleg {
     clearTimeout(this.#timer);
   }
 
-  /** Lists again in a while, or soon where something was missed. */
+  /** Schedules the next relist. */
   #schedule(period = this.#events ? LIST_PERIOD_WITH_EVENTS : LIST_PERIOD): void {
     clearTimeout(this.#timer);
     if (this.#stop.signal.aborted) return;
@@ -117,7 +116,7 @@ export class Pleg {
     if (this.#stop.signal.aborted) return;
     const message = rpcMessage(error);
     this.#options.log.info("Failed to list pods from the container runtime; will retry", { err: message }, 2);
-    if (++this.#failures >= TROUBLESOME) this.#options.trouble(message);
+    if (++this.#failures >= FAILURE_THRESHOLD) this.#options.trouble(message);
     this.#schedule(RETRY_PERIOD);
   }
 
@@ -174,7 +173,7 @@ export class Pleg {
     return running.next;
   }
 
-  /** Has other reads of the pod wait for this one. */
+  /** Queues later reads of the pod behind this one. */
   #reading(uid: string, now: Promise<RuntimePod>): Promise<RuntimePod> {
     const first = { now, next: undefined as Promise<RuntimePod> | undefined };
     this.#reads.set(uid, first);
@@ -261,14 +260,14 @@ export class Pleg {
   }
 
   /**
-   * A pod's container is likely to end soon. Without an event stream the pod is
-   * read again shortly, then less and less often, until the lists do as well.
+   * Hints that a container of the pod will exit soon. Without an event stream, the pod is polled with backoff up to the
+   * relist period.
    */
   expect(uid: string): void {
     if (this.#events || this.#expected.has(uid)) return;
     this.#expected.add(uid);
     const before = this.#seen.get(uid);
-    let wait = FIRST_LOOK;
+    let wait = FIRST_POLL_DELAY;
     const look = async () => {
       try {
         await this.refresh(uid);
@@ -310,15 +309,15 @@ export class Pleg {
         if (signal.aborted || isUnimplemented(error)) return;
         this.#options.log.info("Container runtime event stream closed", { err: rpcMessage(error) }, 2);
       }
-      // What happens until it is there again shows in lists only.
+      // Fall back to relisting until the stream reconnects.
       this.#events = false;
       this.#schedule();
       await new Promise((resolve) => setTimeout(resolve, RETRY_PERIOD).unref?.());
     }
   }
 
-  /** A pod by what an event says of one of its sandboxes: the runtime need not be asked. */
-  async #told(uid: string, { podSandboxStatus, containersStatuses }: pb.ContainerEventResponse): Promise<RuntimePod> {
+  /** Builds a pod's state from an event, without a CRI call. */
+  async #podFromEvent(uid: string, { podSandboxStatus, containersStatuses }: pb.ContainerEventResponse): Promise<RuntimePod> {
     const sandbox = toSandbox(podSandboxStatus!);
     const told = await Promise.all(containersStatuses.map((status) => this.#toContainer(status, sandbox.id)));
     const known = this.get(uid);
@@ -333,9 +332,9 @@ export class Pleg {
 
   async #event(uid: string, event: pb.ContainerEventResponse): Promise<void> {
     try {
-      // What is being read may be older than the event, or newer.
-      if (this.#reads.has(uid) || !tellsAll(event)) await this.refresh(uid);
-      else await this.#reading(uid, this.#told(uid, event));
+      // A read in flight may be older or newer than the event.
+      if (this.#reads.has(uid) || !hasFullPodStatus(event)) await this.refresh(uid);
+      else await this.#reading(uid, this.#podFromEvent(uid, event));
       this.#options.changed(uid);
     } catch (error) {
       this.#failed(error);

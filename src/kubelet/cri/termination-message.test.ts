@@ -7,7 +7,7 @@ import { mkfifo } from "../../platform/ffi.ts";
 import { ContainerStatusSchema } from "../../rpc/gen/cri/runtime_pb.ts";
 import { terminationMessage } from "./termination-message.ts";
 
-test("last words are those of the file itself, whatever containers put in its place", async () => {
+test("the termination message is read only from a regular file", async () => {
   const dir = mkdtempSync(join(tmpdir(), "last-words-"));
   const said = (name: string) =>
     terminationMessage(

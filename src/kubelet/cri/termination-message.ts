@@ -1,5 +1,5 @@
-// What a container left as its last words: the file it may write, or the end
-// of its log (Kubernetes documentation, "Determine the Reason for Pod Failure").
+// Reads a container's termination message from its file or the tail of its log (Kubernetes documentation, "Determine
+// the Reason for Pod Failure").
 
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
@@ -14,13 +14,10 @@ const MAX_FILE = 4096;
 const MAX_LOG = 2048;
 const MAX_LOG_LINES = 80;
 
-/**
- * A volume may be mounted where the last words are expected, and containers may
- * put a link or a pipe there: neither shows another file, nor keeps anybody waiting.
- */
-const openWords = (path: string) => open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+/** The path may be in a volume, where a container could create a symbolic link or a FIFO. The flags prevent following or blocking. */
+const openMessageFile = (path: string) => open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
 
-async function tail(path: string, size: number, openFile = openWords): Promise<string> {
+async function tail(path: string, size: number, openFile = openMessageFile): Promise<string> {
   try {
     await checkResponsive(path);
     await using file = await openFile(path);
@@ -43,7 +40,7 @@ async function logTail(path: string): Promise<string> {
   return Buffer.concat(content).subarray(-MAX_LOG).toString("utf8");
 }
 
-async function lastWords(status: pb.ContainerStatus): Promise<string> {
+async function containerMessage(status: pb.ContainerStatus): Promise<string> {
   const info = containerInfo(status.annotations);
   if (info.terminationMessagePath) {
     const mount = status.mounts.find((m) => resolve("/", m.containerPath) === resolve("/", info.terminationMessagePath));
@@ -54,7 +51,7 @@ async function lastWords(status: pb.ContainerStatus): Promise<string> {
   return wanted ? await logTail(status.logPath) : "";
 }
 
-/** The message of an exited container: what the runtime says, and then its own last words. */
+/** Returns the runtime's message for an exited container, followed by the container's. */
 export async function terminationMessage(status: pb.ContainerStatus): Promise<string> {
-  return [status.message, await lastWords(status)].filter((text) => text !== "").join(": ");
+  return [status.message, await containerMessage(status)].filter((text) => text !== "").join(": ");
 }

@@ -1,5 +1,4 @@
-// Pods that keep more on the node's disk than they may, whether the node is short
-// of it or not (upstream's localStorageEviction). Pure.
+// Checks pods against their ephemeral storage limits, regardless of disk pressure (upstream's localStorageEviction). Pure.
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity, formatQuantity, toBytes, valueOfQuantity } from "../../api/quantity.ts";
@@ -11,26 +10,26 @@ const RESOURCE = "ephemeral-storage";
 export interface Stored {
   /** By the volume's name. */
   volumes: ReadonlyMap<string, number>;
-  /** Of each container its layer and its logs, by its name. */
+  /** Writable layer plus logs, by container name. */
   containers: ReadonlyMap<string, number>;
-  /** All that goes with the pod. */
+  /** All ephemeral storage of the pod. */
   total: number;
 }
 
 const containerLimit = ({ resources }: coreV1.Container): string => resources?.limits?.[RESOURCE] ?? "0";
 
-/** Whether there is anything to measure a pod for. */
+/** Whether the pod's disk usage needs to be measured. */
 export const hasStorageLimits = ({ spec }: coreV1.Pod): boolean =>
   (spec.volumes ?? []).some((v) => v.emptyDir?.sizeLimit !== undefined) ||
   [...spec.containers, ...(spec.initContainers ?? [])].some((c) => containerLimit(c) !== "0");
 
 export interface Excess {
-  /** As metrics name the limit. */
+  /** The metric label for the limit. */
   signal: "emptydirfs.limit" | "ephemeralpodfs.limit" | "ephemeralcontainerfs.limit";
   message: string;
 }
 
-/** Why a pod has to go; undefined where it stays within its limits. */
+/** Returns the limit that the pod exceeds, if any. */
 export function storageExcess({ spec }: coreV1.Pod, stored: Stored, gates: FeatureGates = defaultGates): Excess | undefined {
   for (const { name, emptyDir } of spec.volumes ?? []) {
     // The kernel enforces this limit, and a volume that is being resized may hold more than the new one.

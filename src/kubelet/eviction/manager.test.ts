@@ -42,7 +42,7 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
 
 const pod = (name: string, priority: number) => makePod({ priority, terminationGracePeriodSeconds: 30 }, { name, uid: name });
 
-test("a node that is short of memory says so, and ends the least important pod at once, one at a time", async () => {
+test("memory pressure sets the condition and evicts pods one at a time, lowest priority first", async () => {
   const pods = [pod("critical", SYSTEM_CLUSTER_CRITICAL), pod("important", 10), pod("other", 0)];
   const { manager, ended, warned, events } = node(pods, [{ signal: "memory.available", value: ENDLESS, grace: 0 }]);
   await manager.look();
@@ -53,7 +53,7 @@ test("a node that is short of memory says so, and ends the least important pod a
   expect(events).toEqual(["other Evicted"]);
 });
 
-test("a soft threshold gives pods time, and a full disk loses what nobody uses first", async () => {
+test("a soft threshold allows a grace period, and disk pressure first reclaims unused data", async () => {
   const { manager, ended, warned } = node([pod("a", 0)], [{ signal: "nodefs.available", value: ENDLESS, grace: 5000 }]);
   await manager.look(0);
   expect(ended).toEqual([]);
@@ -63,7 +63,7 @@ test("a soft threshold gives pods time, and a full disk loses what nobody uses f
   expect([...manager.evictions]).toEqual([["nodefs.available", 1]]);
 });
 
-test("no critical pod goes, however short the node is", async () => {
+test("critical pods are never evicted", async () => {
   const { manager, ended } = node([pod("critical", SYSTEM_CLUSTER_CRITICAL)], [{ signal: "pid.available", value: ENDLESS, grace: 0 }]);
   await manager.look();
   expect([manager.conditions, ended]).toEqual([["PIDPressure"], []]);

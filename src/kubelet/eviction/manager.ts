@@ -1,5 +1,4 @@
-// Looks at the node each ten seconds, and ends pods where it runs short of
-// something or where they keep more on its disk than they may (upstream's
+// Every ten seconds, evicts pods if the node is under pressure or they exceed their storage limits (upstream's
 // pkg/kubelet/eviction).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -9,27 +8,27 @@ import { type Observations, Pressure, signals, type Threshold, type Verdict } fr
 import { type PodContext, recorder } from "../pod/context.ts";
 import type { Ended } from "../pod/lifecycle.ts";
 import { hasStorageLimits, storageExcess } from "./limits.ts";
-import { imageFolder, observe, storedBy, usesOf } from "./observe.ts";
+import { imageFsPath, observe, storedBy, usesOf } from "./observe.ts";
 import { evictionMessage, ranked } from "./rank.ts";
 
 export interface EvictionOptions {
   context: PodContext;
   thresholds: readonly Threshold[];
-  /** Milliseconds that a node's condition stays after it last held. */
+  /** The pressure transition period, in milliseconds. */
   transition: number;
-  /** Seconds that pods get at most where a soft threshold ends them. */
+  /** The maximum grace period of soft evictions, in seconds. */
   maxGrace: number;
-  /** Whether pods are held to their limits of storage. */
+  /** Whether ephemeral storage limits are enforced. */
   storageLimits: boolean;
   /** Bytes of memory that all pods together may use. */
   memoryForPods: number;
-  /** The pods that take up room on the node. */
+  /** The pods that hold node resources. */
   active(): readonly coreV1.Pod[];
-  /** Ends a pod. */
+  /** Evicts a pod. */
   end(pod: coreV1.Pod, why: Ended): void;
   /** Removes images and containers that nothing uses. */
   reclaimDisk(): Promise<void>;
-  /** The node's conditions are others than before. */
+  /** Called when the node's conditions change. */
   changed(): void;
   /** Writes a warning about the node. */
   warn(reason: string, message: string): void;
@@ -38,27 +37,27 @@ export interface EvictionOptions {
 
 const REASON = "Evicted";
 const PERIOD = 10_000;
-/** After an eviction the next look comes once the pod is gone, or after this long. */
+/** Milliseconds to wait for an evicted pod's cleanup before the next check. */
 const GONE_TIMEOUT = 30_000;
 const GONE_PERIOD = 1000;
-/** Counting many files takes time: it rests so many times as long as it took. */
-const REST = 20;
-/** Seconds for pods that have to go at once. */
-const AT_ONCE = 1;
+/** Disk usage scans are expensive, so each is followed by a pause of this many times its duration. */
+const SCAN_PAUSE_FACTOR = 20;
+/** The grace period of hard evictions. */
+const IMMEDIATE_GRACE_SECONDS = 1;
 
 export class EvictionManager {
   readonly #o: EvictionOptions;
   readonly #pressure: Pressure;
   #conditions: readonly coreV1.NodeConditionType[] = [];
   #images: string | undefined;
-  /** Pods that were ended, until they are gone. */
+  /** Evicted pods that await cleanup. */
   #ending: readonly string[] = [];
   #endedAt = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #stopped = false;
   /** When pods may be measured again. */
-  #restUntil = 0;
-  /** How many pods went for each signal. */
+  #nextScanAt = 0;
+  /** Eviction counts by signal. */
   readonly evictions = new Map<string, number>();
 
   constructor(options: EvictionOptions) {
@@ -66,7 +65,7 @@ export class EvictionManager {
     this.#pressure = new Pressure(options.thresholds, options.transition);
   }
 
-  /** What the node is short of. */
+  /** The node's pressure conditions. */
   get conditions(): readonly coreV1.NodeConditionType[] {
     return this.#conditions;
   }
@@ -92,7 +91,7 @@ export class EvictionManager {
     const wereEnding = this.#ending.length > 0;
     this.#ending = [];
     try {
-      // What the last one left is looked at at once.
+      // Check again right after an eviction.
       await this.look();
     } catch (error) {
       this.#o.log.warn("Eviction manager: failed to synchronize", { err: rpcMessage(error) });
@@ -100,10 +99,10 @@ export class EvictionManager {
     this.#next(this.#ending.length > 0 || wereEnding ? GONE_PERIOD : PERIOD);
   }
 
-  /** Looks once, and ends what has to go. */
+  /** Checks limits and thresholds once, and evicts pods as needed. */
   async look(now = performance.now()): Promise<void> {
     const { context, memoryForPods } = this.#o;
-    this.#images ??= await imageFolder(context);
+    this.#images ??= await imageFsPath(context);
     const seen = observe(context, this.#images, memoryForPods);
     const verdict = this.#pressure.look(seen, now);
     const before = [...this.#conditions].sort().join();
@@ -116,14 +115,14 @@ export class EvictionManager {
   async #holdToLimits(images: string): Promise<boolean> {
     const limited = this.#o.active().filter(hasStorageLimits);
     const begun = performance.now();
-    if (begun < this.#restUntil) return false;
+    if (begun < this.#nextScanAt) return false;
     const all = await storedBy(this.#o.context, images, limited);
     const now = performance.now();
-    this.#restUntil = now + (now - begun) * REST;
+    this.#nextScanAt = now + (now - begun) * SCAN_PAUSE_FACTOR;
     let any = false;
     for (const [pod, stored] of all) {
       const excess = storageExcess(pod, stored, this.#o.context.node.gates);
-      if (excess && this.#evict(pod, { message: excess.message }, AT_ONCE, excess.signal)) any = true;
+      if (excess && this.#evict(pod, { message: excess.message }, IMMEDIATE_GRACE_SECONDS, excess.signal)) any = true;
     }
     return any;
   }
@@ -140,7 +139,7 @@ export class EvictionManager {
     const uses = ranked(await usesOf(context, images, this.#o.active(), threshold.signal), threshold.signal);
     for (const use of uses) {
       const promised = use.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxGrace;
-      const grace = threshold.grace === 0 ? AT_ONCE : Math.min(this.#o.maxGrace, promised);
+      const grace = threshold.grace === 0 ? IMMEDIATE_GRACE_SECONDS : Math.min(this.#o.maxGrace, promised);
       if (this.#evict(use.pod, { ...evictionMessage(use, threshold, seen), disruption: true }, grace, threshold.signal)) return;
     }
     log.warn("Eviction manager: unable to evict any pods from the node", { resource });

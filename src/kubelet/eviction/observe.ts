@@ -1,4 +1,4 @@
-// What eviction has to know of the node and its pods.
+// Collects the node and pod usage for eviction decisions.
 import { readFileSync, statSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { cgroupUsage } from "../../platform/linux/cgroup.ts";
@@ -13,8 +13,8 @@ import { type ContainerUsage, containerUsages, podUsage } from "../stats/usage.t
 import type { Stored } from "./limits.ts";
 import type { ContainerUse, PodUse } from "./rank.ts";
 
-/** The folder that stands for the file system of images; the node's own where the runtime doesn't say. */
-export async function imageFolder({ cri, node }: Pick<PodContext, "cri" | "node">): Promise<string> {
+/** Returns the mount point of the image file system, or the kubelet's root if the runtime reports none. */
+export async function imageFsPath({ cri, node }: Pick<PodContext, "cri" | "node">): Promise<string> {
   const { imageFilesystems } = await cri.image.imageFsInfo({});
   return imageFilesystems[0]?.fsId?.mountpoint || node.rootDir;
 }
@@ -33,7 +33,7 @@ export function observe({ node }: Pick<PodContext, "node">, images: string, forP
     "memory.available": memory(),
     ...(pods ? { "allocatableMemory.available": { available: forPods - Number(pods.workingSet), capacity: forPods } } : {}),
     "nodefs.available": { available: nodefs.available, capacity: nodefs.total },
-    // Btrfs and its like have no number of inodes that could run out.
+    // File systems such as Btrfs have no inode limit.
     ...(nodefs.inodes > 0 ? { "nodefs.inodesFree": { available: nodefs.inodesFree, capacity: nodefs.inodes } } : {}),
     "imagefs.available": { available: imagefs.available, capacity: imagefs.total },
     ...(imagefs.inodes > 0 ? { "imagefs.inodesFree": { available: imagefs.inodesFree, capacity: imagefs.inodes } } : {}),
@@ -45,7 +45,7 @@ const none: DiskUsage = { bytes: 0, inodes: 0 };
 
 const isSameDisk = (a: string, b: string) => statSync(a).dev === statSync(b).dev;
 
-/** What the pods keep on the node's disk, for those that have limits. */
+/** Measures the disk usage of pods that have storage limits. */
 export async function storedBy(context: PodContext, images: string, pods: readonly coreV1.Pod[]): Promise<[pod: coreV1.Pod, Stored][]> {
   const layersCount = isSameDisk(context.node.rootDir, images);
   return Promise.all(
@@ -64,7 +64,7 @@ export async function storedBy(context: PodContext, images: string, pods: readon
   );
 }
 
-/** What counts for a disk: the layers of containers stand on that of images, which may be the node's too. */
+/** Sums the usage that counts for a signal. Writable layers are on imagefs, which may be the same disk as nodefs. */
 function diskOf(signal: Signal, storage: PodStorage, layers: readonly DiskUsage[], sameDisk: boolean): DiskUsage {
   const parts = [
     ...(sameDisk || signal.startsWith("nodefs") ? [storage.ephemeral] : []),
@@ -73,7 +73,7 @@ function diskOf(signal: Signal, storage: PodStorage, layers: readonly DiskUsage[
   return sumOfUsage(parts);
 }
 
-/** What pods use of that which a signal is about. */
+/** Measures each pod's usage of a signal's resource. */
 export async function usesOf(context: PodContext, images: string, pods: readonly coreV1.Pod[], signal: Signal): Promise<PodUse[]> {
   const containers = await containerUsages(context);
   const isDisk = signal.startsWith("nodefs") || signal.startsWith("imagefs");

@@ -17,7 +17,7 @@ const use = (name: string, memory: number | undefined, request?: string, priorit
 
 const names = (uses: PodUse[], signal: Parameters<typeof ranked>[1]) => ranked(uses, signal).map((u) => u.pod.metadata.name);
 
-test("those beyond their requests go first, then the less important, then the largest beyond", () => {
+test("pods are ranked by exceeding requests, then priority, then excess usage", () => {
   const uses = [
     use("within", 900, "1Gi", -10),
     use("important", 500, undefined, 100),
@@ -28,11 +28,11 @@ test("those beyond their requests go first, then the less important, then the la
   expect(names(uses, "memory.available")).toEqual(["unknown", "large", "small", "important", "within"]);
 });
 
-test("of processes nobody requests any: priority comes first", () => {
+test("PID pressure ranks by priority first", () => {
   expect(names([use("many", 50, undefined, 1), use("few", 2), use("some", 10)], "pid.available")).toEqual(["some", "few", "many"]);
 });
 
-test("a pod is told what was short, and what it used", () => {
+test("the eviction message names the resource and the pod's usage", () => {
   const threshold = { signal: "memory.available", value: 0.1, grace: 0 } as const;
   const seen = { "memory.available": { available: 64 * MIB, capacity: 1000 * MIB } };
   expect(evictionMessage(use("p", 200, "50Mi"), threshold, seen)).toEqual({

@@ -1,18 +1,17 @@
-// Which pod goes first when the node is short of something, and what it is told
-// (upstream's pkg/kubelet/eviction/helpers.go). Pure.
+// Ranks pods for eviction and formats eviction messages (upstream's pkg/kubelet/eviction/helpers.go). Pure.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity } from "../../api/quantity.ts";
 import { amount, podRequests } from "../../api/rules/resources.ts";
 import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
 import { amountOf, type Observations, type Signal, signals, type Threshold, written } from "../model/thresholds.ts";
 
-/** What a pod uses; undefined where it could not be found out. */
+/** A pod's resource usage. Unknown values are undefined. */
 export interface PodUse {
   pod: coreV1.Pod;
   /** Bytes of its working set. */
   memory?: number;
   processes?: number;
-  /** On the file system that is short. */
+  /** Usage of the file system that is under pressure. */
   disk?: DiskUsage;
   containers: readonly ContainerUse[];
 }
@@ -34,14 +33,14 @@ const usedOf: Record<Resource, (use: PodUse) => number | undefined> = {
   pids: ({ processes }) => processes,
 };
 
-/** Those that use more than they asked for go first, then those of lower priority, then those that use most beyond it. */
+/** Sorts pods by whether usage exceeds requests, then by lowest priority, then by the size of the excess. */
 export function ranked(uses: readonly PodUse[], signal: Signal): PodUse[] {
   const { resource } = signals[signal];
   const of = new Map(
     uses.map((use) => {
       const used = usedOf[resource](use);
       const asked = podRequests(use.pod.spec).get(resource) ?? 0;
-      // One that nothing is known of goes before all others.
+      // A pod without stats counts as exceeding its requests the most.
       return [
         use,
         { exceeds: used === undefined || (resource !== "pids" && used > asked), beyond: used === undefined ? Infinity : used - asked },

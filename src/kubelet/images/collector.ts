@@ -26,7 +26,7 @@ export interface CollectorSettings {
   imageMaximumGCAge: number;
 }
 
-/** The images to delete, least lately used first, until `bytes` are free. Those used within `age` milliseconds stay. */
+/** Selects images to delete, least recently used first, until `bytes` are free. Skips images used within `age` milliseconds. */
 export function choose(candidates: readonly Candidate[], bytes: number, now: number, age: number): string[] {
   const chosen: string[] = [];
   let freed = 0;
@@ -64,7 +64,7 @@ export class ImageCollector {
     clearInterval(this.#timer);
   }
 
-  /** Deletes those that nothing uses, however much room there is. */
+  /** Deletes unused images regardless of disk usage. */
   removeUnused(): Promise<void> {
     return this.collect(Date.now(), true);
   }

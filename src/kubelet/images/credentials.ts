@@ -13,7 +13,7 @@ interface AuthEntry {
   registrytoken?: string;
 }
 
-/** What a secret holds. */
+/** The content of an image pull Secret. */
 export interface DockerConfig {
   uid: string;
   namespace: string;
@@ -30,13 +30,13 @@ export interface Auth {
   registryToken: string;
 }
 
-/** What a registry may be told, and the secret that it is from; none for the node's own. */
+/** A registry credential and its Secret. Node credentials have no Secret. */
 export interface Credential {
   auth: Auth;
   secret?: SecretUse;
 }
 
-/** The registries that a secret knows; throws an Error naming the secret when it is malformed. */
+/** Parses an image pull Secret. Throws an Error naming the Secret if it is malformed. */
 export function dockerConfig(secret: coreV1.Secret): DockerConfig | undefined {
   const read = (key: string): unknown => {
     const data = secret.data?.[key];
@@ -83,7 +83,7 @@ export function matches(key: string, host: string, path: string): boolean {
   });
 }
 
-/** Of a credential as upstream's kubelet has it in its records: Go's JSON of what isn't empty. */
+/** Hashes a credential as upstream's pull records do, from the JSON of its non-empty fields. */
 function hashOf({ username, password, identityToken, registryToken }: Auth): string {
   const fields = { username, password, identitytoken: identityToken, registrytoken: registryToken };
   const filled = Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== ""));
@@ -95,7 +95,7 @@ export function authOf(entry: AuthEntry): Auth {
   return {
     username: entry.username ?? user ?? "",
     password: entry.password ?? rest.join(":"),
-    // As upstream: containerd takes it for a URL, and passes over credentials of another host.
+    // Empty, as upstream: containerd parses it as a URL and ignores credentials for other hosts.
     serverAddress: "",
     identityToken: entry.identitytoken ?? "",
     registryToken: entry.registrytoken ?? "",

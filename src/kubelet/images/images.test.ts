@@ -12,7 +12,7 @@ describe("image names", () => {
     ["kubun.dev/bun", "kubun.dev/bun:latest"],
   ];
   for (const [name, expected] of cases) test(`${name} is ${expected}`, () => expect(checkedImage(name)).toBe(expected));
-  test("what is no name is refused", () => {
+  test("invalid names are rejected", () => {
     for (const name of ["", " x", "a/B:1", "-x"]) expect(() => checkedImage(name)).toThrow("couldn't parse image name");
   });
 });
@@ -55,7 +55,7 @@ test("durations read as Go prints them", () => {
   expect([5, 1500, 10_000, 80_000, 300_000, 3_661_000].map(goDuration)).toEqual(["5ms", "1.5s", "10s", "1m20s", "5m0s", "1h1m1s"]);
 });
 
-test("images are collected least lately used first, the young ones not", () => {
+test("least recently used images are collected first, and recent ones are kept", () => {
   const now = 1_000_000;
   const candidates = [
     { id: "young", size: 100, used: now - 1000 },

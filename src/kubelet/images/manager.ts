@@ -24,7 +24,7 @@ export class WaitError extends Error {
 }
 
 export interface ImageFound {
-  /** What CreateContainer takes. */
+  /** The image reference for CreateContainer. */
   ref: string;
   user: ImageUser;
 }
@@ -44,7 +44,7 @@ export interface ImageRequest {
 const INITIAL_BACKOFF = 10_000;
 const MAX_BACKOFF = 300_000;
 
-/** The image as the runtime is asked for it. Throws WaitError InvalidImageName. */
+/** Returns the image name to send to the runtime. Throws WaitError InvalidImageName. */
 export function checkedImage(image: string): string {
   try {
     parseReference(image);
@@ -56,10 +56,10 @@ export function checkedImage(image: string): string {
   return withDefaultTag(image);
 }
 
-/** Milliseconds as Go prints a duration, what is less cut off. */
+/** Formats whole milliseconds as a Go duration. */
 export const goDuration = (ms: number): string => formatDuration(Math.trunc(ms) * 1e6);
 
-/** An image that was pulled, and the secret that it took, if any. */
+/** A pulled image and the Secret that was used, if any. */
 interface Pulled {
   ref: string;
   secret?: SecretUse;
@@ -110,7 +110,7 @@ export class ImageManager {
       record("Warning", "InspectFailed", message);
       throw new WaitError("ImageInspectError", message, { cause: error });
     });
-    // Asked for at most once, since a secret that is missing is told each time; and not for an image that is never pulled.
+    // Resolve credentials at most once, because each lookup reports missing Secrets.
     const credentials = present || policy !== "Never" ? credentialsFor(name, await request.credentials()) : [];
     const secrets = credentials.flatMap((c) => c.secret ?? []);
     if (present && policy !== "Always" && this.records.allows(name, repository(parseReference(name)), present.ref, secrets)) {
@@ -170,7 +170,7 @@ export class ImageManager {
     const key = `${name} ${JSON.stringify(credentials.map((c) => c.auth))}`;
     let pulled: Pulled | undefined;
     try {
-      // Where the disk has no room for the record, nothing is pulled.
+      // If the pull intent cannot be recorded, the pull does not start.
       this.records.begin(name);
       let pull = this.#pulls.get(key);
       if (!pull) {
@@ -184,7 +184,7 @@ export class ImageManager {
     }
   }
 
-  /** With each credential in turn, the pod's before the node's, or without one. */
+  /** Tries the pod's credentials, then the node's. Pulls anonymously if there are none. */
   async #try(name: string, ofPod: readonly Credential[], request: ImageRequest): Promise<Pulled> {
     const credentials = [...ofPod, ...((await this.#providers?.credentialsFor(name)) ?? [])];
     const image = { image: name, userSpecifiedImage: request.container.image ?? "", runtimeHandler: request.runtimeHandler };

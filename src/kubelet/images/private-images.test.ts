@@ -14,7 +14,7 @@ import { PullRecords } from "./pull-records.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-pulls-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-/** A runtime whose registry wants a password for what is private, and what it was asked to pull. */
+/** A runtime that records pulls and requires a password for private images. */
 class Runtime {
   readonly images = new Set<string>();
   readonly pulls: string[] = [];
@@ -60,7 +60,7 @@ beforeEach(() => {
   manager = new ImageManager(runtime.cri, new PullRecords(root));
 });
 
-/** What comes of a new pod with an image: "there", or why it waits; and what was pulled for it. */
+/** Returns a new pod's result ("there" or its waiting reason) and the pulls that it caused. */
 async function start(image: string, secrets: DockerConfig[] = [], imagePullPolicy = "IfNotPresent"): Promise<[string, string[]]> {
   runtime.pulls.length = 0;
   const request = {
@@ -93,14 +93,14 @@ test("a private image that one pod has pulled needs credentials of the next", as
   expect(await start(image, [secret("d", "right 2")])).toEqual(["there", []]);
 });
 
-test("a public image, and one that the kubelet didn't pull, are everybody's", async () => {
+test("every pod may use public and preloaded images", async () => {
   expect(await start("reg.test/public:1")).toEqual(["there", ["reg.test/public:1 -"]]);
   expect(await start("reg.test/public:1", [secret("b", "wrong")], "Never")).toEqual(["there", []]);
   runtime.images.add("sha256:reg.test/private:imported");
   expect(await start("reg.test/private:imported")).toEqual(["there", []]);
 });
 
-test("what was pulled is known to the next kubelet, also by a damaged record or none", async () => {
+test("a pull is remembered after a restart, even if its record is corrupt or missing", async () => {
   const image = "reg.test/private:1";
   await start(image, [secret("a", "right")]);
   const [file] = readdirSync(join(root, "pulled"));
@@ -114,7 +114,7 @@ test("what was pulled is known to the next kubelet, also by a damaged record or 
   writeFileSync(join(root, "pulled", file!), "{");
   expect((await start(image))[0]).toBe("ErrImagePull");
 
-  // It ended between the pull and the record.
+  // The kubelet crashed between the pull and the record.
   new PullRecords(root).begin("reg.test/private:2");
   runtime.images.add("sha256:reg.test/private:2");
   expect((await start("reg.test/private:2"))[0]).toBe("ErrImagePull");
@@ -137,7 +137,7 @@ test("records go with their images", async () => {
   expect(readdirSync(join(root, "pulled")).length).toBe(1);
 });
 
-test("where who pulls can't be noted down, as on a full disk, nothing is pulled", async () => {
+test("nothing is pulled if the pull intent cannot be written", async () => {
   writeFileSync(root, "");
   expect(await start("reg.test/private:1")).toEqual(["ErrImagePull", []]);
   rmSync(root);

@@ -1,4 +1,4 @@
-// A CredentialProviderConfig: which programs know the credentials of which registries.
+// Parses CredentialProviderConfig, which maps images to credential provider plugins.
 import { accessSync, constants, readdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseDuration } from "../../api/codec/time.ts";
@@ -11,10 +11,10 @@ export interface Provider {
   name: string;
   argv: readonly string[];
   env: Readonly<Record<string, string>>;
-  /** Of what it is asked, and answers. */
+  /** The API version of requests and responses. */
   apiVersion: string;
   matchImages: readonly string[];
-  /** Milliseconds that an answer holds which does not say so. */
+  /** The default cache duration of responses, in milliseconds. */
   cacheDuration: number;
 }
 
@@ -71,7 +71,7 @@ function filesOf(path: string): string[] {
   return names.sort().map((name) => join(path, name));
 }
 
-/** Those of a file, or of a folder of files. Throws a UsageError that names the file and what is wrong in it. */
+/** Reads providers from a file or directory. Throws a UsageError that names the invalid file. */
 export function readProviders(path: string, binDir: string): Provider[] {
   if (!binDir) throw new UsageError("--image-credential-provider-config needs --image-credential-provider-bin-dir");
   return filesOf(path).flatMap((file) => {

@@ -11,7 +11,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const API_VERSION = "credentialprovider.kubelet.k8s.io/v1";
 
-/** A program that answers with its argument, and notes what it was asked in the file that its environment names. */
+/** A plugin that responds with its argument and logs requests to a file named in its environment. */
 function provider(answer: object, written: object = {}) {
   const dir = mkdtempSync(join(root, "p"));
   const notes = join(dir, "asked");
@@ -48,7 +48,7 @@ test.each([
   expect(asked()).toHaveLength(times);
 });
 
-test("an answer that makes no sense gives no credentials", async () => {
+test("an invalid response gives no credentials", async () => {
   for (const { passwords } of [provider({ apiVersion: "v0" }), provider({ cacheKeyType: "Pod" }), provider({}, { args: ["{"] })])
     expect(await passwords("eu.reg.test/a:1")).toEqual([]);
 });

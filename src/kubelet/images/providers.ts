@@ -1,4 +1,4 @@
-// Credentials of registries that programs of the node know, such as those of a cloud (KEP-2133).
+// Runs image credential provider plugins (KEP-2133).
 import { parseDuration } from "../../api/codec/time.ts";
 import { parseReference, repository } from "../../api/rules/image-reference.ts";
 import { logger } from "../../platform/log.ts";
@@ -6,7 +6,7 @@ import { run } from "../../platform/process.ts";
 import { authOf, type Credential, type DockerConfig, matches } from "./credentials.ts";
 import type { Provider } from "./provider-config.ts";
 
-/** Milliseconds that a program has. */
+/** Timeout of a plugin, in milliseconds. */
 const TIMEOUT = 60_000;
 
 type Registries = DockerConfig["registries"];
@@ -14,7 +14,7 @@ type Registries = DockerConfig["registries"];
 interface Answer {
   kind?: string;
   apiVersion?: string;
-  /** For which images it holds. */
+  /** The scope in which the response is cached. */
   cacheKeyType: "Image" | "Registry" | "Global";
   cacheDuration?: string;
   auth?: Registries;
@@ -28,7 +28,7 @@ async function ask({ argv, env, apiVersion }: Provider, image: string): Promise<
   try {
     answer = JSON.parse(stdout) as Answer | null;
   } catch {
-    // The parser's own words quote the text, which may be a password.
+    // The parser's message quotes the text, which may contain a password.
     throw new Error("response is not JSON");
   }
   if (answer?.kind !== "CredentialProviderResponse" || answer.apiVersion !== apiVersion)
@@ -45,7 +45,7 @@ export class CredentialProviders {
     this.#providers = providers;
   }
 
-  /** What fits an image, the most specific first. A program that fails is passed over: the image may be open to all. */
+  /** Returns matching credentials, most specific first. A failing plugin is skipped, because the image may be public. */
   async credentialsFor(image: string, now = Date.now()): Promise<Credential[]> {
     for (const [key, { until }] of this.#answers) if (until <= now) this.#answers.delete(key);
     const { domain, path } = parseReference(image);

@@ -7,12 +7,12 @@ import { dirname, join } from "node:path";
 import { timestamp } from "../../api/rules/time.ts";
 import { readJson, readText, writeAtomic } from "../../platform/files.ts";
 
-/** A secret that a registry has let in. */
+/** A Secret that a registry has accepted. */
 export interface SecretUse {
   uid: string;
   namespace: string;
   name: string;
-  /** Of what it held then. */
+  /** The hash of the credential at that time. */
   credentialHash: string;
 }
 
@@ -33,7 +33,7 @@ interface PulledRecord {
 }
 
 const API_VERSION = "kubelet.config.k8s.io/v1beta1";
-/** Secrets of a record up to which more are added without a pull. */
+/** Up to this many Secrets are added to a record without a pull. */
 const MAX_SECRETS = 100;
 
 const fileName = (key: string) => `sha256-${hash("sha256", key)}`;
@@ -43,7 +43,7 @@ function write(folder: string, key: string, record: object): void {
   writeAtomic(join(folder, fileName(key)), JSON.stringify(record), 0o600);
 }
 
-/** Removes a record, and its folders with the last one: a kubelet that has pulled nothing leaves nothing. */
+/** Removes a record, and its directories if they are then empty. */
 function remove(folder: string, name: string): void {
   rmSync(join(folder, name), { force: true });
   for (const dir of [folder, dirname(folder)]) {
@@ -77,20 +77,20 @@ export class PullRecords {
   /** Pulls under way, by image. */
   readonly #running = new Map<string, number>();
 
-  /** `dir` is the folder "image_manager" of a kubelet. It is made at the first pull. */
+  /** `dir` is the directory "image_manager" of a kubelet. It is made at the first pull. */
   constructor(dir: string, settings: VerificationSettings = {}) {
     this.#settings = settings;
     this.#pulling = join(dir, "pulling");
     this.#pulled = join(dir, "pulled");
   }
 
-  /** To be called before a pull, so that an image counts as pulled though the kubelet ends before it can say by whom. */
+  /** Records the intent before a pull, so that the image counts as pulled even if the kubelet crashes. */
   begin(image: string): void {
     this.#running.set(image, (this.#running.get(image) ?? 0) + 1);
     write(this.#pulling, image, { kind: "ImagePullIntent", apiVersion: API_VERSION, image });
   }
 
-  /** To be called after it; `ref` is what was pulled, and `secret` what it took, if anything. */
+  /** Records the result of a pull: the image `ref` and the Secret that was used, if any. */
   end(image: string, repository: string, ref?: string, secret?: SecretUse): void {
     if (ref !== undefined)
       this.#grant(repository, ref, secret === undefined ? { nodePodsAccessible: true } : { kubernetesSecrets: [secret] });
@@ -111,7 +111,7 @@ export class PullRecords {
     const access = record.credentialMapping?.[repository];
     if (access?.nodePodsAccessible) return true;
     const known = access?.kubernetesSecrets ?? [];
-    // Another secret with the same content, or the same secret with another.
+    // Matches a copied Secret by hash, or a rotated Secret by identity.
     const fitting = secrets.find((s) => known.some((k) => k.credentialHash === s.credentialHash || isSame(k, s)));
     if (fitting !== undefined && known.length < MAX_SECRETS) this.#grant(repository, ref, { kubernetesSecrets: [fitting] });
     return fitting !== undefined;
@@ -136,7 +136,7 @@ export class PullRecords {
     try {
       return readJson<PulledRecord>(join(this.#pulled, fileName(ref)));
     } catch {
-      // It says all the same that the image was pulled; by whom has to be shown anew.
+      // A corrupt record still shows that the image was pulled, so credentials must be verified again.
       return { kind: "ImagePulledRecord", apiVersion: API_VERSION, lastUpdatedTime: "", imageRef: ref };
     }
   }

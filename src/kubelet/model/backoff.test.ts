@@ -35,7 +35,7 @@ test("a container that fails again and again is restarted less and less often, t
   expect(waits).toEqual([0, 10, 20, 40, 80, 160, 300, 300]);
 });
 
-test("what begins with a prefix is forgotten", () => {
+test("keys can be forgotten by prefix", () => {
   const b = new Backoff(10, 100);
   b.next("pod_a", 0);
   b.next("other_a", 0);
@@ -43,7 +43,7 @@ test("what begins with a prefix is forgotten", () => {
   expect([b.get("pod_a"), b.get("other_a")]).toEqual([0, 10]);
 });
 
-test("a failure that lies in the future, for the clock was set back, holds nothing up", () => {
+test("setting the clock back does not delay a retry", () => {
   const b = new Backoff(10_000, 300_000);
   b.next("k", 5_000_000);
   expect([b.remaining("k", 5_000_000, 5_000_000), b.remaining("k", 5_000_000, 1_400_000)]).toEqual([10_000, 0]);

@@ -1,13 +1,12 @@
-// Exponential backoff a key (k8s.io/client-go/util/flowcontrol Backoff): the
-// delay doubles with each failure, and is forgotten where none came for twice the
-// maximum. The wait itself does not count into that.
+// Per-key exponential backoff (k8s.io/client-go/util/flowcontrol). The delay doubles with each failure, and resets
+// after twice the maximum without one, not counting the wait itself.
 
 interface Entry {
   delay: number;
   updated: number;
 }
 
-/** Milliseconds by which two looks at one clock may differ. */
+/** Tolerated clock skew, in milliseconds. */
 const MAX_SKEW = 1000;
 
 export class Backoff {
@@ -29,7 +28,7 @@ export class Backoff {
   /** Milliseconds that are left of the delay that began at `since`; 0 when it may be tried. */
   remaining(key: string, since: number, now: number): number {
     const entry = this.#entries.get(key);
-    // A clock that was set back since then does not tell how long ago that was.
+    // If the clock was set back, the elapsed time is unknown.
     if (!entry || this.#expired(entry, since) || since - now > MAX_SKEW) return 0;
     return Math.max(0, since + entry.delay - now);
   }
@@ -39,7 +38,7 @@ export class Backoff {
     return this.remaining(key, this.#entries.get(key)?.updated ?? 0, now);
   }
 
-  /** Notes another failure, which happened at `failed`, and that it is tried again now. */
+  /** Records a failure at `failed` and a retry at `now`. */
   next(key: string, failed: number, now = failed): void {
     const entry = this.#entries.get(key);
     const delay = !entry || this.#expired(entry, failed) ? this.#initial : Math.min(entry.delay * 2, this.#max);

@@ -1,4 +1,4 @@
-/** A container can't be made because of what its spec refers to. */
+/** A container's configuration cannot be built from its spec (CreateContainerConfigError). */
 export class ConfigError extends Error {
   override name = "ConfigError";
 }

@@ -19,13 +19,13 @@ const short: Record<string, string> = {
   "\v": "\\v",
 };
 
-/** A text as Go's %q writes it: what can't be printed is escaped, and so differently from JSON. */
+/** Quotes a string like Go's %q, whose escapes differ from JSON's. */
 export function goQuoted(text: string): string {
   const escaped = Array.from(text, (c) => {
     if (short[c]) return short[c];
     if (/[\p{L}\p{M}\p{N}\p{P}\p{S} ]/u.test(c)) return c;
     const code = c.codePointAt(0)!;
-    // Half of a pair is no character.
+    // A lone surrogate.
     if (code >= 0xd800 && code < 0xe000) return "\\ufffd";
     const hex = code.toString(16);
     if (code < 0x80) return `\\x${hex.padStart(2, "0")}`;
@@ -42,7 +42,7 @@ export function formatMap(map: Record<string, string> | undefined): string {
     .join("\n");
 }
 
-/** The text of a fieldRef. Throws an Error for a path that has none. */
+/** Resolves a fieldRef. Throws for an unsupported path. */
 export function fieldValue(pod: coreV1.Pod, path: string, addresses: PodAddresses): string {
   const subscript = /^metadata\.(labels|annotations)\['(.*)'\]$/.exec(path);
   if (subscript) return pod.metadata[subscript[1] as "labels" | "annotations"]?.[subscript[2]!] ?? "";

@@ -19,7 +19,7 @@ export function cgroupPageSize(resource: string): string {
   return `${size / 1024 ** power}${["B", "KB", "MB", "GB"][power]}`;
 }
 
-/** What of each size may be used, which is nothing of those that are not asked for. Sizes that the node has none of need no limit. */
+/** Returns the limit for each page size that the node has. Sizes that were not requested get zero. */
 export const hugePageLimits = (node: HugePages, asked: (resource: string) => number): [size: string, bytes: number][] =>
   Object.keys(node)
     .filter((resource) => node[resource]! > 0)

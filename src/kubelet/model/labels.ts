@@ -17,7 +17,7 @@ const MESSAGE_PATH_ANNOTATION = "io.kubernetes.container.terminationMessagePath"
 const MESSAGE_POLICY_ANNOTATION = "io.kubernetes.container.terminationMessagePolicy";
 const POD_GRACE_ANNOTATION = "io.kubernetes.pod.terminationGracePeriod";
 const PRE_STOP_ANNOTATION = "io.kubernetes.container.preStopHandler";
-/** The resources that a container was made with; no label of upstream's tells them. */
+/** The resources that a container was created with. Upstream has no such annotation. */
 const RESOURCES_ANNOTATION = "kubun.dev/resources";
 /** The pod-level limits at that time, which hold for a container without its own. */
 const POD_LIMITS_ANNOTATION = "kubun.dev/pod-limits";
@@ -27,7 +27,7 @@ const PORTS_ANNOTATION = "io.kubernetes.container.ports";
 /** In the order in which upstream writes them. */
 const portFields = ["name", "hostPort", "containerPort", "protocol", "hostIP"];
 
-/** Which of the pod's sidecars a container is, from 0 in the order of their start; no label of upstream's tells that. */
+/** A sidecar's index in start order. Upstream has no such annotation. */
 const SIDECAR_ANNOTATION = "kubun.dev/sidecar";
 
 /** Which kubelet made a sandbox: its root directory. Several may share one runtime. */
@@ -104,20 +104,20 @@ export interface ContainerInfo {
   resources?: coreV1.ResourceRequirements;
   podLimits?: Record<string, string>;
   devices?: DeviceIds;
-  /** What its end needs, for the day when nothing else is left of its pod. */
+  /** The data needed to terminate the container after its pod spec is gone. */
   ending: ContainerEnding;
 }
 
 export interface ContainerEnding {
-  /** Seconds that its pod promised it. */
+  /** The pod's termination grace period, in seconds. */
   grace?: number;
   preStop?: coreV1.LifecycleHandler;
   ports?: coreV1.ContainerPort[];
-  /** Its place among the pod's sidecars. */
+  /** The index among the pod's sidecars. */
   sidecar?: number;
 }
 
-/** Who writes the annotations is another kubelet, perhaps; what is no JSON is passed over. */
+/** Ignores invalid JSON, because another kubelet may have written the annotation. */
 function parsed<T>(text: string | undefined): T | undefined {
   try {
     return text === undefined ? undefined : (JSON.parse(text) as T);
@@ -159,6 +159,6 @@ const identity = (c: { name: string; image?: string }) => `{"image":${JSON.strin
 export const containerHash = (c: { name: string; image?: string }): string =>
   hashOf(`([]uint8)[${new TextEncoder().encode(identity(c)).join(" ")}]`);
 
-/** Whether a container was made from this; those of earlier versions of kubun have a hash of the text itself. */
+/** Whether a container's hash matches this spec. Earlier kubun versions hashed the JSON text itself. */
 export const isMadeFrom = (hash: string, c: { name: string; image?: string }): boolean =>
   hash === "" || hash === containerHash(c) || hash === hashOf(identity(c));

@@ -18,7 +18,7 @@ function sized(resources: coreV1.ResourceRequirements, spec: Partial<coreV1.PodS
 
 const burstable = { requests: { memory: "2Gi" }, limits: { memory: "4Gi" } };
 
-test("a burstable container gets the part of swap that it requests of memory, and no other gets any", () => {
+test("only Burstable containers get swap, in proportion to their memory request", () => {
   expect(swapLimit(...sized(burstable), node(2))).toBe(GIB / 2);
   expect(swapLimit(...sized({ requests: { memory: "2Gi" } }), node(2))).toBe(GIB / 2);
   const without = [
@@ -32,7 +32,7 @@ test("a burstable container gets the part of swap that it requests of memory, an
   expect(without).toEqual([0, 0, 0, 0, 0, 0]);
 });
 
-test("each version of cgroups is told in its own files, and a kernel without them nothing", () => {
+test("only the cgroup files that the kernel has are set", () => {
   const told = (of: NodeMemory) => memoryControls(...sized(burstable), 100n, of);
   expect(told(node(1))).toEqual({ unified: {}, memorySwapLimitInBytes: 100n, hugepageLimits: [] });
   expect(told(node(2, { swap: 0 })).unified).toEqual({ "memory.swap.max": "0", "memory.oom.group": "1" });

@@ -1,5 +1,4 @@
-// What a container may do with memory beyond its limit: swap (KEP-2400), huge pages,
-// and whether its processes are killed together. Pure.
+// Memory controls besides the limit: swap (KEP-2400), huge pages and group OOM kills. Pure.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toBytes } from "../../api/quantity.ts";
 import { podQos } from "../../api/rules/qos.ts";
@@ -19,7 +18,7 @@ export interface NodeMemory {
   hasCgroupFile(name: string): boolean;
 }
 
-/** Bytes: of the node's swap, the part that a burstable container requests of its memory. */
+/** Returns a Burstable container's swap limit in bytes, in proportion to its memory request. */
 export function swapLimit(pod: coreV1.Pod, { resources }: coreV1.Container, node: NodeMemory): number {
   if (node.swap === 0 || isCritical(pod) || podQos(pod) !== "Burstable" || !node.hasCgroupFile("memory.swap.max")) return 0;
   const [request, limit] = [toBytes(resources?.requests?.memory ?? "0"), toBytes(resources?.limits?.memory ?? "0")];

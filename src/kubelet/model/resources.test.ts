@@ -55,14 +55,14 @@ test("a pod has no limit where one of its containers has none, or one of zero", 
   expect(podTotals(limited("1").spec).memoryLimit).toBeUndefined();
 });
 
-describe("a pod that asks for resources as a whole", () => {
+describe("a pod with pod-level resources", () => {
   const whole = (resources: Record<string, Record<string, string>>, ...containers: Record<string, string>[]) =>
     makePod({
       resources,
       containers: (containers.length ? containers : [{}]).map((requests, i) => ({ name: `c${i}`, resources: { requests } })),
     });
 
-  test("has its totals from that", () => {
+  test("uses them as its totals", () => {
     const limits = { cpu: "100m", memory: "64Mi" };
     const totals = { cpuRequest: 100, cpuLimit: 100, memoryRequest: 64 * 2 ** 20, memoryLimit: 64 * 2 ** 20 };
     expect(podTotals(whole({ limits }, { cpu: "100m" }).spec)).toEqual(totals);
@@ -77,7 +77,7 @@ describe("a pod that asks for resources as a whole", () => {
     });
   });
 
-  test("protects each container by its part of what the others don't ask for", () => {
+  test("shares the unclaimed memory request among its containers' OOM scores", () => {
     const pod = whole({ requests: { memory: "2Gi" } }, { memory: "1Gi" }, {});
     // 4 GiB: 1 GiB and half of what is left, and that half alone.
     expect(pod.spec.containers.map((c) => oomScoreAdj(pod, c, 4 * GI))).toEqual([625, 875]);
@@ -97,7 +97,7 @@ test("a sidecar is protected as well as the containers beside it", () => {
   expect(oomScoreAdj(pod, side, 4 * GI)).toBe(750);
 });
 
-test("a pod's cgroup stands below its class", () => {
+test("a pod's cgroup is a child of its QoS cgroup", () => {
   expect(podCgroup({ cgroupRoot: "/kubun-x" }, pod())).toBe("/kubun-x/kubepods/besteffort/podu1");
   expect(podCgroup({ cgroupRoot: "/" }, pod({ cpu: "1" }))).toBe("/kubepods/burstable/podu1");
   expect(podCgroup({ cgroupRoot: "/" }, pod(undefined, { cpu: "1", memory: "1Gi" }))).toBe("/kubepods/podu1");

@@ -1,5 +1,4 @@
-// Requests and limits as the kernel's numbers, and what follows from them: the
-// OOM score.
+// Converts requests and limits to cgroup values and OOM scores.
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -26,7 +25,7 @@ export const cpuQuota = (milli: number, period = DEFAULT_CPU_PERIOD): number =>
 const memoryRequest = ({ resources }: Pick<coreV1.Container, "resources">): number =>
   bytes(resources?.requests?.memory ?? resources?.limits?.memory);
 
-/** What a pod asks for as a whole beyond its containers, in equal parts for each of them. Bytes. */
+/** Divides the part of the pod-level memory request that no container requests among the containers, in bytes. */
 function share(spec: coreV1.PodSpec): number {
   const whole = spec.resources?.requests?.memory;
   if (whole === undefined) return 0;
@@ -44,7 +43,7 @@ export function oomScoreAdj(pod: coreV1.Pod, container: coreV1.Container, nodeMe
   if (qos === "Guaranteed") return -997;
   if (qos === "BestEffort") return 1000;
   const adjust = (request: number) => 1000 - Math.trunc((1000 * (request + share(spec))) / nodeMemory);
-  // A sidecar is no likelier to go than those that it serves.
+  // A sidecar must not be OOM-killed before the regular containers.
   const served = isSidecar(container) ? adjust(Math.min(...spec.containers.map(memoryRequest))) : 1000;
   return Math.min(999, Math.max(3, Math.min(adjust(memoryRequest(container)), served)));
 }
@@ -64,7 +63,7 @@ export function containerResources(
   period = DEFAULT_CPU_PERIOD,
 ): LinuxResources {
   const { limits, requests } = container.resources ?? {};
-  // One without a limit has all of what its pod may use.
+  // A container without a limit inherits the pod-level limit.
   const whole = pod.spec.resources?.limits;
   const cpuLimit = milliCpu(limits?.cpu) || milliCpu(whole?.cpu);
   return {
@@ -99,7 +98,7 @@ function completeLimits(spec: coreV1.PodSpec): Amounts {
 export const reportedLimits = (spec: coreV1.PodSpec, gates: FeatureGates): Amounts =>
   gates.has("CompletePodLimits") ? completeLimits(spec) : podLimits(spec);
 
-/** What a pod asks for. */
+/** Returns a pod's total requests and limits. */
 export function podTotals(spec: coreV1.PodSpec): PodTotals {
   const requests = podRequests(spec);
   const limits = completeLimits(spec);

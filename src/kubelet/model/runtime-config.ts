@@ -1,4 +1,4 @@
-// What a runtime is told of pods and containers, as it may be written down.
+// Initializer types for the CRI's sandbox and container configs.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { ContainerConfigSchema, MountSchema, PodSandboxConfigSchema } from "../../rpc/gen/cri/runtime_pb.ts";
 

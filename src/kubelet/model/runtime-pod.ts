@@ -1,4 +1,4 @@
-// What a runtime holds of one pod, in the kubelet's own words.
+// The runtime state of a pod (upstream's kubecontainer.PodStatus).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { ContainerEnding, DeviceIds } from "./labels.ts";
 
@@ -22,12 +22,12 @@ export interface RuntimeContainer {
   restartCount: number;
   logPath: string;
   ending?: ContainerEnding;
-  /** What it was made with. */
+  /** The resources that the container was created with. */
   resources?: coreV1.ResourceRequirements;
   /** The pod-level limits at that time. */
   podLimits?: Record<string, string>;
   devices?: DeviceIds;
-  /** Where it has mounts that are read-only with all that is mounted in them. */
+  /** Paths of the recursive read-only mounts. */
   recursiveReadOnly?: readonly string[];
   user?: { uid: number; gid: number; supplementalGroups: number[] };
 }
@@ -68,7 +68,7 @@ export const findContainer = (rt: RuntimePod, name: string): RuntimeContainer | 
 
 export const isLive = (c: RuntimeContainer): boolean => c.state === "running" || c.state === "unknown";
 
-/** A pod of which only the runtime knows, with what its containers need to end as they were promised. */
+/** Reconstructs enough of an orphaned pod's spec to terminate it gracefully. */
 export function restoredPod(rt: RuntimePod): coreV1.Pod {
   const newest = [...new Set(rt.containers.map((c) => c.name))].map((name) => findContainer(rt, name)!);
   const graces = newest.flatMap((c) => c.ending?.grace ?? []);

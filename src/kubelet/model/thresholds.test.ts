@@ -11,7 +11,7 @@ const settings = (some: Partial<ThresholdSettings>): ThresholdSettings => ({
 const memory = (available: number) => ({ "memory.available": { available, capacity: 1000 } });
 const SECOND = 1000;
 
-describe("thresholds that say nothing are refused", () => {
+describe("invalid thresholds are rejected", () => {
   const cases: [title: string, given: Partial<ThresholdSettings>, message: string][] = [
     ["an unknown signal", { evictionHard: { "memory.free": "1Gi" } }, "unsupported eviction signal memory.free"],
     ["nothing at all", { evictionHard: { "memory.available": "0" } }, "eviction threshold memory.available must be positive: 0"],
@@ -49,7 +49,7 @@ test("a soft threshold has to hold for its time without a break", () => {
   expect([due(150, 0), due(300, 10), due(150, 20), due(150, 30), due(150, 40)]).toEqual([0, 0, 0, 0, 1]);
 });
 
-test("evictions go on until as much more is free as is to be reclaimed", () => {
+test("evictions continue until the minimum reclaim is reached", () => {
   const given = settings({ evictionHard: { "memory.available": "100" }, evictionMinimumReclaim: { "memory.available": "50" } });
   const pressure = new Pressure(thresholdsOf(given), 0);
   const due = (available: number, at: number) => pressure.look(memory(available), at).due.length;

@@ -1,11 +1,10 @@
-// When a node is short of something: what --eviction-hard and its like mean, and
-// which of it holds (upstream's pkg/kubelet/eviction). Pure.
+// Parses and evaluates eviction thresholds such as --eviction-hard (upstream's pkg/kubelet/eviction). Pure.
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity, compareQuantity, fromValue, toValue } from "../../api/quantity.ts";
 
 interface SignalKind {
-  /** As events and messages name what is short. */
+  /** The resource name in events and messages. */
   resource: "memory" | "ephemeral-storage" | "inodes" | "pids";
   condition: coreV1.NodeConditionType;
 }
@@ -22,15 +21,15 @@ export const signals = {
 
 export type Signal = keyof typeof signals;
 
-/** A quantity, or a share of what there is, from 0 to 1. */
+/** A quantity, or a fraction of the capacity from 0 to 1. */
 export type Amount = string | number;
 
 export interface Threshold {
   signal: Signal;
   value: Amount;
-  /** Milliseconds that a soft one has to hold before a pod goes for it; 0 for a hard one. */
+  /** The grace period of a soft threshold, in milliseconds; 0 for a hard threshold. */
   grace: number;
-  /** What has to be free beyond the value until it no longer holds. */
+  /** The amount to reclaim beyond `value` before the threshold clears. */
   minReclaim?: Amount;
 }
 
@@ -41,7 +40,7 @@ export interface ThresholdSettings {
   evictionMinimumReclaim: Readonly<Record<string, string>>;
 }
 
-/** Upstream's containerfs, which it takes from the others, is no signal of its own here. */
+/** Upstream derives the containerfs signals from the others. They are not separate signals here. */
 function signalOf(name: string): Signal {
   if (Object.hasOwn(signals, name)) return name as Signal;
   throw new Error(`unsupported eviction signal ${name}; supported signals are ${Object.keys(signals).join(", ")}`);
@@ -63,7 +62,7 @@ function threshold(name: string, text: string, grace: number): Threshold[] {
   }
   if (part < 0) throw new Error(`eviction percentage threshold ${signal} must be >= 0%: ${text}`);
   if (part > 1) throw new Error(`eviction percentage threshold ${signal} must be <= 100%: ${text}`);
-  // Both say that there is none.
+  // 0% and 100% disable the threshold.
   return part === 0 || part === 1 ? [] : [{ signal, value: part, grace }];
 }
 
@@ -75,7 +74,7 @@ function graceOf(signal: string, periods: Readonly<Record<string, string>>): num
   return grace;
 }
 
-/** The thresholds of a kubelet's settings. Throws an Error in upstream's words for those that say nothing. */
+/** Parses the configured thresholds. Throws upstream's message for an invalid one. */
 export function thresholdsOf(settings: ThresholdSettings): Threshold[] {
   const { evictionHard, evictionSoft, evictionSoftGracePeriod, evictionMinimumReclaim } = settings;
   for (const name of Object.keys(evictionSoftGracePeriod)) signalOf(name);
@@ -94,7 +93,7 @@ export function thresholdsOf(settings: ThresholdSettings): Threshold[] {
   return all.map((t) => (reclaim.has(t.signal) ? { ...t, minReclaim: reclaim.get(t.signal)! } : t));
 }
 
-/** Pods together must leave as much of their own part of the memory as is left of the whole. */
+/** Also applies the hard memory threshold to allocatable memory. */
 export const withAllocatable = (thresholds: readonly Threshold[]): Threshold[] => [
   ...thresholds,
   ...thresholds
@@ -109,11 +108,11 @@ export interface Observation {
 
 export type Observations = Partial<Record<Signal, Observation>>;
 
-/** An amount in bytes or pieces. */
+/** Resolves an amount to bytes or a count. */
 export const amountOf = (value: Amount, capacity: number): number =>
   typeof value === "number" ? Math.trunc(capacity * value) : toValue(value);
 
-/** As messages write amounts of a resource. */
+/** Formats an amount for messages. */
 export const written = (resource: string, amount: number): string =>
   fromValue(Math.trunc(amount), resource === "pids" || resource === "inodes" ? "DecimalSI" : "BinarySI");
 
@@ -126,18 +125,18 @@ function holds({ signal, value, minReclaim }: Threshold, seen: Observations, wit
 
 const keyOf = ({ signal, value, grace }: Threshold) => `${signal}<${value}/${grace}`;
 
-/** What a look at the node amounts to. */
+/** The result of evaluating the thresholds. */
 export interface Verdict {
   conditions: coreV1.NodeConditionType[];
-  /** Those for which something has to go, memory first. */
+  /** Thresholds that require an eviction, memory first. */
   due: Threshold[];
 }
 
-/** Remembers since when thresholds hold, and until when their conditions stay. */
+/** Tracks the grace periods of thresholds and the transition periods of node conditions. */
 export class Pressure {
   readonly #thresholds: readonly Threshold[];
   readonly #transition: number;
-  /** Since when, by the threshold. */
+  /** When each threshold was first met. */
   #since = new Map<string, { threshold: Threshold; at: number }>();
   #due: Threshold[] = [];
   readonly #lastSeen = new Map<coreV1.NodeConditionType, number>();
@@ -159,7 +158,7 @@ export class Pressure {
     return { conditions, due: [...this.#due.filter(isMemory), ...this.#due.filter((t) => !isMemory(t))] };
   }
 
-  /** Whether nothing is short any more, by what is seen after something was given back. */
+  /** Whether reclaiming resources has cleared all thresholds. */
   isOver(seen: Observations): boolean {
     return !this.#thresholds.some((t) => holds(t, seen, true));
   }

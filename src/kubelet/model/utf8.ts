@@ -3,7 +3,7 @@ import { ConfigError } from "./config-error.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Bytes as the text that they are. Throws a ConfigError where they are none: env files and calls of drivers hold text alone. */
+/** Decodes UTF-8. Throws ConfigError for invalid bytes, because env files and CSI calls carry only text. */
 export function utf8(bytes: Uint8Array, what: string): string {
   try {
     return decoder.decode(bytes);

@@ -1,4 +1,4 @@
-/** What probes have found. */
+/** Probe results by container. */
 export interface Verdicts {
   /** Whether the liveness probe of a container has failed. */
   livenessFailed(containerId: string): boolean;

@@ -50,7 +50,7 @@ afterEach(() => agent.stop());
 
 const conditions = async () => (await api.get<coreV1.Node>(target)).status!.conditions!;
 const ready = async () => (await conditions()).find((c) => c.type === "Ready")!.status;
-/** What another client makes of the node's conditions. */
+/** Changes the node's conditions as another client would. */
 const write = async (change: (c: coreV1.NodeCondition[]) => coreV1.NodeCondition[]) => {
   const node = await api.get<coreV1.Node>(target);
   await api.update(
@@ -59,14 +59,14 @@ const write = async (change: (c: coreV1.NodeCondition[]) => coreV1.NodeCondition
   );
 };
 
-test("a node that was said to be silent is Ready with the next look, though nothing of it changed", async () => {
+test("a node that was marked Unknown becomes Ready with the next update", async () => {
   expect(await ready()).toBe("True");
   await write((all) => all.map((c) => ({ ...c, status: "Unknown", reason: "NodeStatusUnknown" })));
   await agent.update();
   expect(await ready()).toBe("True");
 });
 
-test("a node of which nothing changed is not written, however its conditions are ordered", async () => {
+test("an unchanged node is not patched, whatever the order of its conditions", async () => {
   await write((all) => {
     const others = all.map(({ type, status, ...c }) => ({ ...c, status, type })).reverse();
     return [{ type: "NetworkUnavailable", status: "False" }, ...others];

@@ -1,5 +1,4 @@
-// Keeps the Node object and its Lease: registers at start, tells of changes as
-// they happen, and of being alive by a lease each ten seconds.
+// Registers the Node, updates its status on changes, and renews its Lease every ten seconds.
 
 import type * as coordinationV1 from "../../api/gen/coordination/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -18,10 +17,10 @@ const LEASE_NAMESPACE = "kube-node-lease";
 const LEASE_SECONDS = 40;
 const LEASE_PERIOD = 10_000;
 const STATUS_PERIOD = 10_000;
-/** A status that did not change is written this often all the same. */
+/** Milliseconds between reports of an unchanged status. */
 const REPORT_PERIOD = 300_000;
-/** A runtime that is only slow counts as it was for so long, as upstream has it: a node that is not ready loses its endpoints. */
-const RUNTIME_PATIENCE = 30_000;
+/** As upstream, a slow runtime keeps its last status this long, because a NotReady node loses its endpoints. */
+const MAX_RUNTIME_SILENCE = 30_000;
 const RETRY_FIRST = 20;
 const RETRY_MAX = 2000;
 const MAX_IMAGES = 50;
@@ -48,13 +47,12 @@ export interface NodeAgentOptions {
   port(): number;
   runtimeVersion: string;
   declaredFeatures?: readonly string[];
-  /** What of the node is for pods. */
   allocatable: Record<string, string>;
   /** Resources of device plugins. */
   devices(): { capacity: Record<string, string>; allocatable: Record<string, string> };
-  /** What it is short of. */
+  /** The active pressure conditions. */
   pressure(): readonly coreV1.NodeConditionType[];
-  /** Volumes that must not be taken away from the node. */
+  /** Volumes that must not be detached. */
   volumesInUse(): Promise<readonly string[]>;
   /** What else keeps the node from being ready. */
   problems(): string[];
@@ -108,7 +106,7 @@ export class NodeAgent {
     }
   }
 
-  /** Registers; resolves when the apiserver has the node. The rest goes on by itself. */
+  /** Resolves once the Node is registered. Updates continue in the background. */
   async start(): Promise<void> {
     await this.#checkRuntime();
     await this.#register();
@@ -163,7 +161,7 @@ export class NodeAgent {
       }));
       if (answer.features) this.#features = { supplementalGroupsPolicy: answer.features.supplementalGroupsPolicy };
     } catch (error) {
-      if (isTooLate(error) && performance.now() - this.#runtimeAnswered < RUNTIME_PATIENCE) return;
+      if (isTooLate(error) && performance.now() - this.#runtimeAnswered < MAX_RUNTIME_SILENCE) return;
       problems.push(`container runtime is down: ${rpcMessage(error)}`);
     }
     this.#runtimeProblems = problems;
@@ -253,7 +251,7 @@ export class NodeAgent {
     return this.#o.transport.patch<coreV1.Node>({ ...nodes, name: this.#o.name }, "strategic", { metadata: { labels } });
   }
 
-  /** Looks at the machine and the runtime, and tells the apiserver if something changed. */
+  /** Collects the node's status, and reports it if it changed. */
   update(): Promise<void> {
     if (this.#updating) {
       this.#again = true;
@@ -270,7 +268,7 @@ export class NodeAgent {
 
   async #update(): Promise<void> {
     try {
-      // Others write to the node as well: the node lifecycle controller says Unknown of one that was silent.
+      // The Node has other writers: the node lifecycle controller sets conditions to Unknown after missed heartbeats.
       const node = this.#get();
       await Promise.allSettled([node, this.#checkRuntime(), this.#listImages(), this.#listVolumes()]);
       this.#node = await node;
@@ -297,7 +295,7 @@ export class NodeAgent {
     }
   }
 
-  /** Tells the runtime of the pod network that the node was given. */
+  /** Sends the node's pod CIDRs to the runtime. */
   async #networkConfig(): Promise<void> {
     const cidr = (this.#node?.spec.podCIDRs ?? []).join(",") || this.#node?.spec.podCIDR || this.#o.podCIDR || "";
     if (cidr === "" || cidr === this.#podCidr) return;
@@ -313,12 +311,12 @@ export class NodeAgent {
     this.#event(reason, `Node ${this.#o.name} status is now: ${reason}`);
   }
 
-  /** Writes an event about the node, one that is no trouble. */
+  /** Records a Normal event for the node. */
   inform(reason: string, message: string): void {
     this.#event(reason, message);
   }
 
-  /** Writes an event about the node. */
+  /** Records a Warning event for the node. */
   warn(reason: string, message: string): void {
     this.#event(reason, message, "Warning");
   }
@@ -354,7 +352,7 @@ export class NodeAgent {
       try {
         await transport.create({ ...leases, namespace: LEASE_NAMESPACE }, lease);
       } catch (again) {
-        // The namespace may come a moment after us.
+        // The Lease namespace may not exist yet.
         if (isNotFound(again)) this.#timers.push(setTimeout(() => void this.#lease(), 200));
         else this.#leaseTrouble(again);
       }

@@ -1,4 +1,4 @@
-// Facts of the machine that a Node object shows.
+// Machine information for the Node's status.
 
 import { existsSync, readdirSync, readFileSync, statfsSync } from "node:fs";
 import { availableParallelism, hostname, networkInterfaces, release, totalmem } from "node:os";
@@ -10,7 +10,7 @@ function read(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8").trim() || undefined;
   } catch {
-    // Absent on this machine, or not for us to read.
+    // The file is missing or unreadable.
     return undefined;
   }
 }
@@ -29,7 +29,7 @@ export interface Machine {
 const architectures: Record<string, string> = { x64: "amd64", arm64: "arm64", ia32: "386" };
 export const architecture = architectures[process.arch] ?? process.arch;
 
-/** @param folder of the whole machine in /sys, or of a NUMA node */
+/** @param folder the sysfs hugepages directory of the machine or of a NUMA node */
 export function hugePagesIn(folder: string): HugePages {
   const sizes = (existsSync(folder) ? readdirSync(folder) : []).flatMap((name) => /^hugepages-(\d+)kB$/.exec(name)?.[1] ?? []);
   return Object.fromEntries(

@@ -3,7 +3,7 @@ import { allocatable, forPods, type ResourceList } from "./reserved.ts";
 
 const capacity = { cpu: "4", memory: "8Gi", "ephemeral-storage": "100Gi", pods: "110" };
 
-test("pods get what neither the system, nor Kubernetes, nor a hard threshold keeps", () => {
+test("allocatable excludes system-reserved, kube-reserved and hard eviction thresholds", () => {
   const given: ResourceList[] = [
     { cpu: "500m", memory: "1Gi" },
     { memory: "512Mi", "ephemeral-storage": "1Gi" },
@@ -17,7 +17,7 @@ test("pods get what neither the system, nor Kubernetes, nor a hard threshold kee
   expect(allocatable(capacity, given, thresholds)).toEqual({ cpu: "3500m", memory: "6Gi", "ephemeral-storage": "89Gi", pods: "110" });
 });
 
-test("more than there is can't be kept", () => {
+test("reservations cannot exceed the capacity", () => {
   expect(() => forPods(capacity, [{ memory: "6Gi" }, { memory: "3Gi" }])).toThrow(
     'Resource "memory" has a reservation of 9Gi but capacity of 8Gi',
   );

@@ -1,4 +1,4 @@
-// What of a node is not for pods (upstream's pkg/kubelet/cm/node_container_manager).
+// Computes node allocatable from capacity and reservations (upstream's pkg/kubelet/cm/node_container_manager).
 
 import { addQuantity, compareQuantity, fromValue, subtractQuantity, toBytes } from "../../api/quantity.ts";
 import { isHugePages } from "../../api/validation/resource-names.ts";
@@ -9,7 +9,7 @@ type Reservable = (typeof reservable)[number];
 
 export type ResourceList = Readonly<Record<string, string>>;
 
-/** What pods may use in the end is less by what has to stay free, too. */
+/** Eviction signals whose thresholds reduce allocatable. */
 const kept: Partial<Record<Threshold["signal"], Reservable>> = { "memory.available": "memory", "nodefs.available": "ephemeral-storage" };
 
 function less(capacity: ResourceList, name: Reservable, reserved: string): string {
@@ -17,11 +17,11 @@ function less(capacity: ResourceList, name: Reservable, reserved: string): strin
   return compareQuantity(left, 0) < 0 ? "0" : left;
 }
 
-/** All that is reserved. CPUs that are named count instead of the amounts. */
+/** Returns all reservations. An explicit CPU set overrides the reserved CPU amounts. */
 export const reservations = (amounts: readonly ResourceList[], cpus: readonly number[]): readonly ResourceList[] =>
   cpus.length === 0 ? amounts : [...amounts.map((list) => ({ ...list, cpu: "0" })), { cpu: String(cpus.length) }];
 
-/** What pods may use: the capacity without what is kept for the system and for Kubernetes itself. Throws an Error where that is more than there is. */
+/** Returns capacity minus system-reserved and kube-reserved. Throws if they exceed the capacity. */
 export function forPods(capacity: ResourceList, reserved: readonly ResourceList[]): Record<string, string> {
   const result = { ...capacity };
   for (const name of reservable) {
@@ -35,7 +35,7 @@ export function forPods(capacity: ResourceList, reserved: readonly ResourceList[
   return result;
 }
 
-/** What the scheduler may give away: no pod shall bring the node to where pods are evicted. */
+/** Returns node allocatable, which also excludes the hard eviction thresholds. */
 export function allocatable(
   capacity: ResourceList,
   reserved: readonly ResourceList[],
@@ -47,7 +47,7 @@ export function allocatable(
     if (!name || grace > 0) continue;
     result[name] = less(result, name, fromValue(amountOf(value, toBytes(capacity[name]!)), "BinarySI"));
   }
-  // The kernel has set them aside, whether they are used or not.
+  // Preallocated huge pages are not available as memory.
   for (const [name, bytes] of Object.entries(capacity))
     if (isHugePages(name) && bytes !== "0") result.memory = less(result, "memory", bytes);
   return result;

@@ -17,7 +17,6 @@ export interface NodeInput {
   unschedulable?: boolean;
   podCIDR?: string;
   maxPods: number;
-  /** What of the capacity is for pods. */
   allocatable: Record<string, string>;
   /** How many devices there are, by their resource. */
   devices: Record<string, string>;
@@ -32,7 +31,7 @@ export interface NodeInput {
   volumesInUse: readonly string[];
   /** What keeps the node from being ready. */
   problems: string[];
-  /** What it is short of. */
+  /** The active pressure conditions. */
   pressure: readonly coreV1.NodeConditionType[];
   now: number;
 }

@@ -1,6 +1,5 @@
-// The storage drivers that have registered, and what the apiserver is told of
-// them: the CSINode, and the node's annotation and labels (upstream's
-// pkg/volume/csi and its nodeinfomanager).
+// Tracks registered CSI drivers, and publishes them in the CSINode and the Node's annotation and labels (upstream's
+// pkg/volume/csi/nodeinfomanager).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -11,18 +10,18 @@ import type { CsiDriver } from "../model/csi-driver.ts";
 import type { PluginHandler, PluginInfo } from "./registry.ts";
 
 const NODE_IDS = "csi.volume.kubernetes.io/nodeid";
-/** Milliseconds that a driver has for an answer (upstream's csiTimeout). */
+/** Timeout of driver calls, in milliseconds (upstream's csiTimeout). */
 const TIMEOUT = 120_000;
 
 interface Registered extends CsiDriver {
   channel: Channel;
   endpoint: string;
   version: string;
-  /** When it last said how many volumes the node can have, on a monotonic clock. */
+  /** When the driver last reported its volume limit, on a monotonic clock. */
   counted: number;
 }
 
-/** The highest version of the interface that both know. Throws an Error where there is none. */
+/** Returns the highest CSI version that both sides support, or throws. */
 function checkedVersion({ name, versions }: PluginInfo): string {
   const known = versions.filter((v) => /^v?1(\.\d+)*$/.test(v)).sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
   if (known.length === 0)
@@ -44,14 +43,14 @@ export class CsiDrivers implements PluginHandler {
 
   /** Every node has a CSINode, even without drivers. After a failure, the next call tries again. */
   ensureCsiNode(): Promise<void> {
-    this.#csiNode ??= this.#tellCsiNode("", undefined).catch((error: unknown) => {
+    this.#csiNode ??= this.#updateCsiNode("", undefined).catch((error: unknown) => {
       this.#csiNode = undefined;
       throw error;
     });
     return this.#csiNode;
   }
 
-  /** Throws an Error for one that is not registered. */
+  /** Throws if the driver is not registered. */
   get(name: string): CsiDriver {
     const found = this.#drivers.get(name);
     if (!found) throw new Error(`driver name ${name} not found in the list of registered CSI drivers`);
@@ -71,7 +70,7 @@ export class CsiDrivers implements PluginHandler {
     try {
       const { capabilities } = await node.nodeGetCapabilities({}, { timeout: TIMEOUT });
       const types = new Set(capabilities.map((c) => (c.type.case === "rpc" ? c.type.value.type : Capability.UNKNOWN)));
-      await this.#tell({ name, node });
+      await this.#publishDriver({ name, node });
       await this.#drivers.get(name)?.channel.close();
       this.#drivers.set(name, {
         name,
@@ -89,15 +88,15 @@ export class CsiDrivers implements PluginHandler {
     }
   }
 
-  /** Asks a driver anew how many volumes the node can have. */
+  /** Refreshes a driver's volume limit. */
   async recount(name: string): Promise<void> {
     const driver = this.#drivers.get(name);
     if (!driver) return;
     driver.counted = performance.now();
-    await this.#tell(driver);
+    await this.#publishDriver(driver);
   }
 
-  /** The same for those whose `nodeAllocatableUpdatePeriodSeconds` have passed (KEP-4876). */
+  /** Refreshes the limits of drivers whose `nodeAllocatableUpdatePeriodSeconds` have passed (KEP-4876). */
   async upkeep(now = performance.now()): Promise<void> {
     await this.ensureCsiNode();
     if (this.#drivers.size === 0) return;
@@ -111,12 +110,12 @@ export class CsiDrivers implements PluginHandler {
   async unregister(name: string): Promise<void> {
     await this.#drivers.get(name)?.channel.close();
     this.#drivers.delete(name);
-    await this.#inTurn(() => this.#tellCsiNode(name, undefined));
-    await this.#inTurn(() => this.#tellNode(name, undefined, {}));
+    await this.#serialize(() => this.#updateCsiNode(name, undefined));
+    await this.#serialize(() => this.#tellNode(name, undefined, {}));
   }
 
   /** All drivers share the Node's annotation and the CSINode. */
-  #inTurn(write: () => Promise<void>): Promise<void> {
+  #serialize(write: () => Promise<void>): Promise<void> {
     const written = this.#publishing.then(write);
     this.#publishing = written.catch(() => undefined);
     return written;
@@ -127,14 +126,14 @@ export class CsiDrivers implements PluginHandler {
     this.#drivers.clear();
   }
 
-  async #tell({ name, node }: Pick<CsiDriver, "name" | "node">): Promise<void> {
+  async #publishDriver({ name, node }: Pick<CsiDriver, "name" | "node">): Promise<void> {
     const info = await node.nodeGetInfo({}, { timeout: TIMEOUT });
     if (!info.nodeId) throw new Error("error adding CSI driver node info: driverNodeID must not be empty");
     const topology = info.accessibleTopology?.segments ?? {};
-    await this.#inTurn(() => this.#tellNode(name, info.nodeId, topology));
+    await this.#serialize(() => this.#tellNode(name, info.nodeId, topology));
     await this.ensureCsiNode();
-    await this.#inTurn(() =>
-      this.#tellCsiNode(name, {
+    await this.#serialize(() =>
+      this.#updateCsiNode(name, {
         name,
         nodeID: info.nodeId,
         topologyKeys: Object.keys(topology).sort(),
@@ -163,7 +162,7 @@ export class CsiDrivers implements PluginHandler {
     });
   }
 
-  async #tellCsiNode(driver: string, entry: storageV1.CSINodeDriver | undefined): Promise<void> {
+  async #updateCsiNode(driver: string, entry: storageV1.CSINodeDriver | undefined): Promise<void> {
     const target = { ...csiNodes, name: this.#nodeName };
     const present = await this.#transport.get<storageV1.CSINode>(target).catch((error: unknown) => {
       if (!isNotFound(error)) throw error;

@@ -41,7 +41,7 @@ const drivers = new CsiDrivers(api, "n1");
 const registry = new PluginRegistry({ rootDir, handlers: { CSIPlugin: drivers }, log: logger("csi-test") });
 let driver: TestCsiDriver;
 
-/** As a kubelet that has just started has it. */
+/** Creates the state of a newly started kubelet. */
 function volumeManager(): VolumeManager {
   const tokens = new TokenManager(api);
   return new VolumeManager({
@@ -88,7 +88,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-test.skipIf(lacks("root"))("a driver that registers is told to the cluster", async () => {
+test.skipIf(lacks("root"))("a registered driver is published to the API server", async () => {
   const { spec } = await resource(api, csiNodes).get("n1");
   const label = `topology.${driver.name}/node`;
   expect(spec.drivers).toEqual([{ name: driver.name, nodeID: "node-id", topologyKeys: [label], allocatable: { count: 5 } }]);
@@ -149,7 +149,7 @@ test.skipIf(lacks("root"))("a volume that has grown grows on the node too, and i
   await manager.tearDown("grows", false);
 });
 
-test.skipIf(lacks("root"))("a claim tells why its volume does not grow, and what can't be done is not asked for again", async () => {
+test.skipIf(lacks("root"))("a PVC reports expansion errors, and infeasible expansions are not retried", async () => {
   const manager = volumeManager();
   await manager.setUp(podWith("stays", claimed), claimed);
   await api.patch({ ...persistentVolumes, name: "pv" }, "merge", { spec: { capacity: { storage: "3Gi" } } });
@@ -189,7 +189,7 @@ for (const [call, code, undone] of [
     expect(await staged(rootDir)).toEqual([]);
   });
 
-test.skipIf(lacks("root"))("a volume that could not be unstaged is at the next attempt", async () => {
+test.skipIf(lacks("root"))("a failed unstage is retried", async () => {
   await volumeManager().setUp(podWith("last", claimed), claimed);
   driver.failures.set("NodeUnstageVolume", "busy");
   await expect(volumeManager().tearDown("last", false)).rejects.toThrow("busy");
@@ -258,7 +258,7 @@ test.skipIf(lacks("root"))("an inline volume is the pod's own, and goes with it"
   expect([...driver.volumes.keys()]).toEqual(["v1"]);
 });
 
-test.skipIf(lacks("root"))("a driver that nobody knows is named, and so is what a driver says", async () => {
+test.skipIf(lacks("root"))("errors name an unknown driver and include a driver's message", async () => {
   const manager = volumeManager();
   const strange: coreV1.Volume = { name: "v", csi: { driver: "strange" } };
   await expect(manager.setUp(podWith("s", strange), strange)).rejects.toThrow(

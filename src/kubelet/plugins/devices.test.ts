@@ -19,7 +19,7 @@ let changes = Promise.withResolvers<void>();
 const newManager = (): Devices =>
   new Devices({ rootDir: dir, isActive: (uid) => active.has(uid), changed: () => changes.resolve(), log: logger("devices-test") });
 const devices = newManager();
-/** What the plugin says of its devices, once for each time that it is told to. */
+/** The device lists that the plugin sends. */
 let say: (healths: string[]) => void;
 const queue: string[][] = [["Healthy", "Healthy", "Unhealthy"]];
 let listener: RpcListener;
@@ -67,7 +67,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-test("the node has what its plugins have, and only what is healthy can be given", () => {
+test("capacity counts all devices, and allocatable only healthy ones", () => {
   expect(devices.resources()).toEqual({ capacity: { [RESOURCE]: "3" }, allocatable: { [RESOURCE]: "2" } });
 });
 
@@ -116,7 +116,7 @@ test.each([
   expect(allocateCalls - before).toBe(calls);
 });
 
-test("a number that somebody wrote into the node's status is no device, but one that a plugin had before waits for it", async () => {
+test("an extended resource needs no plugin, unless a plugin provided it before", async () => {
   expect(await devices.allocate(...asks("b", 1, "example.com/number"))).toBeUndefined();
   const next = newManager();
   next.restore([runtimePod([], [container("c", { devices: { "example.com/old": ["x"] } })])]);
@@ -124,7 +124,7 @@ test("a number that somebody wrote into the node's status is no device, but one 
   await expect(next.allocate(...asks("b", 1, "example.com/old"))).rejects.toThrow("has not registered yet");
 });
 
-test("devices that get better count again, and those of a plugin that ends go to nobody", async () => {
+test("recovered devices are allocatable again, and those of a stopped plugin are not", async () => {
   await change(() => say(["Healthy", "Healthy", "Healthy"]));
   expect(devices.resources().allocatable).toEqual({ [RESOURCE]: "3" });
   expect(devices.byNodes()).toEqual({ [RESOURCE]: { 0: 2, 1: 1 } });

@@ -1,5 +1,4 @@
-// Devices that plugins give to the node, by the name of their resource
-// (upstream's pkg/kubelet/cm/devicemanager).
+// The device manager, which allocates the devices of device plugins (upstream's pkg/kubelet/cm/devicemanager).
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -21,7 +20,7 @@ import { type Allocation, readCheckpoint, writeCheckpoint } from "./device-check
 import { candidates } from "./device-choice.ts";
 import type { PluginHandler, PluginInfo } from "./registry.ts";
 
-/** What a container gets with its devices. */
+/** A plugin's Allocate response for one container. */
 export type Given = MessageInitShape<typeof ContainerAllocateResponseSchema>;
 
 export interface DeviceGrant {
@@ -32,15 +31,15 @@ export interface DeviceGrant {
 export interface PlacedDevice {
   resource: string;
   id: string;
-  /** Its NUMA node, where its plugin tells one. */
+  /** The NUMA node, if the plugin reports one. */
   node: number | undefined;
 }
 
 export interface DevicesOptions {
   rootDir: string;
-  /** Whether a pod may still use what it was given. */
+  /** Whether a pod still holds its devices. */
   isActive(pod: string): boolean;
-  /** The node has other devices than before. */
+  /** Called when the node's devices change. */
   changed(): void;
   log: Logger;
 }
@@ -52,7 +51,7 @@ interface Plugin {
   hasListed: boolean;
   /** Whether each is healthy, by its ID. */
   devices: Map<string, boolean>;
-  /** The NUMA node of those that tell one, by their IDs. */
+  /** NUMA nodes by device ID, where reported. */
   nodes: Map<string, number>;
   prefers: boolean;
   preStarts: boolean;
@@ -126,7 +125,7 @@ export class Devices implements PluginHandler {
     writeCheckpoint(this.#o.rootDir, { resources: [...new Set([...installed, ...this.#awaited.keys()])], allocations: this.#allocations });
   }
 
-  /** Where no socket can be, as on some network file systems, there are no device plugins. */
+  /** Device plugins are disabled if the file system does not support sockets. */
   async start(): Promise<void> {
     try {
       await this.#listen();
@@ -137,7 +136,7 @@ export class Devices implements PluginHandler {
 
   async #listen(): Promise<void> {
     await mkdir(this.#dir, { recursive: true, mode: 0o750 });
-    // Plugins take a new socket of the kubelet's as a call to register again.
+    // Plugins register again when the kubelet's socket is recreated.
     for (const entry of await readdir(this.#dir, { withFileTypes: true }))
       if (entry.isSocket()) await rm(join(this.#dir, entry.name), { force: true });
     const { createRpcServer, service } = await import("../../rpc/server.ts");
@@ -208,12 +207,11 @@ export class Devices implements PluginHandler {
     }
     if (this.#stopped || this.#plugins.get(name) !== plugin) return;
     this.#awaitPlugin(name);
-    // Its devices stay known, and go to nobody until it is back.
+    // The devices are unhealthy until the plugin reconnects.
     for (const id of plugin.devices.keys()) plugin.devices.set(id, false);
     this.#o.changed();
   }
 
-  /** What the node has, and what of it can be given to pods. */
   resources(): { capacity: Record<string, string>; allocatable: Record<string, string> } {
     const count = (of: (healthy: boolean) => boolean) =>
       Object.fromEntries(Array.from(this.#plugins, ([name, { devices }]) => [name, String([...devices.values()].filter(of).length)]));
@@ -221,7 +219,7 @@ export class Devices implements PluginHandler {
     return { capacity: { ...none, ...count(() => true) }, allocatable: { ...none, ...count((healthy) => healthy) } };
   }
 
-  /** How many healthy devices each NUMA node has, of the resources whose devices all tell theirs. */
+  /** Counts healthy devices per NUMA node, for resources whose devices all report their topology. */
   byNodes(): Record<string, Record<number, number>> {
     const placed = [...this.#plugins].filter(([, { devices, nodes }]) => nodes.size > 0 && nodes.size === devices.size);
     return Object.fromEntries(
@@ -244,7 +242,7 @@ export class Devices implements PluginHandler {
     return this.#plugins.get(resource)?.devices.get(id) ?? true;
   }
 
-  /** What a container has been given, also before it is made. */
+  /** Returns a container's allocated devices, even before it is created. */
   heldBy(pod: string, container: string): PlacedDevice[] {
     return this.#allocations
       .filter((a) => a.pod === pod && a.container === container)

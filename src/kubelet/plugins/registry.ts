@@ -1,6 +1,4 @@
-// Plugins of the node, each with a socket in <root>/plugins_registry: what is
-// there is asked what it is, and told whether it was taken (upstream's
-// pkg/kubelet/pluginmanager).
+// Discovers plugin sockets in <root>/plugins_registry and runs the registration handshake (upstream's pkg/kubelet/pluginmanager).
 
 import { lstat, mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -16,16 +14,16 @@ export interface PluginInfo {
   /** Path of the plugin's own socket. */
   endpoint: string;
   versions: readonly string[];
-  /** The name that the plugin has for a path of the machine. By default the path itself. */
+  /** Translates a host path to the path that the plugin sees. Defaults to the identity. */
   pathFor?: ((path: string) => string) | undefined;
 }
 
-/** What takes plugins of one type. */
+/** Handles the plugins of one type. */
 export interface PluginHandler {
-  /** Throws why not. */
+  /** Throws to reject the plugin. */
   register(plugin: PluginInfo): Promise<void>;
   unregister(name: string): Promise<void>;
-  /** One of several under this name has left; `unregister` follows when it was the last. */
+  /** Called when one instance of a plugin is gone. `unregister` follows the last. */
   gone?(name: string, endpoint: string): void;
 }
 
@@ -37,14 +35,14 @@ export interface PluginRegistryOptions {
   log: Logger;
 }
 
-const GREETING_TIMEOUT = 10_000;
-/** One that could not be taken is asked again this often, in milliseconds. */
+const REGISTRATION_TIMEOUT = 10_000;
+/** Milliseconds between registration retries. */
 const RETRY = 10_000;
 /** Milliseconds for which a plugin that hangs delays the registration of the next. */
 const MAX_DELAY = 5000;
 
 interface Known {
-  /** Of the socket: another one at the same path is another plugin. */
+  /** Identifies the socket file. A new socket at the same path is a new plugin. */
   identity: string;
   type?: string;
   name?: string;
@@ -61,7 +59,7 @@ export class PluginRegistry {
   readonly #registering = new Set<string>();
   #watcher: { close(): void } | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #looking: Promise<void> | undefined;
+  #scanning: Promise<void> | undefined;
   #again = false;
   #stopped = false;
 
@@ -75,7 +73,7 @@ export class PluginRegistry {
     try {
       this.#watcher = watchDirectory(this.#dir, () => void this.look());
     } catch (error) {
-      // Such as where the machine has no more watches to give.
+      // The inotify watch limit may be exhausted.
       this.#o.log.warn("Failed to watch the plugin registration directory; falling back to polling", { path: this.#dir, err: error });
     }
     void this.look();
@@ -87,25 +85,25 @@ export class PluginRegistry {
     clearTimeout(this.#timer);
   }
 
-  /** Takes up what is new, and lets go of what is gone. */
+  /** Registers new sockets and unregisters removed ones. */
   look(): Promise<void> {
-    if (this.#looking) this.#again = true;
+    if (this.#scanning) this.#again = true;
     else
-      this.#looking = this.#look()
+      this.#scanning = this.#scan()
         .catch((error: unknown) =>
           this.#o.log.warn("Failed to scan the plugin registration directory", { path: this.#dir, err: rpcMessage(error) }),
         )
         .finally(() => {
-          this.#looking = undefined;
+          this.#scanning = undefined;
           if (this.#again && !this.#stopped) {
             this.#again = false;
             void this.look();
           }
         });
-    return this.#looking!;
+    return this.#scanning!;
   }
 
-  async #look(): Promise<void> {
+  async #scan(): Promise<void> {
     const there = new Map<string, string>();
     for (const name of await readdir(this.#dir)) {
       const path = join(this.#dir, name);
@@ -138,13 +136,13 @@ export class PluginRegistry {
     if (taken) this.#known.set(path, { identity, ...taken });
   }
 
-  /** Undefined for one that may be taken later. */
+  /** Returns undefined if the registration should be retried. */
   async #take(path: string): Promise<Omit<Known, "identity"> | undefined> {
     const { connect, createClient } = await import("../../rpc/client.ts");
     const channel = connect({ unix: path });
     const client = createClient(Registration, channel);
     try {
-      const { type, name, endpoint: named, supportedVersions: versions } = await client.getInfo({}, { timeout: GREETING_TIMEOUT });
+      const { type, name, endpoint: named, supportedVersions: versions } = await client.getInfo({}, { timeout: REGISTRATION_TIMEOUT });
       const { paths } = this.#o;
       const endpoint = (paths?.actual(named) ?? named) || path;
       // A plugin that registers a socket below /var/lib/kubelet has the rest of that directory mounted there too.
@@ -162,16 +160,16 @@ export class PluginRegistry {
         refused = rpcMessage(error);
         this.#o.log.warn("Failed to register plugin", { type, plugin: name, err: refused });
       }
-      // One that does not listen to that has registered all the same.
+      // The plugin stays registered even if the notification fails.
       await client
-        .notifyRegistrationStatus({ pluginRegistered: refused === undefined, error: refused ?? "" }, { timeout: GREETING_TIMEOUT })
+        .notifyRegistrationStatus({ pluginRegistered: refused === undefined, error: refused ?? "" }, { timeout: REGISTRATION_TIMEOUT })
         .catch((error: unknown) =>
           this.#o.log.warn("Failed to send the registration status to plugin", { plugin: name, err: rpcMessage(error) }),
         );
       if (refused === undefined) return { type, name, endpoint };
       return handler ? undefined : {};
     } catch (error) {
-      // A socket that nobody serves is left over, or about to be served.
+      // The socket is stale, or its plugin is not listening yet.
       this.#o.log.info("Failed to get plugin info from socket", { socket: path, err: rpcMessage(error) }, 2);
       return undefined;
     } finally {

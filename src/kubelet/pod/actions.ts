@@ -173,7 +173,7 @@ function runningVerdict(
   return undefined;
 }
 
-/** Tells what one sync of a pod has to do. */
+/** Computes the actions for one sync of a pod. */
 export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts): PodActions {
   const sandbox = sandboxDecision(pod, rt);
   const actions: PodActions = {

@@ -1,6 +1,5 @@
-// Whether the node may run a pod that was bound to it. The scheduler has looked
-// already, but static pods, pods that name their node and two schedulers meet
-// only here (upstream's pkg/kubelet/lifecycle predicate handler).
+// Pod admission (upstream's pkg/kubelet/lifecycle predicate handler). It repeats scheduler checks, because static pods
+// and pods with a nodeName bypass the scheduler, and two schedulers can conflict.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { featuresToRun, undeclared } from "../../api/rules/declared-features.ts";
@@ -15,7 +14,7 @@ import { hugePagesOf } from "../model/huge-pages.ts";
 import { isCritical, isStaticPod } from "../model/labels.ts";
 import type { SysctlAllowlist } from "./sysctls.ts";
 
-/** What pods may use, as in the node's status. */
+/** Node allocatable. */
 export interface Room {
   pods: number;
   cpu: string;
@@ -41,9 +40,9 @@ export interface Place {
   noVolumeResize?: "is disabled" | "is not supported on cgroups v1" | undefined;
   /** Whether a container gets swap. */
   swaps?(pod: coreV1.Pod, container: coreV1.Container): boolean;
-  /** What the node is short of. */
+  /** The active pressure conditions. */
   pressure(): readonly coreV1.NodeConditionType[];
-  /** Why it takes no pod at all. */
+  /** Returns a reason if the node rejects all pods. */
   closed?(): Refusal | undefined;
 }
 
@@ -72,7 +71,7 @@ const wantsAppArmor = (spec: coreV1.PodSpec): boolean =>
     ({ securityContext: context }) => context?.appArmorProfile && context.appArmorProfile.type !== "Unconfined",
   );
 
-/** What no change to the other pods of the node could help. */
+/** Runs the checks that do not depend on other pods. */
 function unfit({ metadata, spec }: coreV1.Pod, { node, sysctls, apparmor, declaredFeatures }: Place): Refusal | undefined {
   const forbidden = sysctls.refusal(spec);
   if (forbidden) return { reason: "SysctlForbidden", message: forbidden };
@@ -92,7 +91,7 @@ function unfit({ metadata, spec }: coreV1.Pod, { node, sysctls, apparmor, declar
   return undefined;
 }
 
-function withoutRoom(pod: coreV1.Pod, others: readonly coreV1.Pod[], { room, node, hasDevicePlugin }: Place): Refusal | undefined {
+function insufficientResource(pod: coreV1.Pod, others: readonly coreV1.Pod[], { room, node, hasDevicePlugin }: Place): Refusal | undefined {
   if (others.length + 1 > room.pods) return outOf("pods", 1, others.length, room.pods);
   const wants = podRequests(pod.spec);
   const held = others.map((p) => podRequests(p.spec));
@@ -112,8 +111,8 @@ function withoutRoom(pod: coreV1.Pod, others: readonly coreV1.Pod[], { room, nod
   return undefined;
 }
 
-/** A node that is short of something takes no more; of memory alone, none that may use as much of it as it likes. */
-function strained(pod: coreV1.Pod, conditions: readonly coreV1.NodeConditionType[]): Refusal | undefined {
+/** A node under pressure rejects non-critical pods. Memory pressure alone affects only BestEffort pods. */
+function pressureRefusal(pod: coreV1.Pod, conditions: readonly coreV1.NodeConditionType[]): Refusal | undefined {
   if (conditions.length === 0 || isCritical(pod)) return undefined;
   const onlyMemory = conditions.every((type) => type === "MemoryPressure");
   const taint: coreV1.Taint = { key: nodeTaints.memory, effect: "NoSchedule" };
@@ -124,10 +123,11 @@ function strained(pod: coreV1.Pod, conditions: readonly coreV1.NodeConditionType
 /** Whether a refusal follows from the Node's labels, taints or extended resources, which others change. */
 export const dependsOnNode = ({ reason }: Refusal): boolean => /^(NodeAffinity|TaintToleration|OutOf.*\/.*)$/.test(reason);
 
-/** Why a pod can't be on a node beside those that are; undefined when it can. */
+/** Returns the reason to reject a pod, or undefined to admit it. */
 export function refusal(pod: coreV1.Pod, others: readonly coreV1.Pod[], place: Place): Refusal | undefined {
   const { node } = place;
-  const refused = strained(pod, place.pressure()) ?? unfit(pod, place) ?? withoutRoom(pod, others, place) ?? place.closed?.();
+  const refused =
+    pressureRefusal(pod, place.pressure()) ?? unfit(pod, place) ?? insufficientResource(pod, others, place) ?? place.closed?.();
   if (refused) return refused;
   if (!matchesRequired(pod.spec, node)) return failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector");
   if (pod.spec.nodeName && pod.spec.nodeName !== node.metadata.name)
@@ -135,7 +135,7 @@ export function refusal(pod: coreV1.Pod, others: readonly coreV1.Pod[], place: P
   const ports = hostPorts(pod.spec);
   if (ports.length > 0 && others.some((p) => hostPorts(p.spec).some((theirs) => ports.some((ours) => portsConflict(ours, theirs)))))
     return failed("NodePorts", "node(s) didn't have free ports for the requested pod ports");
-  // Others than NoExecute are the scheduler's.
+  // Only the scheduler enforces the other taint effects.
   const taints = (node.spec.taints ?? []).filter((t) => t.effect === "NoExecute");
   if (!isStaticPod(pod) && untolerated(taints, pod.spec.tolerations ?? []))
     return failed("TaintToleration", "node(s) had taints that the pod didn't tolerate");

@@ -54,7 +54,7 @@ describe("a pod that asks for more", () => {
     expect(allocations.settle(asks("2"), [asks("1")], place)).toEqual({ pod: asks("2") });
   });
 
-  test("has after a restart of the kubelet what its status tells", () => {
+  test("has its allocation restored from its status after a kubelet restart", () => {
     const conditions = [{ type: "PodResizePending", status: "True", reason: "Deferred", message: "full" } as const];
     const resources = { requests: { cpu: "1" } };
     const containerStatuses = [{ name: "a", ready: true, restartCount: 0, image: "i", imageID: "", resources }];
@@ -63,7 +63,7 @@ describe("a pod that asks for more", () => {
   });
 });
 
-test("events tell the resources as upstream's do", () => {
+test("resize events format resources as upstream does", () => {
   const pod = asks("1");
   pod.metadata.generation = 2;
   expect(resizeMessage("Deferred", pod, "full")).toBe(
@@ -71,7 +71,7 @@ test("events tell the resources as upstream's do", () => {
   );
 });
 
-test("pods that wait get room by what they need, their priority, their class, and how long they wait", () => {
+test("pending resizes are ordered by growth, priority, QoS class and age", () => {
   const allocations = new Allocations();
   const waits = (uid: string, cpu: string, { priority = 0, limited = false } = {}) => {
     const sized = (cpu: string) => {

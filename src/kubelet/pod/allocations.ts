@@ -1,6 +1,5 @@
-// What the containers of pods were given of the node. A pod that asks for more
-// later keeps what it has until the node can give it that (KEP-1287; upstream's
-// pkg/kubelet/allocation). Pure.
+// Tracks the resources allocated to pods. A resized pod keeps its allocation until the new one fits (KEP-1287;
+// upstream's pkg/kubelet/allocation). Pure.
 import { deepEqual } from "../../api/equal.ts";
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -13,12 +12,12 @@ import { isStaticPod } from "../model/labels.ts";
 import type { MemoryVolumes } from "../volumes/memory-volumes.ts";
 import { type Place, refusal, SHORTAGE } from "./admission.ts";
 
-/** By the container's name, and under POD_LEVEL what the pod has as a whole. */
+/** Resources by container name, with pod-level resources under POD_LEVEL. */
 type Given = ReadonlyMap<string, coreV1.ResourceRequirements>;
 
 const POD_LEVEL = "";
 
-/** Why a pod has not what it asks for: Deferred may come true when others go, Infeasible never. */
+/** Why a resize is pending. A Deferred resize may fit later; an Infeasible one never will. */
 export interface PendingResize {
   reason: "Deferred" | "Infeasible";
   message: string;
@@ -28,11 +27,11 @@ const PENDING = "PodResizePending";
 
 const containersOf = (spec: coreV1.PodSpec) => [...(spec.initContainers ?? []), ...spec.containers];
 
-const givenTo = ({ spec }: coreV1.Pod): Given =>
+const allocationOf = ({ spec }: coreV1.Pod): Given =>
   new Map([[POD_LEVEL, spec.resources ?? {}], ...containersOf(spec).map((c) => [c.name, c.resources ?? {}] as const)]);
 
-/** The pod as if it asked for what it was given; itself where that is the same. */
-export function withGiven(pod: coreV1.Pod, given: Given): coreV1.Pod {
+/** Returns the pod with its allocated resources in the spec, or the same object if they match. */
+export function withAllocation(pod: coreV1.Pod, given: Given): coreV1.Pod {
   const differs = (c: Pick<coreV1.Container, "name" | "resources">) =>
     given.has(c.name) && !deepEqual(given.get(c.name), c.resources ?? {});
   const differsAsWhole = differs({ name: POD_LEVEL, resources: pod.spec.resources });
@@ -53,7 +52,7 @@ type SizeLimits = ReadonlyMap<string, string | undefined>;
 
 const sizeLimitsOf = ({ spec }: coreV1.Pod): SizeLimits => new Map(memoryVolumesOf(spec).map((v) => [v.name, v.emptyDir.sizeLimit]));
 
-/** The pod as if its volumes had these limits; itself where they have. */
+/** Returns the pod with these volume size limits, or the same object if they match. */
 function withSizeLimits(pod: coreV1.Pod, limits: SizeLimits): coreV1.Pod {
   if (limits.size === 0) return pod;
   const volumes = pod.spec.volumes?.map((v) =>
@@ -80,7 +79,7 @@ function resizeRefusal(pod: coreV1.Pod, held: coreV1.Pod, others: readonly coreV
   if (isStaticPod(pod)) return { reason: "Infeasible", message: "In-place resize of static-pods is not supported" };
   if (place.noVolumeResize && resizesMemoryVolume(held.spec, pod.spec))
     return { reason: "Infeasible", message: `Memory-backed emptyDir volume resize ${place.noVolumeResize}` };
-  if (place.pinnedBy && podQos(pod) === "Guaranteed" && withGiven(pod, givenTo(held)) !== pod)
+  if (place.pinnedBy && podQos(pod) === "Guaranteed" && withAllocation(pod, allocationOf(held)) !== pod)
     return { reason: "Infeasible", message: `Resize is infeasible for Guaranteed Pods alongside ${place.pinnedBy}` };
   if (changesSwap(pod, held, place)) return { reason: "Infeasible", message: "In-place resize of containers with swap is not supported." };
   const wants = podRequests(pod.spec);
@@ -94,29 +93,29 @@ function resizeRefusal(pod: coreV1.Pod, held: coreV1.Pod, others: readonly coreV
 }
 
 export interface Settled {
-  /** With the resources that its containers are to have now. */
+  /** The pod with its allocated resources. */
   pod: coreV1.Pod;
   pending?: PendingResize;
-  /** It is to have others than before. */
+  /** Whether the allocation changed. */
   resized?: boolean;
 }
 
 export class Allocations {
-  readonly #given = new Map<string, Given>();
+  readonly #allocated = new Map<string, Given>();
   /** For each pod, the shortage about which the scheduler was last asked again. */
   readonly #disputed = new Map<string, string>();
   readonly #sizeLimits = new Map<string, SizeLimits>();
 
-  /** Takes up a pod as it comes. One that waited for a resize when the kubelet ended has what its status and its mounts tell. */
+  /** Adds a pod. If a resize was pending before a kubelet restart, the allocation is restored from the pod's status and mounts. */
   take(pod: coreV1.Pod, volumes?: Pick<MemoryVolumes, "due">): Settled {
     const condition = pod.status?.conditions?.find((c) => c.type === PENDING);
     const statuses = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
-    const given = new Map(givenTo(pod));
+    const given = new Map(allocationOf(pod));
     if (condition) for (const { name, resources } of statuses) if (resources && given.has(name)) given.set(name, resources);
     if (condition && pod.spec.resources && pod.status?.resources) given.set(POD_LEVEL, pod.status.resources);
-    this.#given.set(pod.metadata.uid!, given);
+    this.#allocated.set(pod.metadata.uid!, given);
     const limits = new Map(sizeLimitsOf(pod));
-    if (condition) for (const { name, from } of volumes?.due(withGiven(pod, given)) ?? []) limits.set(name, String(from));
+    if (condition) for (const { name, from } of volumes?.due(withAllocation(pod, given)) ?? []) limits.set(name, String(from));
     this.#sizeLimits.set(pod.metadata.uid!, limits);
     const held = this.#held(pod);
     if (held === pod || !condition) return { pod };
@@ -126,13 +125,13 @@ export class Allocations {
     };
   }
 
-  /** What a pod that changed is to have, beside the others of the node. */
+  /** Allocates an updated pod's resources if they fit beside the other pods. */
   settle(pod: coreV1.Pod, others: readonly coreV1.Pod[], place: Place): Settled {
     const held = this.#held(pod);
     if (held === pod) return { pod };
     const pending = resizeRefusal(pod, held, others, place);
     if (pending) return { pod: held, pending };
-    this.#given.set(pod.metadata.uid!, givenTo(pod));
+    this.#allocated.set(pod.metadata.uid!, allocationOf(pod));
     this.#sizeLimits.set(pod.metadata.uid!, sizeLimitsOf(pod));
     return { pod, resized: true };
   }
@@ -154,8 +153,8 @@ export class Allocations {
   }
 
   /**
-   * Pods that wait, in the order in which they get room: who needs none, by priority, guaranteed ones, and else as they came.
-   * Where the scheduler `preempts` for resizes, a pod that may have made the room comes before its equals that never preempt.
+   * Orders pending resizes: those that do not grow first, then by priority, Guaranteed QoS and arrival. If the
+   * scheduler `preempts` for resizes, a pod that may have preempted precedes its equals that never do.
    */
   inTurn(waiting: Iterable<coreV1.Pod>, preempts: boolean): coreV1.Pod[] {
     const grows = (pod: coreV1.Pod) => {
@@ -172,17 +171,17 @@ export class Allocations {
 
   #held(pod: coreV1.Pod): coreV1.Pod {
     const uid = pod.metadata.uid!;
-    return withSizeLimits(withGiven(pod, this.#given.get(uid) ?? new Map()), this.#sizeLimits.get(uid) ?? new Map());
+    return withSizeLimits(withAllocation(pod, this.#allocated.get(uid) ?? new Map()), this.#sizeLimits.get(uid) ?? new Map());
   }
 
   forget(uid: string): void {
-    this.#given.delete(uid);
+    this.#allocated.delete(uid);
     this.#disputed.delete(uid);
     this.#sizeLimits.delete(uid);
   }
 }
 
-/** What an event about a resize says, as upstream's: the resources that the pod asks for. */
+/** Formats upstream's resize event message. */
 export function resizeMessage(what: string, { metadata, spec }: coreV1.Pod, error?: string, gates: FeatureGates = defaultGates): string {
   const sorted = (list: Record<string, string> | undefined) =>
     list && Object.keys(list).length > 0 ? Object.fromEntries(Object.entries(list).sort(([a], [b]) => (a < b ? -1 : 1))) : undefined;

@@ -4,7 +4,7 @@ import { Attempts } from "./attempts.ts";
 
 const c = { name: "a", image: "img:1" };
 
-test("a container that failed is tried again later and later, until it starts", () => {
+test("a failed container is retried with backoff until it starts", () => {
   const attempts = new Attempts();
   const delays = [1, 2, 3].map(() => attempts.failed(c, new Error("x")).after);
   expect(delays).toEqual([500, 1000, 2000]);
@@ -24,7 +24,7 @@ test("a clock that is set back keeps nothing waiting", () => {
   }
 });
 
-test("a failed pull is looked at again soon, so that its backoff shows, and a backoff at its end or when its event is due again", () => {
+test("a failed pull syncs again soon to show its backoff, and a backoff when it expires or its event is due", () => {
   const attempts = new Attempts();
   expect(attempts.failed(c, new WaitError("ErrImagePull", "x", { retryAfter: 10_000 })).after).toBe(1000);
   expect(attempts.failed(c, new WaitError("ImagePullBackOff", "x", { retryAfter: 9000 })).after).toBe(9000);
@@ -33,7 +33,7 @@ test("a failed pull is looked at again soon, so that its backoff shows, and a ba
   expect(again).toBeLessThanOrEqual(15_000);
 });
 
-test("a change of a referenced object forgives only what it can have caused", () => {
+test("a change of a referenced object resets only config errors", () => {
   const attempts = new Attempts();
   attempts.failed(c, new WaitError("CreateContainerConfigError", "no map"));
   attempts.failed({ name: "b" }, new WaitError("CrashLoopBackOff", "x", { retryAfter: 10_000 }));

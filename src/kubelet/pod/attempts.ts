@@ -1,16 +1,15 @@
-// What is known of the tries to start a pod's containers: the image of each,
-// why the last try failed, and when another makes sense.
+// Tracks attempts to start a pod's containers: their images, last failures and retry times.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { backoffDelay } from "../../platform/backoff.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type ImageFound, WaitError } from "../images/manager.ts";
 import type { WaitReason } from "./container-status.ts";
 
-/** After a failure that nothing else would end the wait of, in milliseconds. */
+/** Backoff in milliseconds for failures that no event would retry. */
 const retryBackoff = { initial: 500, max: 10_000 };
 /** After ErrImagePull the status soon says ImagePullBackOff. */
 const SHOW_BACKOFF_AFTER = 1000;
-/** During a backoff its event comes again this often, up to half as much later (upstream's backOffPeriod). */
+/** Milliseconds between repeated BackOff events, plus up to 50% jitter (upstream's backOffPeriod). */
 const REPEAT_BACKOFF = 10_000;
 const isBackoff = (reason: string) => reason === "CrashLoopBackOff" || reason === "ImagePullBackOff";
 
@@ -21,7 +20,7 @@ export class Attempts {
   readonly #images = new Map<string, { image: string; found: Promise<ImageFound> }>();
   #retries = 0;
 
-  /** Asks for a container's image once, however often its pod has to wait for something else. */
+  /** Caches a container's image lookup across syncs. */
   image(container: coreV1.Container, ensure: () => Promise<ImageFound>): Promise<ImageFound> {
     const image = container.image ?? "";
     const known = this.#images.get(container.name);
@@ -39,7 +38,7 @@ export class Attempts {
     this.#retries = 0;
   }
 
-  /** Notes a failure; the milliseconds until another try. */
+  /** Records a failure, and returns its reason and the retry delay in milliseconds. */
   failed(container: coreV1.Container, error: unknown): { reason: string; after: number } {
     this.#images.delete(container.name);
     const wait = error instanceof WaitError ? error : undefined;
@@ -58,7 +57,7 @@ export class Attempts {
     return (this.#due.get(container.name) ?? 0) - performance.now();
   }
 
-  /** The pod changed: what failed may work now. */
+  /** Resets the retry delays after the pod changed. */
   forgive(): void {
     this.#due.clear();
     this.#retries = 0;

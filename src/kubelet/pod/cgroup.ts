@@ -14,17 +14,17 @@ import { metrics } from "../model/metrics.ts";
 import { cpuQuota, cpuShares, DEFAULT_CPU_PERIOD, podTotals } from "../model/resources.ts";
 
 export interface PodLimits {
-  /** Processes that a pod may have; -1 for as many as it likes. */
+  /** The PID limit per pod; -1 for unlimited. */
   pids: number;
-  /** Of CPU quotas, in microseconds. */
+  /** The CFS quota period, in microseconds. */
   cpuPeriod?: number;
   /** Milli-CPUs that are not reserved, which set the weight of all pods against the rest of the machine. */
   cpu: number;
-  /** Bytes of memory that all of them may use together; undefined for all that there is. */
+  /** The memory limit for all pods together, in bytes; undefined for unlimited. */
   memory: number | undefined;
-  /** The node's. */
+  /** The node's huge page capacity. */
   hugePages: HugePages;
-  /** A pod with CPUs of its own has no quota of their time. */
+  /** A pod with exclusive CPUs has no CPU quota. */
   hasOwnCpus(pod: coreV1.Pod): boolean;
 }
 
@@ -83,8 +83,8 @@ export class PodCgroups {
   }
 
   /**
-   * Sets what a pod that is resized may have by now.
-   * @param which "more": only what it gets more of, before its containers get theirs
+   * Updates the cgroup of a resized pod.
+   * @param which "more" applies only increases, which must precede those of the containers
    */
   resize(pod: coreV1.Pod, which: "more" | "all"): Promise<void> {
     const path = podCgroup(this.#layout, pod);

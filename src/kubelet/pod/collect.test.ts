@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { container, exited, runtimePod, sandbox } from "../testing/pods.ts";
 import { superfluous } from "./collect.ts";
 
-test("of each name the newest container and the one before it stay, with their sandboxes", () => {
+test("the two newest instances of each container are kept, with their sandboxes", () => {
   const rt = runtimePod(
     [sandbox({ id: "s2" }), sandbox({ id: "s1", ready: false }), sandbox({ id: "s0", ready: false })],
     [
@@ -15,7 +15,7 @@ test("of each name the newest container and the one before it stay, with their s
   expect(superfluous(rt)).toEqual({ containers: ["a1", "a0"], sandboxes: ["s0"] });
 });
 
-test("nothing that runs is superfluous", () => {
+test("running containers are never collected", () => {
   const rt = runtimePod([sandbox()], [container("a", { id: "a2" }), container("a", { id: "a1" }), container("a", { id: "a0" })]);
   expect(superfluous(rt)).toEqual({ containers: [], sandboxes: [] });
 });

@@ -5,7 +5,7 @@ import type { PodContext } from "./context.ts";
 /** Of each name the newest container is kept, and the one before it for its log. */
 const KEEP = 2;
 
-/** What of a pod's dead containers and sandboxes can go. */
+/** Selects the dead containers and sandboxes to garbage collect. */
 export function superfluous(rt: RuntimePod): { containers: string[]; sandboxes: string[] } {
   const counts = new Map<string, number>();
   const needed = new Set<string>();
@@ -20,7 +20,7 @@ export function superfluous(rt: RuntimePod): { containers: string[]; sandboxes: 
   return { containers, sandboxes: sandboxes.map((s) => s.id) };
 }
 
-/** Deletes them; never waits, and a failure is tried again at the next look. */
+/** Removes them in the background. The next sync retries failures. */
 export function collect(ctx: PodContext, rt: RuntimePod): void {
   const { runtime } = ctx.cri;
   const remove = async (id: string, removal: () => Promise<unknown>) => {

@@ -30,7 +30,7 @@ export interface NodeFacts extends NodeMemory, CgroupLayout, Enforcement {
   /** Containers that name no profile of seccomp get the runtime's. */
   seccompDefault: boolean;
   defaultSysctls?: Readonly<Record<string, string>> | undefined;
-  /** Of CPU quotas, in microseconds. */
+  /** The CFS quota period, in microseconds. */
   cpuPeriod?: number;
   gates: FeatureGates;
   users: Pick<PodUsers, "of">;
@@ -109,16 +109,16 @@ export interface ContainerParts {
   imageUser: ImageUser;
   /** The block volumes that it uses. */
   blocks?: { containerPath: string; hostPath: string; permissions: string }[];
-  /** What it gets of device plugins. */
+  /** Allocations from device plugins. */
   devices?: DeviceGrant;
-  /** Devices of its claims, by the names of the Container Device Interface. */
+  /** CDI device names from ResourceClaims. */
   claimed?: readonly string[];
   /** The container whose process namespace a debug container joins. */
   targetId?: string;
 }
 
-/** Has the pod's own users see files as the machine's do. */
-const seenBy = (users: UserNamespace | undefined, mounts: MountConfig[]): MountConfig[] =>
+/** Makes the mounts ID-mapped if the pod has a user namespace. */
+const withIdMappings = (users: UserNamespace | undefined, mounts: MountConfig[]): MountConfig[] =>
   users
     ? mounts.map((mount) => (mount.image ? mount : ({ ...mount, uidMappings: users.uids, gidMappings: users.gids } as MountConfig)))
     : mounts;
@@ -142,7 +142,7 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
     workingDir: container.workingDir ?? "",
     envs: Array.from(env, ([key, value]) => ({ key, value: unescapedBytes(value) })),
     mounts: [
-      ...seenBy(users, parts.mounts),
+      ...withIdMappings(users, parts.mounts),
       ...given.flatMap((g) =>
         (g.mounts ?? []).map((m) => ({ containerPath: m.containerPath, hostPath: actual(m.hostPath ?? ""), readonly: m.readOnly })),
       ),

@@ -22,7 +22,7 @@ export interface ContainerView {
   reasons: ReadonlyMap<string, WaitReason>;
   started(containerId: string): boolean;
   ready(containerId: string): boolean;
-  /** What a container has by now; undefined where nobody knows better than the pod. */
+  /** A container's actual resources; undefined to use the spec's. */
   resources?(container: RuntimeContainer): coreV1.ResourceRequirements | undefined;
   /** Whether the pod's runtime handler supports it; decides for containers that do not exist yet. */
   supportsRecursiveReadOnly?: boolean | undefined;
@@ -119,7 +119,7 @@ function one(
     status.lastState = { terminated: { exitCode: 137, ...removedForRestart } };
     status.restartCount = old.restartCount + 1;
   } else if (old) {
-    // Known before, gone from the runtime: what is known of it stays.
+    // The runtime no longer has the container, so keep its last status.
     if (old.state?.terminated) Object.assign(status, old);
     else if (old.lastState?.terminated) status.lastState = old.lastState;
     if (old.state?.running && over) {
@@ -171,10 +171,10 @@ function one(
   return status;
 }
 
-/** Bytes that the last words of a pod's containers fill together at most (upstream's MaxPodTerminationMessageLogLength). */
+/** The total size limit of a pod's termination messages, in bytes (upstream's MaxPodTerminationMessageLogLength). */
 const MAX_MESSAGES = 12 * 1024;
 
-/** Cuts what is beyond a container's part of that. */
+/** Truncates a container's termination messages to its share. */
 function withinLimit(status: coreV1.ContainerStatus, limit: number): coreV1.ContainerStatus {
   const cut = (state: coreV1.ContainerState | undefined) => {
     const end = state?.terminated;
@@ -204,7 +204,7 @@ export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: Contain
       .map((c) => one(c, "ephemeral", pod, rt, find(old?.ephemeralContainerStatuses, c.name), view, over))
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
   };
-  // Old ones that ran long ago and were collected stand for success once a later one exists.
+  // Garbage-collected init containers count as succeeded once a later container exists.
   if (initStarted >= 0 && pod.spec.containers.some((c) => findContainer(rt, c.name)) && !isRestartingAll(pod, rt)) {
     for (const [i, s] of statuses.init.entries()) {
       if (isSidecar(pod.spec.initContainers![i]!)) continue;

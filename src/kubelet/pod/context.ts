@@ -1,4 +1,4 @@
-// What the workers of pods share.
+// The dependencies that pod workers share.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as nodeV1 from "../../api/gen/node/v1.ts";
@@ -60,7 +60,7 @@ export interface PodContext {
   services(pod: coreV1.Pod): Promise<Iterable<coreV1.Service>>;
   runtimeClass(name: string): Promise<nodeV1.RuntimeClass>;
   secret(pod: coreV1.Pod, name: string): Promise<coreV1.Secret>;
-  /** Told of a new sandbox's addresses; containers start when it resolves. */
+  /** Called with a new sandbox's IPs. Containers start when it resolves. */
   connected(pod: coreV1.Pod, addresses: readonly string[]): Promise<void>;
   log: Logger;
 }

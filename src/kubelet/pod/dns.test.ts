@@ -90,7 +90,7 @@ test("pods inherit resolvers that they can reach", () => {
     "192.0.2.1",
     "192.0.2.2",
   ]);
-  // What names another machine, or nothing, is heeded as it is.
+  // A file with remote DNS servers, or with none, is used unchanged.
   expect(servers({ "/etc/resolv.conf": "nameserver 127.0.0.1\nnameserver 192.0.2.9\n", [systemd]: real })).toEqual([
     "127.0.0.1",
     "192.0.2.9",

@@ -11,7 +11,7 @@ export interface DnsConfig {
 export interface DnsSettings {
   clusterDns: readonly string[];
   clusterDomain: string;
-  /** Of the node. */
+  /** The node's resolver configuration. */
   host: DnsConfig;
 }
 
@@ -31,9 +31,8 @@ export function parseResolvConf(text: string): DnsConfig {
 }
 
 /**
- * Where the resolvers of a machine stand. The first is what its programs use,
- * but may name a server on the machine itself, which pods can't reach; then
- * systemd-resolved and NetworkManager keep those behind it in the others.
+ * /etc/resolv.conf may name a loopback stub that pods cannot reach. systemd-resolved and NetworkManager list the
+ * upstream servers in the other files.
  */
 const places = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf"];
 
@@ -108,7 +107,7 @@ export function podHostname(pod: coreV1.Pod, clusterDomain: string): { hostname:
   return { hostname, domain };
 }
 
-/** What the kernel takes for a machine's name. */
+/** The kernel's host name length limit. */
 const MAX_HOSTNAME = 64;
 
 /** What `hostname` prints in the pod. Throws an Error, in upstream's words, where that is too long for the kernel. */

@@ -1,9 +1,8 @@
-// Files that containers leave in volumes for the environment of others
-// (KEP-3721, fileKeyRef): a strict part of the shell's syntax, NAME='value'.
+// Parses env files for fileKeyRef (KEP-3721). The syntax is a strict subset of the shell's: NAME='value'.
 
 const wrong = (line: number, why: string) => new Error(`invalid environment variable format at line ${line}: ${why}`);
 
-/** The value of a name; undefined where the file has none. Throws an Error that names the line of what it can't read before that. */
+/** Returns a variable's value, or undefined. Throws with the line number for a syntax error before the variable. */
 export function envFileValue(text: string, name: string): string | undefined {
   const lines = text.split("\n");
   for (let i = 0; i < lines.length; i++) {
@@ -15,7 +14,7 @@ export function envFileValue(text: string, name: string): string | undefined {
     if (key === "") throw wrong(i + 1, "empty variable name");
     if (/[ \t]$/.test(key)) throw wrong(i + 1, "whitespace before '=' is not allowed");
     let rest = line.slice(at + 1);
-    // As in a shell, what stands behind a blank is no value.
+    // As in a shell, text after a space is not part of the value.
     if (/^[ \t]/.test(rest)) {
       if (key === name) return undefined;
       continue;

@@ -80,7 +80,7 @@ describe("environment", () => {
     expect(got).toEqual({ M_a: "own", M_b: "2", s: "hidden" });
   });
 
-  test("does without what is optional", async () => {
+  test("skips missing optional references", async () => {
     const got = await env({
       envFrom: [{ configMapRef: { name: "none", optional: true } }],
       env: [{ name: "X", valueFrom: { configMapKeyRef: { name: "map", key: "z", optional: true } } }],
@@ -124,7 +124,7 @@ describe("environment", () => {
   });
 });
 
-test("a service is told of in upstream's variables, the apiserver's always", () => {
+test("Services become upstream's variables, always including the kubernetes Service", () => {
   const service = (namespace: string, name: string, clusterIP: string): coreV1.Service => ({
     metadata: { namespace, name },
     spec: { clusterIP, ports: [{ name: "http-web", port: 80, protocol: "TCP" }] },
@@ -151,11 +151,11 @@ describe("a variable from a file in a volume", () => {
   const from = (key: string, path = "env", optional = false) =>
     env({ env: [{ name: "X", valueFrom: { fileKeyRef: { volumeName: "v", path, key, optional } } }] });
 
-  test("has what stands between the quotes, lines and all", async () => {
+  test("is the quoted text, including newlines", async () => {
     expect([(await from("A")).X, (await from("B")).X]).toEqual(["1 2", "x\ny"]);
   });
 
-  test("is missing where the file has no value for it, if it may be", async () => {
+  test("is unset if it is optional and the file lacks it", async () => {
     expect((await from("C", "env", true)).X).toBeUndefined();
     expect(from("C")).rejects.toThrow('environment variable key "C" not found in file "env"');
     expect(from("A", "other")).rejects.toThrow("invalid environment variable format at line 1: missing '='");

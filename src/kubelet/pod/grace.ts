@@ -1,11 +1,10 @@
 /**
- * The time that containers have left to end. It begins to run when this is
- * made and can only get shorter, as when a deletion with less time comes while
- * they end (upstream's calculateEffectiveGracePeriod).
+ * A termination grace period. It starts on construction and can only be shortened, for example by a second deletion
+ * (upstream's calculateEffectiveGracePeriod).
  */
 export class Grace {
   #end: number;
-  readonly #told = new Set<() => void>();
+  readonly #listeners = new Set<() => void>();
 
   constructor(seconds: number) {
     this.#end = performance.now() + seconds * 1000;
@@ -20,16 +19,16 @@ export class Grace {
     const end = performance.now() + seconds * 1000;
     if (end >= this.#end) return;
     this.#end = end;
-    for (const tell of this.#told) tell();
+    for (const listener of this.#listeners) listener();
   }
 
-  /** Calls back each time it gets shorter; returns what ends that. */
-  onShorter(tell: () => void): () => void {
-    this.#told.add(tell);
-    return () => this.#told.delete(tell);
+  /** Calls the listener when the period is shortened. Returns an unsubscribe function. */
+  onShorter(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
   }
 
-  /** Waits for work until time is up; false if the work was not done by then, and goes on. Rejects as the work does. */
+  /** Awaits `work`, or returns false when the period expires. The work is not canceled. */
   async during(work: Promise<unknown>): Promise<boolean> {
     const late = Promise.withResolvers<false>();
     let timer: ReturnType<typeof setTimeout> | undefined;

@@ -1,10 +1,10 @@
-// What pods inherit of the node's resolvers. Read for each pod, since laptops change their networks.
+// The node's DNS configuration. It is read for each pod, because laptops change networks.
 import { readFileSync } from "node:fs";
 import { readText } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type DnsConfig, inheritedDns, onlyLocal, parseResolvConf } from "./dns.ts";
 
-/** @param resolvConf the file that says it; undefined for the machine's own */
+/** @param resolvConf the file to read; undefined for the machine's default */
 export function hostDns(resolvConf: string | undefined, log: Logger): () => DnsConfig {
   let warned = false;
   return () => {

@@ -6,7 +6,7 @@ import { container, exited, makePod, runtimePod, sandbox } from "../testing/pods
 import { Grace } from "./grace.ts";
 import { gracePeriod, type KillContext, killContainer, killPod, resetContainers } from "./killer.ts";
 
-/** A runtime that writes down what it is asked; `work` is what a hook or a stop waits for. */
+/** A runtime that records calls. Hooks and stops wait for `work`. */
 function node(work: { hook?: () => Promise<unknown>; stop?: (id: string) => Promise<unknown> } = {}) {
   const asked: string[] = [];
   const events: string[] = [];
@@ -41,7 +41,7 @@ test.each([
   [30, 1, 1],
   [30, 0, 1],
   [30, 60, 60],
-])("a pod that was promised %p seconds and is deleted with %p has %p", (promised, deletion, seconds) => {
+])("a pod with a grace period of %p seconds that is deleted with %p gets %p", (promised, deletion, seconds) => {
   const metadata = deletion === undefined ? {} : { deletionTimestamp: "2026-01-01T00:00:00Z", deletionGracePeriodSeconds: deletion };
   expect(gracePeriod(makePod({ terminationGracePeriodSeconds: promised }, metadata))).toBe(seconds);
 });
@@ -51,7 +51,7 @@ test.each([
   [1, 2],
   [2, 2],
   [30, 30],
-])("a container that is given %p seconds has %p between its stop signal and its end by force", async (given, seconds) => {
+])("a grace period of %p seconds leaves %p between the stop signal and SIGKILL", async (given, seconds) => {
   const { context, asked } = node();
   await killContainer(context, { pod: makePod(), container: container("a"), grace: new Grace(given) });
   expect(asked[0]).toBe(`stop a-0 ${seconds}`);
@@ -64,7 +64,7 @@ test("a hook that takes all of the time leaves two seconds for the program", asy
   expect(events).toEqual(["Killing: Stopping container a"]);
 });
 
-test("a hook that can't be run keeps nothing from ending", async () => {
+test("a failing hook does not block termination", async () => {
   const { context, asked, events } = node();
   const lifecycle = { preStop: { httpGet: { port: "none" } } };
   await killContainer(context, {
@@ -106,7 +106,7 @@ test("sidecars end last and in reverse; their hooks run at once", async () => {
   ]);
 });
 
-test("a pod of which only the runtime knows has the time and the hooks that it was promised", () => {
+test("an orphaned pod keeps its grace period and hooks", () => {
   const ending = { grace: 45, preStop, ports: [{ name: "web", containerPort: 80 }] };
   const pod = restoredPod(runtimePod([sandbox()], [container("a", { ending }), container("b")]));
   expect(gracePeriod(pod)).toBe(45);

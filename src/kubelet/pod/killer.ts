@@ -9,17 +9,16 @@ import { type PodContext, recorder } from "./context.ts";
 import type { Grace } from "./grace.ts";
 import { HookError, runHook } from "./lifecycle-hooks.ts";
 
-/** Between its stop signal and its end by force a container has this many seconds, whatever it was given and however long its hook took. */
+/** The minimum seconds between the stop signal and SIGKILL, even if the preStop hook used up the grace period. */
 const MINIMUM_GRACE = 2;
 const DEFAULT_GRACE = 30;
 
-/** What ending containers needs of a node. */
 export interface KillContext extends Pick<PodContext, "cri" | "events" | "hostIPs" | "log" | "version"> {
-  /** Whether a container's program would notice its stop signal; one that would not is ended by force at once. Absent where that doesn't matter. */
+  /** Whether a container handles its stop signal. If this is set and returns false, the container is killed immediately. */
   notices?(containerId: string): Promise<boolean>;
 }
 
-/** The seconds that a pod's containers get to end, as its deletion or its spec says; 1 at the least. */
+/** Returns the grace period of the pod's deletion or spec, at least 1 second. */
 export function gracePeriod(pod: coreV1.Pod): number {
   const promised = pod.spec.terminationGracePeriodSeconds ?? DEFAULT_GRACE;
   return Math.max(1, pod.metadata.deletionTimestamp ? (pod.metadata.deletionGracePeriodSeconds ?? promised) : promised);
@@ -37,7 +36,7 @@ export interface Kill {
   /** Of the Killing event. */
   message?: string;
   podIP?: string;
-  /** Those that have to end before its stop signal is sent. */
+  /** The stop signal is sent only after this resolves. */
   before?: Promise<unknown>;
 }
 
@@ -70,7 +69,7 @@ export async function killContainer(ctx: KillContext, kill: Kill): Promise<void>
       const run = runHook(hook, input).catch((error: unknown) => {
         if (!(error instanceof HookError)) throw error;
         if (ended.signal.aborted) return;
-        // What the hook said may be secret.
+        // The hook's output may contain secrets.
         record("Warning", "FailedPreStopHook", "PreStopHook failed");
         ctx.log.warn("PreStop hook failed", { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, container: spec.name, err: error });
       });
@@ -88,7 +87,7 @@ async function stop(ctx: KillContext, containerId: string, seconds: number): Pro
   await ctx.cri.runtime.stopContainer({ containerId, timeout: BigInt(Math.ceil(seconds)) }).catch(ignoreNotFound);
 }
 
-/** Has the runtime stop a container within what is left, sooner when that gets shorter meanwhile. */
+/** Stops a container within the remaining grace period, which may be shortened meanwhile. */
 async function stopWithin(ctx: KillContext, containerId: string, grace: Grace): Promise<void> {
   const now = () => stop(ctx, containerId, Math.max(MINIMUM_GRACE, grace.left));
   const undo = grace.onShorter(() => {
@@ -128,7 +127,7 @@ export async function killPod(ctx: KillContext, pod: coreV1.Pod, rt: RuntimePod,
   }
 }
 
-/** Deletes all that a runtime still holds of a pod that has ended. */
+/** Removes a terminated pod's containers and sandboxes. */
 export async function removePod(ctx: Pick<PodContext, "cri">, rt: RuntimePod): Promise<void> {
   const { runtime } = ctx.cri;
   await Promise.all(rt.containers.map((c) => runtime.removeContainer({ containerId: c.id }).catch(ignoreNotFound)));

@@ -9,7 +9,7 @@ const ofFile: coreV1.Pod = { ...deleted, metadata: { ...deleted.metadata, annota
 const evicted = { reason: "Evicted", message: "The node was low on memory" };
 const plain: Seen = { pod, removed: false, ended: undefined, phase: "Running" };
 
-/** Takes steps until one leads nowhere, without a failure. */
+/** Runs the state machine without failures until it waits. */
 function life(from: Stage, seen: Partial<Seen>): string[] {
   const told: string[] = [];
   for (let stage = from; ; ) {
@@ -54,11 +54,11 @@ test.each<[what: string, from: Stage, seen: Partial<Seen>, life: string[]]>([
   expect(life(from, seen)).toEqual(wanted);
 });
 
-test("a pod's containers are being ended from the moment that it has to go", () => {
+test("a pod is terminating as soon as it has to stop", () => {
   expect(step("running", { ...plain, pod: deleted })).toMatchObject({ stage: "terminating", next: "terminated" });
 });
 
-test("a pod's time runs from its start, while it has not ended", () => {
+test("the active deadline counts from the start of a running pod", () => {
   const limited: coreV1.Pod = { ...pod, spec: { ...pod.spec, activeDeadlineSeconds: 10 } };
   const startTime = "2026-01-01T00:00:00Z";
   const at = (seconds: number) => Date.parse(startTime) + seconds * 1000;

@@ -1,26 +1,25 @@
-// The stages of a pod's life on a node, and what leads from one to the next. Pure:
-// the worker carries it out.
+// The state machine of a pod worker. Pure: the worker executes the effects.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isTerminalPhase } from "../../api/rules/pods.ts";
 import { isStaticPod } from "../model/labels.ts";
 
 /**
- * running: the runtime is brought to what the pod asks for.
- * terminating: its containers are being ended.
- * terminated: none runs any more.
- * cleaned: nor has it volumes or a cgroup; it stays until somebody deletes it.
- * finished: nothing is left of it.
+ * - running: the runtime is synced with the spec.
+ * - terminating: containers are being stopped.
+ * - terminated: no container runs.
+ * - cleaned: volumes and cgroup are gone, and the pod awaits deletion.
+ * - finished: nothing is left.
  */
 export type Stage = "running" | "terminating" | "terminated" | "cleaned" | "finished";
 
-/** Why the node ended a pod, or did not take it. */
+/** Why the kubelet terminated or rejected a pod. */
 export interface Ended {
   readonly reason: string;
   readonly message: string;
   readonly rejected?: boolean;
-  /** Seconds that its containers get, whatever they were promised. */
+  /** Overrides the grace period, in seconds. */
   readonly grace?: number;
-  /** The node needs what the pod had: it is worth another try elsewhere. */
+  /** Sets the DisruptionTarget condition. */
   readonly disruption?: boolean;
 }
 
@@ -29,17 +28,17 @@ export interface Seen {
   /** Whether it is gone from its source. */
   readonly removed: boolean;
   readonly ended: Ended | undefined;
-  /** Of its newest status. */
+  /** The phase of the latest status. */
   readonly phase: coreV1.PodStatus["phase"] | undefined;
 }
 
 export type Effect =
-  /** Brings the runtime to what the pod asks for. */
+  /** Syncs the runtime with the spec. */
   | "sync"
   | "end containers"
-  /** Tells the final status, which no probe changes any more. */
+  /** Publishes the final status. */
   | "tell the end"
-  /** Takes volumes and cgroup away; of a pod that is still in the API the volumes' data stays. */
+  /** Removes volumes and the cgroup. Data is kept while the pod is still in the API. */
   | "clean up, keeping data"
   | "clean up"
   | "delete the object"
@@ -48,9 +47,9 @@ export type Effect =
 export interface Step {
   /** The stage while the effects are carried out. */
   readonly stage: Stage;
-  /** In their order. The step is taken again when one fails. */
+  /** Run in order. The step is retried if one fails. */
   readonly effects: readonly Effect[];
-  /** The stage once they have been; the same one waits for a change. */
+  /** The stage after the effects. If it is unchanged, the worker waits for an update. */
   readonly next: Stage;
 }
 
@@ -74,7 +73,7 @@ export function step(stage: Stage, { pod, removed, ended, phase }: Seen): Step {
   }
 }
 
-/** Milliseconds until the pod has been active for as long as it may; undefined where nothing limits that. */
+/** Returns the milliseconds until activeDeadlineSeconds expires, if it is set. */
 export function timeLeft(pod: coreV1.Pod, status: coreV1.PodStatus | undefined, now: number): number | undefined {
   const seconds = pod.spec.activeDeadlineSeconds;
   if (seconds === undefined || status?.startTime === undefined || isTerminalPhase(status.phase)) return undefined;

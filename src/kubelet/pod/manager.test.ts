@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { logger } from "../../platform/log.ts";
 import { PodManager, type PodManagerOptions } from "./manager.ts";
 
-test("where the folders of pods can't be listed, the kubelet says so and goes on", async () => {
+test("a failure to list pod directories is logged and is not fatal", async () => {
   const { promise: said, resolve } = Promise.withResolvers<string>();
   const manager = new PodManager({
     context: {

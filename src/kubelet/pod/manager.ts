@@ -1,5 +1,4 @@
-// All pods of the node and their workers; what the runtime or the disk holds of
-// pods that nobody wants is ended and removed.
+// Admits pods, runs their workers, and removes orphaned pods from the runtime and the disk.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -19,7 +18,7 @@ import { PodWorker } from "./worker.ts";
 export interface PodManagerOptions {
   context: PodContext;
   rootDir: string;
-  /** What pods may use and set. */
+  /** The inputs of admission. */
   place: Omit<Place, "node">;
   /** The node as last seen, and as it is now. */
   node: { readonly known: coreV1.Node; fresh(): Promise<coreV1.Node> };
@@ -34,10 +33,10 @@ export class PodManager {
   readonly #listeners = new Map<string, Set<() => void>>();
   readonly #watchers = new Set<() => void>();
   readonly #allocations = new Allocations();
-  /** Pods that ask for more than they have, as they ask for it. */
+  /** Pods with a pending resize, with their desired resources. */
   readonly #unsettled = new Map<string, coreV1.Pod>();
   #synced = false;
-  /** Pods that came before all were known. */
+  /** Pods that await admission. */
   #waiting: PodWorker[] = [];
   #timer: ReturnType<typeof setInterval> | undefined;
 
@@ -64,7 +63,7 @@ export class PodManager {
     for (const fn of this.#watchers) fn();
   }
 
-  /** Those that take up room on the node. */
+  /** The pods that hold node resources. */
   get active(): coreV1.Pod[] {
     return [...this.#workers.values()].filter((w) => w.active && !this.#waiting.includes(w)).map((w) => w.pod);
   }
@@ -74,7 +73,7 @@ export class PodManager {
     return worker?.active === true && !this.#waiting.includes(worker);
   }
 
-  /** Ends a pod for a reason of the node's. */
+  /** Terminates a pod on the kubelet's initiative, as for an eviction. */
   end(pod: coreV1.Pod, why: Ended): void {
     this.#workers.get(pod.metadata.uid!)?.end(why);
   }
@@ -93,7 +92,7 @@ export class PodManager {
     return undefined;
   }
 
-  /** A pod is wanted, or changed. */
+  /** Adds or updates a pod. */
   put(pod: coreV1.Pod): void {
     const uid = pod.metadata.uid!;
     const worker = this.#workers.get(uid);
@@ -115,7 +114,7 @@ export class PodManager {
       made.pendingResize = taken.pending;
     }
     this.#workers.set(uid, made);
-    // Until all pods of the node are known, nobody can say what is left for one more. A static pod can't wait for that.
+    // Free resources are unknown until all pods are synced. Static pods cannot wait for that.
     if (!this.#synced && !isStaticPod(pod) && !this.#admitted(pod)) this.#wait(made);
     else this.#admit(made);
   }
@@ -124,7 +123,7 @@ export class PodManager {
     return this.#o.context.node.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption");
   }
 
-  /** Gives a pod what it asks for by now, if the node can. */
+  /** Allocates a pod's desired resources if they fit. */
   #settle(worker: PodWorker, pod: coreV1.Pod): void {
     const { context, place, node } = this.#o;
     const before = worker.pendingResize;
@@ -145,7 +144,7 @@ export class PodManager {
     worker.update(settled);
   }
 
-  /** Something of the node may have become free for pods that wait for more. */
+  /** Retries pending resizes after resources may have been freed. */
   #retryResizes(except?: string): void {
     if (this.#unsettled.size === 0 || !this.#synced) return;
     for (const pod of this.#allocations.inTurn(this.#unsettled.values(), this.#schedulerPreempts)) {
@@ -165,12 +164,12 @@ export class PodManager {
     this.#retryResizes();
   }
 
-  /** The pods that take up room beside one. */
+  /** Returns the other active pods. */
   #others(worker: PodWorker): coreV1.Pod[] {
     return [...this.#workers.values()].filter((w) => w !== worker && w.active && !this.#waiting.includes(w)).map((w) => w.pod);
   }
 
-  /** A pod that was here before the kubelet has its place. */
+  /** Whether the pod was admitted before the kubelet restarted. */
   #admitted(pod: coreV1.Pod): boolean {
     return pod.status?.startTime !== undefined || this.#o.context.pleg.all.has(pod.metadata.uid!);
   }
@@ -182,7 +181,7 @@ export class PodManager {
 
   #admit(worker: PodWorker, node?: coreV1.Node): void {
     const refused = this.#refusal(worker, node ?? this.#o.node.known);
-    // The Node may have changed a moment ago, and the pod have come for that.
+    // The cached Node may be older than the one that the scheduler saw.
     if (refused && dependsOnNode(refused) && !node) {
       this.#wait(worker);
       void this.#o.node.fresh().then((fresh) => {
@@ -220,7 +219,7 @@ export class PodManager {
     const { topology } = this.#o.context;
     if (pod.metadata.deletionTimestamp) return undefined;
     if (!this.#admitted(pod)) return refusal(pod, this.#others(worker), { ...this.#o.place, node }) ?? topology?.admit(pod);
-    // One that has lost its shares, as when the machine was off, runs on in any case.
+    // An admitted pod keeps running even if it lost its CPU and NUMA assignment, as after a reboot.
     if (worker.active) topology?.admit(pod);
     return undefined;
   }
@@ -229,7 +228,7 @@ export class PodManager {
     this.#workers.get(pod.metadata.uid!)?.remove();
   }
 
-  /** Calls back when what the runtime holds of a pod changed; returns what ends that. */
+  /** Calls back when a pod's runtime state changes. Returns an unsubscribe function. */
   onRuntimeChange(uid: string, fn: () => void): () => void {
     const set = this.#listeners.get(uid) ?? new Set();
     this.#listeners.set(uid, set.add(fn));
@@ -252,7 +251,7 @@ export class PodManager {
     } else if (this.#synced) void this.#orphan(this.#o.context.pleg.get(uid));
   }
 
-  /** All wanted pods are known: what else is there can go. */
+  /** Called once all desired pods are known, so that orphans can be removed. */
   synced(): void {
     if (this.#synced) return;
     this.#synced = true;

@@ -1,5 +1,4 @@
-// What the node does for a pod that has ended, until nothing is left of it. Each
-// part may be done again after a failure.
+// Cleanup of terminated pods. Each step can be retried.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
@@ -8,16 +7,16 @@ import { removeTree } from "../../platform/remove-tree.ts";
 import { podLogDirectory } from "./config.ts";
 import { type PodContext, podTitle } from "./context.ts";
 import { removePod } from "./killer.ts";
-import { removeLogs } from "./log-folders.ts";
+import { removeLogs } from "./log-directories.ts";
 
-/** Takes volumes and cgroup away. */
+/** Removes the pod's volumes and cgroup. */
 export async function cleanUp(ctx: PodContext, pod: coreV1.Pod, keepData: boolean): Promise<void> {
   const uid = pod.metadata.uid!;
   await Promise.all([ctx.volumes.tearDown(uid, keepData), ctx.cgroups.remove(pod)]);
   ctx.objects.release(uid);
 }
 
-/** Takes the pod out of the API, where its last status is by now. */
+/** Deletes the pod from the API after its final status is written. */
 export async function deleteObject(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
   const uid = pod.metadata.uid!;
   await ctx.statuses.flushed(uid);
@@ -34,7 +33,7 @@ export async function deleteObject(ctx: PodContext, pod: coreV1.Pod): Promise<vo
 /** Removes containers, volumes' data and logs, and forgets the pod. */
 export async function removeRemains(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
   const uid = pod.metadata.uid!;
-  // First: by the sandbox and the folder, the next kubelet knows of a pod that this one did not get rid of.
+  // Logs go first: after a crash, the kubelet finds leftover pods by their sandbox and directory.
   await removeTree(podLogDirectory(ctx.node.podLogsDir, pod));
   await removePod(ctx, ctx.pleg.get(uid));
   await ctx.volumes.tearDown(uid, false);
@@ -43,7 +42,7 @@ export async function removeRemains(ctx: PodContext, pod: coreV1.Pod): Promise<v
   ctx.statuses.forget(uid);
 }
 
-/** Removes what the node has of a pod that nobody wants and that runs no more; its folder last, by which the rest is known. */
+/** Removes a stopped orphaned pod. Its directory goes last, because it is how leftovers are found. */
 export async function removeOrphaned(ctx: PodContext, uid: string): Promise<void> {
   await removeLogs(ctx.node.podLogsDir, [uid]);
   await ctx.cgroups.removeOrphaned(uid);

@@ -25,7 +25,7 @@ function node() {
   return { done, ctx: ctx as unknown as Parameters<Resizes["carryOut"]>[0] };
 }
 
-test("a running container gets what its pod asks for by now, once, between the pod's own steps", async () => {
+test("a running container is resized once, between the updates of the pod's cgroup", async () => {
   const resizes = new Resizes();
   const { done, ctx } = node();
   const rt = runtime(running("a", cpu("100m")), running("b", cpu("100m")));
@@ -39,7 +39,7 @@ test("a running container gets what its pod asks for by now, once, between the p
   expect(await resizes.carryOut(ctx, wanted, rt)).toBe(false);
 });
 
-test("the pod gets what it is to have before a container starts that was ended for more", async () => {
+test("the pod's cgroup is resized before a container restarts with more resources", async () => {
   const resizes = new Resizes();
   const { done, ctx } = node();
   await resizes.carryOut(ctx, pod({ name: "a", resources: cpu("100m") }), runtime(running("a", cpu("100m"))));
@@ -51,7 +51,7 @@ test("the pod gets what it is to have before a container starts that was ended f
   expect(done).toHaveLength(2);
 });
 
-test("a container that does not tell what it was given is taken for as the pod says", async () => {
+test("a container without recorded resources is assumed to match the spec", async () => {
   const resizes = new Resizes();
   const { done, ctx } = node();
   const rt = runtime(running("a"));
@@ -60,7 +60,7 @@ test("a container that does not tell what it was given is taken for as the pod s
   expect(done).toContain("id-a 30000");
 });
 
-test("one that asks for it is started anew, for the resource that it names alone", () => {
+test("RestartContainer restarts a container only for the named resource", () => {
   const resizePolicy: coreV1.ContainerResizePolicy[] = [{ resourceName: "cpu", restartPolicy: "RestartContainer" }];
   const restarts = (resources: coreV1.ResourceRequirements) => {
     const actions = { killPod: false, kill: [], containers: [], initContainers: [] } as unknown as PodActions;

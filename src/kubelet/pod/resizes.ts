@@ -1,5 +1,5 @@
-// Running containers that are to have other resources than they were given
-// (KEP-1287): most take them as they run, some ask to be started anew. Memory-backed volumes follow.
+// In-place pod resize (KEP-1287). Containers are updated or restarted according to their resizePolicy, and
+// memory-backed volumes are resized too.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -25,11 +25,11 @@ interface Resize {
   after: Resources;
 }
 
-/** What of CPU and memory differs. */
+/** Returns which of CPU and memory changed. */
 const changes = (before: Resources, after: Resources): string[] =>
   ["cpu", "memory"].filter((name) => before.limits?.[name] !== after.limits?.[name] || before.requests?.[name] !== after.requests?.[name]);
 
-/** What a container was given. */
+/** The resources applied to a container. */
 interface Given {
   readonly own: Resources;
   readonly podLimits: Resources["limits"];
@@ -48,7 +48,7 @@ function effective({ own, podLimits = {} }: Given): Resources {
 
 export class Resizes {
   /** By container ID. */
-  readonly #given = new Map<string, Given>();
+  readonly #actuated = new Map<string, Given>();
 
   /** The spec whose totals the pod's cgroup has; undefined until its worker has looked at it once. */
   ofPod: coreV1.PodSpec | undefined;
@@ -66,10 +66,10 @@ export class Resizes {
     this.#volumes = volumes;
   }
 
-  /** What a running container has now, as its status shows it; undefined for one that has not been looked at. */
+  /** Returns a running container's actual resources for its status, if known. */
   has({ id, resources, podLimits, state }: RuntimeContainer): Resources | undefined {
     if (state !== "running") return undefined;
-    const given = this.#given.get(id) ?? (resources && { own: resources, podLimits });
+    const given = this.#actuated.get(id) ?? (resources && { own: resources, podLimits });
     if (!given) return undefined;
     // Upstream reads the cgroup's values only into the lists that the container has. Its CPU weight follows an inherited limit too.
     const { limits } = effective(given);
@@ -82,12 +82,12 @@ export class Resizes {
       const container = findContainer(rt, spec.name);
       if (container?.state !== "running") return [];
       const wanted = wantedBy(pod, spec);
-      // One that does not tell was made by another kubelet, from what the pod said then.
-      const given = this.#given.get(container.id) ?? {
+      // A container without the annotation was created by another kubelet. Assume that it matches the spec.
+      const given = this.#actuated.get(container.id) ?? {
         own: container.resources ?? wanted.own,
         podLimits: container.podLimits ?? wanted.podLimits,
       };
-      if (!container.resources || (wanted.podLimits && !container.podLimits)) this.#given.set(container.id, given);
+      if (!container.resources || (wanted.podLimits && !container.podLimits)) this.#actuated.set(container.id, given);
       const [before, after] = [effective(given), effective(wanted)];
       return deepEqual(before, after) && deepEqual(given.own, wanted.own) ? [] : [{ container, spec, before, after }];
     });
@@ -98,7 +98,7 @@ export class Resizes {
     return this.ofPod !== undefined && this.ofPod !== spec && !deepEqual(podTotals(this.ofPod), podTotals(spec));
   }
 
-  /** Adds the containers to start anew to what is to be done for their pod. */
+  /** Adds the restarts that a resize requires to the pod's actions. */
   addRestarts(actions: PodActions, pod: coreV1.Pod, rt: RuntimePod): void {
     if (actions.killPod || actions.reset) return;
     for (const { container, spec, before, after } of this.#due(pod, rt)) {
@@ -120,12 +120,12 @@ export class Resizes {
     );
   }
 
-  /** What went wrong at the last try; undefined when all have what they are to have. */
+  /** The error of the last attempt, if it failed. */
   failure: string | undefined;
 
   /**
-   * Gives the pod, and its containers that go on running, what they are to have: before others start, for the kernel
-   * lets no container have more than its pod. Returns whether the pod's status changed by that.
+   * Resizes the pod's cgroup and running containers. Call it before starting containers, whose limits may not exceed
+   * the pod's. Returns whether the pod's status changed.
    */
   async carryOut(ctx: ResizeContext, pod: coreV1.Pod, rt: RuntimePod): Promise<boolean> {
     const before = this.failure;
@@ -142,7 +142,7 @@ export class Resizes {
     }
   }
 
-  /** Throws where a container uses more than it would be left with: the kernel would end it, or refuse. */
+  /** Throws if memory usage exceeds a new limit, which the kernel would reject or enforce with an OOM kill. */
   async #checkMemory(ctx: ResizeContext, pod: coreV1.Pod, due: readonly Resize[]): Promise<void> {
     const [podLimit, podLimitBefore] = [pod.spec, this.ofPod!].map((spec) => podTotals(spec).memoryLimit);
     const isLowered = pod.spec.resources && podLimit && podLimit < (podLimitBefore ?? Number.POSITIVE_INFINITY);
@@ -176,7 +176,7 @@ export class Resizes {
     for (const { container, spec } of due) {
       const linux = linuxResources(pod, spec, ctx.node);
       await ctx.cri.runtime.updateContainerResources({ containerId: container.id, linux });
-      this.#given.set(container.id, wantedBy(pod, spec));
+      this.#actuated.set(container.id, wantedBy(pod, spec));
     }
     await ctx.cgroups.resize(pod, "all");
     this.ofPod = pod.spec;

@@ -132,7 +132,7 @@ export function containerSecurity(
   const runAsUser = own?.runAsUser ?? all?.runAsUser;
   const runAsGroup = own?.runAsGroup ?? all?.runAsGroup;
   verifyNonRoot(pod, container, runAsUser, image);
-  // On the host's users its root could set the whole machine by /proc.
+  // Without a user namespace, root could reconfigure the host through /proc.
   if (own?.procMount === "Unmasked" && !own.privileged && pod.spec.hostUsers !== false)
     throw new ConfigError("`hostUsers` must be false to use `Unmasked`");
   // Runtimes mask nothing in a privileged container, whatever they are sent.

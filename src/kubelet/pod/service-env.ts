@@ -6,7 +6,7 @@ import { clusterIPsOf } from "../../api/rules/services.ts";
 
 const envName = (text: string) => text.toUpperCase().replaceAll("-", "_");
 
-/** Those of one service; none when it has no cluster IP. */
+/** Returns a Service's variables; none if it has no cluster IP. */
 function variables(service: coreV1.Service): Record<string, string> {
   const [ip] = clusterIPsOf(service.spec);
   const ports = service.spec?.ports ?? [];
@@ -31,7 +31,7 @@ function variables(service: coreV1.Service): Record<string, string> {
   return env;
 }
 
-/** The apiserver's service is always there, those of the pod's namespace if it wants links. */
+/** Always includes the kubernetes Service. With `links`, also includes the Services of the pod's namespace. */
 export function serviceEnv(services: Iterable<coreV1.Service>, namespace: string, links: boolean): Record<string, string> {
   const own: coreV1.Service[] = [];
   let env: Record<string, string> = {};

@@ -1,4 +1,4 @@
-// Starts what a pod asks for: its sandbox and one container after the other.
+// Creates and starts a pod's sandbox and containers.
 
 import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -47,7 +47,7 @@ export async function supportsRecursiveReadOnly(ctx: PodContext, pod: coreV1.Pod
   return runtimeHandlers.find((h) => h.name === name)?.features?.recursiveReadOnlyMounts ?? false;
 }
 
-/** What a pod's sandbox is made from. Throws, with the event written, where its spec has something that no sandbox could. */
+/** Builds the sandbox config. Records an event and throws if the spec is invalid. */
 export function makeSandboxConfig(ctx: PodContext, pod: coreV1.Pod, attempt: number): SandboxConfig {
   try {
     const { config, warnings } = withinDnsLimits(podDns(pod, ctx.dns()));
@@ -59,7 +59,7 @@ export function makeSandboxConfig(ctx: PodContext, pod: coreV1.Pod, attempt: num
   }
 }
 
-/** Rejects where a pod wants users of its own, and its runtime handler gives none. */
+/** Rejects if the pod needs a user namespace and its runtime handler does not support them. */
 async function checkUsers(ctx: PodContext, pod: coreV1.Pod, handler: string): Promise<void> {
   if (pod.spec.hostUsers !== false) return;
   const { runtimeHandlers } = await ctx.cri.runtime.status({});
@@ -69,7 +69,7 @@ async function checkUsers(ctx: PodContext, pod: coreV1.Pod, handler: string): Pr
     );
 }
 
-/** Throws, with the event written, while the runtime cannot connect a pod. */
+/** Records an event and throws if the runtime's network is not ready. */
 export async function checkNetworkReady(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
   if (pod.spec.hostNetwork) return;
   const { status } = await ctx.cri.runtime.status({});
@@ -80,7 +80,7 @@ export async function checkNetworkReady(ctx: PodContext, pod: coreV1.Pod): Promi
   throw new Error(message);
 }
 
-/** Throws with the event written. */
+/** Records an event and throws on failure. */
 export async function prepareClaims(ctx: PodContext, pod: coreV1.Pod): Promise<void> {
   await ctx.claims.prepare(pod).catch((error: unknown) => {
     recorder(ctx, pod)("Warning", "FailedPrepareDynamicResources", `Failed to prepare dynamic resources: ${rpcMessage(error)}`);
@@ -88,12 +88,12 @@ export async function prepareClaims(ctx: PodContext, pod: coreV1.Pod): Promise<v
   });
 }
 
-/** Runs a sandbox; answers with its id. Throws with the event written. */
+/** Runs a sandbox and returns its ID. Records an event and throws on failure. */
 export async function createSandbox(ctx: PodContext, pod: coreV1.Pod, config: SandboxConfig): Promise<string> {
   const record = recorder(ctx, pod);
   ctx.starts.add(pod.spec, "tried");
   try {
-    // By it the next kubelet knows of the logs and the cgroup, should this one end before there is a sandbox.
+    // The pod directory lets the kubelet find the logs and cgroup if it crashes before the sandbox exists.
     await mkdir(ctx.volumes.podDir(pod.metadata.uid!), { recursive: true, mode: 0o750 });
     const [handler] = await Promise.all([runtimeHandler(ctx, pod), mkdir(config.logDirectory!, { recursive: true })]);
     await checkUsers(ctx, pod, handler);
@@ -253,7 +253,7 @@ async function create(ctx: PodContext, sandbox: Sandbox, config: ReturnType<type
   return containerId;
 }
 
-/** Bytes, as of a ConfigMap. */
+/** The same byte limit as for a ConfigMap. */
 const MAX_ENV_FILE = 2 ** 20;
 
 /** A file that a container left in a volume. */
@@ -271,7 +271,7 @@ async function fileIn(volume: string, path: string): Promise<string> {
   }
 }
 
-/** Throws where the runtime would leave such devices out without a word. */
+/** Throws if the runtime would silently ignore CDI devices. */
 function checkCdi({ runtimeName, runtimeVersion }: PodContext): void {
   const [major = 0, minor = 0] = runtimeVersion.replace(/^v/, "").split(".").map(Number);
   if (runtimeName === "containerd" && major < 2 && minor < 7)
@@ -346,7 +346,7 @@ async function postStart(ctx: PodContext, input: StartInput, id: string): Promis
     });
     await unlessAborted(hook, input.signal);
   } catch (error) {
-    // A pod that is to end doesn't wait for its hook, which has not failed for that.
+    // A hook that pod termination interrupts has not failed.
     if (!(error instanceof HookError) || input.signal.aborted) throw error;
     record("Warning", "FailedPostStartHook", "PostStartHook failed");
     const rt = await ctx.pleg.refresh(pod.metadata.uid!);

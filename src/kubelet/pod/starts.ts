@@ -25,9 +25,9 @@ export interface StartsOptions {
   volumes: PodVolumes;
   /** Called when the status may have changed. */
   publish(): void;
-  /** Has the pod looked at again after so many milliseconds. */
+  /** Schedules another sync. */
   wakeIn(ms: number): void;
-  /** The same for when its volumes have to be refreshed. */
+  /** Schedules a sync for the next volume refresh. */
   wakeForVolumes(): void;
 }
 

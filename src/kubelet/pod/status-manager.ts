@@ -1,5 +1,4 @@
-// Writes the statuses of pods to the apiserver: one patch in flight a pod, and
-// always the newest status next.
+// Writes pod statuses to the API server. Each pod has at most one patch in flight, and the latest status is sent next.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { revived, statusLists } from "../../api/rules/restarts.ts";
@@ -13,7 +12,7 @@ import { isStaticPod } from "../model/labels.ts";
 import { statusPatch } from "./status-patch.ts";
 
 interface Entry {
-  /** Of the pod in the API: the mirror's for a static pod; undefined while it has none. */
+  /** The UID in the API. For a static pod, it is that of the mirror pod, if one exists. */
   uid: string | undefined;
   namespace: string;
   name: string;
@@ -48,7 +47,7 @@ export class StatusManager {
     this.#log = log;
   }
 
-  /** Asks for a status to be written; never waits. */
+  /** Queues a status without waiting. */
   set(pod: coreV1.Pod, status: coreV1.PodStatus, dropsEvaluation = false): void {
     const uid = pod.metadata.uid!;
     let entry = this.#entries.get(uid);
@@ -61,7 +60,7 @@ export class StatusManager {
     if (entry.uid) entry.writing ??= this.#write(entry);
   }
 
-  /** The mirror of a static pod came, or went. */
+  /** Called when a mirror pod is created or deleted. */
   mirrored(pod: coreV1.Pod, mirror: coreV1.Pod | undefined): void {
     const entry = this.#entries.get(pod.metadata.uid!) ?? this.#entry(pod, undefined);
     this.#entries.set(pod.metadata.uid!, entry);
@@ -102,13 +101,13 @@ export class StatusManager {
     this.#stop.abort();
   }
 
-  /** Whether a refusal is for another pod of the same name, and not only for what another writer did. */
+  /** Whether the pod was replaced by another with the same name. */
   async #replaced(entry: Entry): Promise<boolean> {
     try {
       const pod = await this.#transport.get<coreV1.Pod>({ ...pods, namespace: entry.namespace, name: entry.name });
       return pod.metadata.uid !== entry.uid;
     } catch (error) {
-      // One of another node is not shown to this one.
+      // A node may not read the pods of other nodes.
       return isNotFound(error) || isForbidden(error);
     }
   }

@@ -157,7 +157,7 @@ describe("container statuses", () => {
     expect(status.state?.running?.startedAt).toBe("1970-01-01T00:00:02Z");
   });
 
-  test("have their parts of the 12 KiB that a pod's last words may fill", () => {
+  test("share the pod's 12 KiB limit for termination messages", () => {
     const names = ["a", "b", "c", "d"];
     const rt = runtimePod(
       up,
@@ -274,7 +274,7 @@ test.each([
   expect(podResourcesStatus(spec, spec, new FeatureGates({}, version)).resources?.requests).toEqual({ memory });
 });
 
-test("the status of a status is itself, whatever the runtime holds", () => {
+test("computing the status is idempotent for any runtime state", () => {
   const state = fc.constantFrom("created", "running", "exited", "unknown") as fc.Arbitrary<"created" | "running" | "exited" | "unknown">;
   const anyContainer = fc.record({ name: fc.constantFrom("a", "b", "i"), state, exitCode: fc.constantFrom(0, 1), restartCount: fc.nat(3) });
   fc.assert(

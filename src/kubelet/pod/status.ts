@@ -23,19 +23,18 @@ export interface StatusInput extends ContainerView {
   hostIPs: string[];
   /** Nothing runs any more and nothing will be started. */
   terminal: boolean;
-  /** Why the pod has not the resources that it asks for. */
+  /** Why a resize is pending. */
   pendingResize?: PendingResize;
-  /** It was granted other resources than its containers have. */
+  /** Whether a resize is allocated but not yet applied. */
   resizing?: boolean;
   /** The spec whose resources the pod's cgroup has; absent while that is the current one. */
   podResources?: coreV1.PodSpec | undefined;
-  /** What went wrong when it was to be given them. */
+  /** The error from applying the resize. */
   failedResize?: string;
   /** Why the kubelet ended the pod: DeadlineExceeded, Evicted, … */
   ended?: Ended;
-  /** The kubelet ends the pod: nothing of it waits to be started again. */
+  /** The pod is terminating, so no container will restart. */
   ending?: boolean;
-  /** What the pod said when it was deleted. */
   statusAtDeletion?: coreV1.PodStatus | undefined;
 }
 
@@ -187,7 +186,7 @@ export const isOwn = ({ type, reason }: Pick<coreV1.PodCondition, "type" | "reas
   ownedConditions.has(type) || (type === "DisruptionTarget" && reason === BY_KUBELET);
 
 function dated(draft: Draft, before: coreV1.PodCondition | undefined, pod: coreV1.Pod, now: number): coreV1.PodCondition {
-  // One that is only there while it holds changes with its reason.
+  // PodResizePending is always True, so a new reason counts as a transition.
   const isSame = before?.status === draft.status && (draft.type !== PENDING || before.reason === draft.reason);
   return {
     type: draft.type,
@@ -272,7 +271,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
     : statuses;
   return {
     ...common,
-    // One that is ended before all of its containers have run has failed. As upstream, its conditions stay those of a pending pod.
+    // A pod that is terminated before all its containers ran has failed. As upstream, it keeps the conditions of a pending pod.
     phase: input.terminal && !isStaticPod(pod) && !isTerminalPhase(phase) ? "Failed" : phase,
     conditions,
     ...(hostIP ? { hostIP, hostIPs: input.hostIPs.map((ip) => ({ ip })) } : {}),

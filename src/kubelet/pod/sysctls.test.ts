@@ -17,14 +17,14 @@ test.each(["vm.swappiness", "kernel.msgmax", "net.core.somaxconn", "kernel/panic
   (name) => expect(refusal(name)).toBe(`forbidden sysctl: ${JSON.stringify(name)} not allowlisted`),
 );
 
-test("a node may allow more, by name or by beginning", () => {
+test("a node may allow more sysctls by name or prefix", () => {
   const patterns = ["kernel.msg*", "net/core/somaxconn"];
   expect([refusal("kernel.msgmax", {}, patterns), refusal("net.core.somaxconn", {}, patterns)]).toEqual([undefined, undefined]);
   expect(refusal("net.core.rmem_max", {}, patterns)).toBe('forbidden sysctl: "net.core.rmem_max" not allowlisted');
   expect(refusal("net/../vm/swappiness", {}, ["net.*"])).toBe('forbidden sysctl: "net/../vm/swappiness" not allowlisted');
 });
 
-test("what a pod shares with the machine it may not set", () => {
+test("a pod may not set sysctls of a host namespace", () => {
   expect(refusal("net.ipv4.tcp_rmem", { hostNetwork: true })).toBe(
     'forbidden sysctl: "net.ipv4.tcp_rmem" not allowed with host net enabled',
   );
@@ -34,7 +34,7 @@ test("what a pod shares with the machine it may not set", () => {
   expect(refusal("kernel.shm_rmid_forced", { hostNetwork: true })).toBeUndefined();
 });
 
-test("a node can't allow what is the whole machine's", () => {
+test("sysctls that are not namespaced cannot be allowed", () => {
   expect(() => new SysctlAllowlist(["vm.*"])).toThrow('the sysctls "vm.*" are not known to be namespaced');
   expect(() => new SysctlAllowlist(["kernel.panic"])).toThrow('the sysctl "kernel.panic" are not known to be namespaced');
   expect(() => new SysctlAllowlist(["*"])).toThrow('the sysctls "*" are not known to be namespaced');

@@ -5,7 +5,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { sysctlNamespace as ipcOrNet } from "../../api/rules/sysctls.ts";
 import { dottedSysctl } from "../../platform/linux/sysctl.ts";
 
-/** Those that belong to a namespace of the pod's and touch no other pod. */
+/** Safe sysctls are namespaced and cannot affect other pods. */
 const safe = [
   "kernel.shm_rmid_forced",
   ..."ip_local_port_range ip_local_reserved_ports ip_unprivileged_port_start ping_group_range tcp_fin_timeout tcp_keepalive_intvl tcp_keepalive_probes tcp_keepalive_time tcp_rmem tcp_syncookies tcp_wmem"
@@ -38,7 +38,7 @@ export class SysctlAllowlist {
   readonly #names = new Set<string>();
   readonly #prefixes: string[] = [];
 
-  /** `patterns` are what is allowed besides the safe ones; one that ends in "*" is a beginning. Throws an Error, in upstream's words. */
+  /** `patterns` are the allowed unsafe sysctls; a trailing "*" matches a prefix. Throws upstream's message for an invalid pattern. */
   constructor(patterns: readonly string[] = [], gates: FeatureGates = defaultGates) {
     const namespaceOf = gates.enabled("DefaultPodSysctls") ? sysctlNamespace : ipcOrNet;
     for (const given of [...safe, ...(gates.has("MoreSafeSysctls") ? safeSince137 : []), ...patterns]) {
@@ -55,7 +55,7 @@ export class SysctlAllowlist {
     }
   }
 
-  /** Why a pod may not set what it asks for; undefined where it may. */
+  /** Returns why the pod's sysctls are forbidden, if they are. */
   refusal(spec: coreV1.PodSpec): string | undefined {
     const host = hostNamespaces(spec);
     for (const { name: given } of spec.securityContext?.sysctls ?? []) {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { makePod } from "../testing/pods.ts";
 import { PodUsers } from "./user-namespaces.ts";
 
-test("each pod with users of its own has a range that no other has, also for the next kubelet", () => {
+test("each user-namespaced pod gets a unique ID range that survives a restart", () => {
   const rootDir = mkdtempSync(join(tmpdir(), "kubun-users-"));
   try {
     const users = new PodUsers(rootDir);

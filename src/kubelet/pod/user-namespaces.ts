@@ -1,5 +1,4 @@
-// Users of their own for pods with `hostUsers: false`: a range of the machine's
-// ids for each, which no other pod has (KEP-127).
+// Allocates a separate range of host IDs to each pod with `hostUsers: false` (KEP-127).
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -17,13 +16,13 @@ interface Mapping {
   length: number;
 }
 
-/** As upstream's kubelet writes it into a pod's folder. */
+/** As upstream's kubelet writes it into a pod's directory. */
 interface Stored {
   uidMappings: Mapping[];
   gidMappings: Mapping[];
 }
 
-/** Ids of a pod, and where the ranges begin and end. Other kubelets of the machine take theirs by chance too. */
+/** IDs per pod, and the bounds of the range index. Ranges are random, because other kubelets may share the machine. */
 const LENGTH = 65_536;
 const FIRST = 16;
 const LAST = 32_768;
@@ -35,7 +34,7 @@ export class PodUsers {
     this.#rootDir = rootDir;
   }
 
-  /** The users of a pod, the same ones as long as its folder stands; undefined where it has the machine's. */
+  /** Returns the pod's ID mappings, which last as long as its directory; undefined if it uses host users. */
   of(pod: coreV1.Pod): UserNamespace | undefined {
     if (pod.spec.hostUsers !== false) return undefined;
     const uid = pod.metadata.uid!;

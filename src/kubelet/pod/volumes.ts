@@ -11,7 +11,7 @@ export class VolumesNotReady extends Error {
   override name = "VolumesNotReady";
 }
 
-/** Those that a container refers to. An ephemeral container can add to them. */
+/** Returns the volumes that containers refer to. An ephemeral container can add more. */
 function usedVolumes({ spec }: coreV1.Pod): coreV1.Volume[] {
   const names = new Set(
     allContainers(spec).flatMap(({ volumeMounts = [], volumeDevices = [], env = [] }) => [
@@ -33,7 +33,7 @@ export class PodVolumes {
     this.#ctx = ctx;
   }
 
-  /** What the volumes show may have changed. */
+  /** Marks the volumes' content as stale. */
   invalidate(): void {
     this.#stale = true;
   }
@@ -66,7 +66,7 @@ export class PodVolumes {
     if (!this.#stale) return;
     this.#stale = false;
     const failed = await this.#each(pod, volumes, (volume) => this.#ctx.volumes.refresh(pod, volume));
-    // Running containers go on with what they have.
+    // Running containers keep the old content.
     for (const [volume, error] of failed) {
       const fields = { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, volume, err: (error as Error).message };
       const message = "Failed to refresh pod volume; containers keep the current contents";

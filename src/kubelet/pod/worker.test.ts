@@ -15,7 +15,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-/** A node on which each step of taking a pod away fails once. */
+/** A node on which each pod removal step fails once. */
 function troubledNode() {
   const tried = new Map<string, number>();
   const step = async (name: string): Promise<void> => {
@@ -53,7 +53,7 @@ function troubledNode() {
   return { context, tried };
 }
 
-test("a pod is taken away although each step of that fails once", async () => {
+test("a pod is removed even if each step fails once", async () => {
   const { context, tried } = troubledNode();
   const logs = join(dir, "logs", "ns_p_u1");
   mkdirSync(logs, { recursive: true });
@@ -83,7 +83,7 @@ test("tokens that ended while the machine slept are renewed within a minute afte
     containers: [{ ...makePod().spec.containers[0]!, volumeMounts: [{ name: "token", mountPath: "/token" }] }],
     volumes: [{ name: "token", projected: { sources: [] } }],
   });
-  /** What waits for no timer goes on. */
+  /** Lets pending work run without advancing timers. */
   const settled = async () => {
     for (let turn = 0; turn < 200; turn++) await Promise.resolve();
   };

@@ -1,6 +1,5 @@
-// One worker a pod: brings the runtime to what the pod asks for, one step after
-// the other, and tells the apiserver what it sees. Everything that can change
-// something wakes it; nothing in it waits for a tick.
+// The pod worker syncs the runtime with one pod's spec and publishes its status. It is driven by events rather than by
+// a periodic sync.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -29,16 +28,16 @@ import { isOwn, podStatus } from "./status.ts";
 import { foreignFields } from "./status-patch.ts";
 import { PodVolumes, VolumesNotReady } from "./volumes.ts";
 
-/** After a failure that nothing else would wake the worker from, in milliseconds. */
+/** Backoff in milliseconds for failures that no event would retry. */
 const retryBackoff = { initial: 500, max: 10_000 };
-/** Milliseconds within which a container is replaced before anybody is told that the one before ended: upstream looks as often. */
+/** Milliseconds to delay the status while a container is replaced. This matches upstream's relist period. */
 const REPLACED_WITHIN = 1000;
 /** Milliseconds between two restarts of all containers, which have no backoff. Upstream is as slow by polling its runtime. */
 const MIN_RESET_INTERVAL = 1000;
-/** What is due by the machine's clock is looked at so often, as upstream does with all pods. */
+/** Milliseconds between checks of wall-clock deadlines, like upstream's sync period. */
 const CLOCK_PERIOD = 60_000;
 
-/** Whether some container is there to end, so that the next step waits for it. */
+/** Whether a started container is expected to exit, such as an init container. */
 const expectsEnd = (pod: coreV1.Pod, started: coreV1.Container[]) =>
   started.some(
     (c) =>
@@ -64,7 +63,7 @@ export class PodWorker {
   #removed = false;
   /** Its status when the kubelet learned of its deletion. */
   #statusAtDeletion: coreV1.PodStatus | undefined;
-  /** What containers that are being ended were given. */
+  /** The grace periods of containers that are being stopped. */
   readonly #graces = new Set<Grace>();
   #abort = new AbortController();
   #dirty = false;
@@ -84,7 +83,7 @@ export class PodWorker {
   #lastReset = Number.NEGATIVE_INFINITY;
   #replacingTimer: ReturnType<typeof setTimeout> | undefined;
 
-  /** Why the pod has not the resources that it asks for. */
+  /** Why a resize is pending. */
   pendingResize: PendingResize | undefined;
   /** The next status asks the scheduler to evaluate the deferred resize again. */
   disputesEvaluation = false;
@@ -141,7 +140,7 @@ export class PodWorker {
     this.wake();
   }
 
-  /** Ends the pod for a reason of the node's: its status becomes Failed. */
+  /** Terminates the pod on the kubelet's initiative. Its phase becomes Failed. */
   end(why: Ended): void {
     this.#ended ??= why;
     this.#abort.abort();
@@ -149,13 +148,13 @@ export class PodWorker {
     this.wake();
   }
 
-  /** The node has no room for the pod: none of it is started. */
+  /** Fails the pod's admission. Nothing is started. */
   reject(reason: string, message: string): void {
     this.#ended ??= { reason, message, rejected: true };
     this.#abort.abort();
   }
 
-  /** Whether the pod takes up room on the node. */
+  /** Whether the pod holds node resources. */
   get active(): boolean {
     return (
       !this.#removed &&
@@ -178,7 +177,7 @@ export class PodWorker {
     this.wake();
   }
 
-  /** Nothing is done for the pod until it is released. */
+  /** Pauses the worker until `release`. */
   hold(): void {
     this.#onHold = true;
   }
@@ -188,14 +187,14 @@ export class PodWorker {
     this.wake();
   }
 
-  /** Looks again, now or after what is being done. */
+  /** Requests a sync, now or after the current one. */
   wake(): void {
     if (this.#stopped || this.#onHold) return;
     this.#dirty = true;
     this.#running ??= this.#run();
   }
 
-  /** Leaves the pod as it is. */
+  /** Stops the worker without stopping the pod. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#dirty = false;
@@ -205,7 +204,7 @@ export class PodWorker {
     await waitAtMost(this.#running, 200);
   }
 
-  /** What the runtime holds of the pod changed: told at once, even while the worker is busy with something long. */
+  /** Publishes a runtime change immediately, even during a long sync. */
   runtimeChanged(): void {
     // A status would make the pod look admitted.
     if (this.#onHold) return;
@@ -246,13 +245,13 @@ export class PodWorker {
       ...(isActive
         ? { pendingResize: this.pendingResize, resizing: this.#resizes.isInProgress(pod, rt), failedResize: this.#resizes.failure }
         : {}),
-      // Whoever hears that it has ended takes what it had, so nobody does while its containers may run.
+      // A terminal status frees the pod's resources, so it is withheld while containers may run.
       ...(this.#ended && (!isActive || this.#ended.rejected) ? { ended: this.#ended } : {}),
       ending: this.#ended !== undefined,
       statusAtDeletion: this.#statusAtDeletion,
       replacing: this.#awaitsSuccessors,
     });
-    // While it ends, a phase must not look as if it had ended.
+    // The phase must not become terminal while the pod is still terminating.
     if (this.#stage === "terminating" && isTerminalPhase(status.phase) && !isTerminalPhase(pod.status?.phase))
       status.phase = pod.status?.phase ?? "Running";
     if (pod.status?.phase === "Pending" && status.phase === "Running")
@@ -279,7 +278,7 @@ export class PodWorker {
   }
 
   async #run(): Promise<void> {
-    // One turn later, so that what arrives together is looked at together.
+    // Yield once to coalesce updates that arrive together.
     await Promise.resolve();
     try {
       while (this.#dirty && !this.#stopped) {
@@ -305,7 +304,7 @@ export class PodWorker {
   }
 
   #wakeIn(ms: number): void {
-    // By a clock that nobody sets.
+    // Use the monotonic clock.
     const due = performance.now() + ms;
     if (due >= this.#due) return;
     this.#due = due;
@@ -313,7 +312,7 @@ export class PodWorker {
     this.#timer = setTimeout(() => this.wake(), ms);
   }
 
-  /** @param left milliseconds by the machine's clock, which goes on while the machine sleeps and may be set: timers don't hear of that */
+  /** @param left wall-clock milliseconds. Timers miss suspends and clock changes, so the wait is capped. */
   #wakeByClock(left: number): void {
     this.#wakeIn(Math.min(left, CLOCK_PERIOD));
   }
@@ -322,7 +321,7 @@ export class PodWorker {
     return step(this.#stage, { pod: this.#pod, removed: this.#removed, ended: this.#ended, phase: this.#status?.phase });
   }
 
-  /** Goes on with the pod's life as far as it goes by itself. */
+  /** Advances the state machine until it has to wait. */
   async #sync(): Promise<void> {
     if (this.#stage === "running" || this.#stage === "terminating") {
       this.#checkDeadline();
@@ -440,7 +439,7 @@ export class PodWorker {
     if (this.#stopped) return;
     await ctx.pleg.refresh(this.uid);
     if (expectsEnd(pod, wanted)) ctx.pleg.expect(this.uid);
-    // What ran to its end in the meantime shows in the next look.
+    // Sync again to see containers that exited meanwhile.
     if (acted) this.#dirty = true;
     this.publish();
     collect(ctx, ctx.pleg.get(this.uid));
@@ -455,7 +454,7 @@ export class PodWorker {
     this.#dirty = true;
   }
 
-  /** Notes what grace is given meanwhile, so that a deletion can shorten it. */
+  /** Tracks the grace period during `kill`, so that a deletion can shorten it. */
   async #kill(seconds: number, kill: (grace: Grace) => Promise<void>): Promise<void> {
     const grace = new Grace(seconds);
     this.#graces.add(grace);
@@ -492,7 +491,7 @@ export class PodWorker {
     });
     const after = await ctx.pleg.refresh(this.uid);
     if (after.containers.some(isLive)) throw new Error("containers are still running after they were stopped");
-    // Before the pod is told to have ended: its devices are free for others then.
+    // This must precede the terminal status, which frees the devices for other pods.
     await ctx.claims.unprepare(this.uid);
     this.#attempts.reasons.clear();
   }

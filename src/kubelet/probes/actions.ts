@@ -20,9 +20,9 @@ export function resolvePort(port: number | string, container: coreV1.Container):
 }
 
 const MAX_OUTPUT = 10_240;
-/** Milliseconds that a runtime has to say that a command timed out. */
+/** Extra milliseconds for the runtime to report an exec timeout. */
 const EXEC_GRACE = 10_000;
-/** How often a probe that goes wrong itself is tried in a row (upstream's maxProbeRetries). */
+/** Attempts for a probe that errors (upstream's maxProbeRetries). */
 const TRIES = 3;
 
 async function http(
@@ -110,7 +110,7 @@ async function once(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> 
   }
 }
 
-/** Runs a probe, again if it went wrong itself. Never throws: what went wrong is the outcome. */
+/** Runs a probe, retrying on errors. Errors are returned in the outcome, never thrown. */
 export async function runProbe(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> {
   for (let i = 1; ; i++) {
     const outcome = await once(probe, target);

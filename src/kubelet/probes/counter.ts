@@ -5,10 +5,7 @@ export interface Thresholds {
   failure: number;
 }
 
-/**
- * Counts the outcomes of a probe that follow each other, and tells when there
- * are enough of a kind to change its result (upstream's prober worker).
- */
+/** Counts consecutive probe outcomes against the success and failure thresholds (upstream's prober worker). */
 export class ProbeCounter {
   readonly #thresholds: Thresholds;
   #last: ProbeResult | undefined;
@@ -24,7 +21,7 @@ export class ProbeCounter {
     return this.#result;
   }
 
-  /** Takes an outcome; true when it settled the result, changed or not. */
+  /** Records an outcome. Returns true if its threshold is reached, even if the result is unchanged. */
   record(outcome: ProbeResult): boolean {
     this.#run = this.#last === outcome ? this.#run + 1 : 1;
     this.#last = outcome;

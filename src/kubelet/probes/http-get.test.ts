@@ -12,7 +12,7 @@ afterAll(() => {
   for (const server of servers) server.close();
 });
 
-/** A server that says what it is told, and what it was asked. */
+/** A server that sends scripted responses and records requests. */
 async function raw(answer: string, then: "ends" | "hangs" = "ends"): Promise<{ port: number; seen: string[] }> {
   const seen: string[] = [];
   const server = createServer((socket) => {
@@ -47,7 +47,7 @@ describe("the request", () => {
     expect((await sent({}, "lifecycle")).headers).toEqual([...always, "User-Agent: kube-lifecycle/1.35"]);
   });
 
-  test("has those of the action; without a value some stay away", async () => {
+  test("has the action's headers, where an empty value removes a default", async () => {
     const pairs = [
       ["x-key", "1"],
       ["X-Key", "2"],
@@ -70,13 +70,13 @@ describe("the request", () => {
   });
 });
 
-describe("the answer", () => {
+describe("the response", () => {
   test("is read up to 10 KiB", async () => {
     const { port } = await raw(`HTTP/1.1 200 OK\r\n\r\n${"x".repeat(50_000)}`, "hangs");
     expect((await ask(port)).body).toHaveLength(10_240);
   });
 
-  test("that never ends, or breaks off, is none", async () => {
+  test("is an error if it is incomplete", async () => {
     const half = "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhalf";
     const [hangs, ends] = [await raw(half, "hangs"), await raw(half)];
     // On a busy machine the timeout may come before the headers.
@@ -90,7 +90,7 @@ describe("the answer", () => {
     await expect(ask(ends.port)).rejects.toThrow(new BrokenAnswer("unexpected EOF"));
   });
 
-  test("that never begins is told in Go's words", async () => {
+  test("is reported with Go's message if it never arrives", async () => {
     const silent = await raw("", "hangs");
     const late = ask(silent.port, {}, { signal: AbortSignal.timeout(50) });
     const url = `Get "http://127.0.0.1:${silent.port}/"`;
@@ -101,7 +101,7 @@ describe("the answer", () => {
     await expect(tls).rejects.toThrow(`Get "https://127.0.0.1:${closed.port}/": `);
   });
 
-  test("of a redirect on the host is what it leads to, elsewhere it is the redirect", async () => {
+  test("follows redirects only on the same host", async () => {
     const last = await raw(OK);
     const moved = await raw(`HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:${last.port}/new?a=1\r\n\r\n`);
     expect(await ask(moved.port)).toEqual({ status: 200, body: "ok" });
@@ -118,7 +118,7 @@ describe("the answer", () => {
   });
 });
 
-test("no proxy of the environment is asked", async () => {
+test("proxy environment variables are ignored", async () => {
   const [host, proxy] = [await raw(OK), await raw("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nproxy")];
   const names = ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy"];
   const env = {

@@ -1,6 +1,5 @@
-// The request of an httpGet action (upstream's pkg/probe/http): a connection of
-// its own, no header but those that upstream sends, and never a proxy, for which
-// pods are out of reach. node:http does that with `agent: false`.
+// Sends httpGet requests (upstream's pkg/probe/http) on a new connection with only upstream's headers. `agent: false`
+// also bypasses proxies, which cannot reach pods.
 
 import { request as plain } from "node:http";
 import { request as secure } from "node:https";
@@ -9,23 +8,23 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../../api/version.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 
-/** What is read of a body, in bytes. */
+/** The maximum bytes read from a body. */
 const MAX_BODY = 10_240;
 const MAX_REDIRECTS = 10;
 const redirects = new Set([301, 302, 303, 307, 308]);
-/** Those that belong to the connection, not to whoever writes the pod. */
+/** Framing headers, which a pod spec cannot set. */
 const reserved = new Set(["content-length", "transfer-encoding", "trailer"]);
 
 export interface HttpAnswer {
   status: number;
-  /** Its beginning. */
+  /** Truncated to MAX_BODY. */
   body: string;
 }
 
-/** No answer came; the message is in Go's words. */
+/** No response arrived. The message matches Go's. */
 export class NoAnswer extends Error {
   override name = "NoAnswer";
-  /** Nobody listened. */
+  /** The connection was refused. */
   readonly refused: boolean;
   /** An HTTPS request met a server without TLS. */
   readonly withoutTls: boolean;
@@ -36,7 +35,7 @@ export class NoAnswer extends Error {
   }
 }
 
-/** An answer began and did not end. */
+/** The response body was incomplete. */
 export class BrokenAnswer extends Error {
   override name = "BrokenAnswer";
 }
@@ -61,12 +60,12 @@ export function requestHeaders(
   }
   if (!headers.has("User-Agent")) headers.set("User-Agent", [`kube-${purpose}/${version}`]);
   if (!headers.has("Accept")) headers.set("Accept", ["*/*"]);
-  // Given without a value, these stay away.
+  // An empty value removes these headers.
   for (const name of ["Accept", "User-Agent", "Host"]) if (headers.get(name)?.[0] === "") headers.delete(name);
   return Object.fromEntries([...headers].map(([name, values]) => [name, values.length === 1 ? values[0]! : values]));
 }
 
-/** The path and query of an action as they are sent: nothing is resolved, and only what can't stand there is escaped. */
+/** Returns the request target. Nothing is normalized, and only invalid characters are escaped. */
 function target(path: string): string {
   const [whole = ""] = path.split("#");
   const at = whole.indexOf("?");
@@ -128,7 +127,7 @@ async function read(response: Response, signal: AbortSignal | undefined): Promis
   return Buffer.concat(chunks).subarray(0, MAX_BODY).toString("utf8");
 }
 
-/** Where a redirect leads; undefined when that is another host, whose answer nobody asked for. */
+/** Returns the target of a redirect, or undefined if it is on another host. */
 function follow(location: string, from: Address): Address | undefined {
   let next: URL;
   try {
@@ -154,7 +153,7 @@ export interface HttpGet {
   signal?: AbortSignal;
 }
 
-/** Asks, and follows redirects that stay on the host. Throws NoAnswer or BrokenAnswer. */
+/** Sends the request and follows redirects on the same host. Throws NoAnswer or BrokenAnswer. */
 export async function httpGet(request: HttpGet): Promise<HttpAnswer> {
   const { action, host, port, purpose, version, signal } = request;
   const headers = requestHeaders(action, purpose, version);

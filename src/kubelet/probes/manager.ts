@@ -25,10 +25,8 @@ export interface ProbeManagerOptions {
 }
 
 /**
- * While nobody listens yet, a readiness or startup probe is tried again this
- * soon and then less often, up to its period: a refused connection is nothing
- * that the application could notice, and it is what the first moments of every
- * server look like.
+ * The first retry delay, in milliseconds, of a readiness or startup probe whose connection is refused. It backs off to
+ * the probe's period. Refusals are normal while a server starts, and the application cannot observe them.
  */
 const REFUSED_FIRST = 10;
 
@@ -49,7 +47,7 @@ interface Subject {
 class Worker {
   readonly counter: ProbeCounter;
   readonly type: ProbeType;
-  /** How often it ended in which way. */
+  /** Counts by result. */
   readonly results = { successful: 0, failed: 0, unknown: 0 };
   readonly duration = new Series(defaultBounds);
   readonly #manager: ProbeManagerOptions;
@@ -187,7 +185,7 @@ export class ProbeManager implements Verdicts {
     return [...this.#entries.values()].flatMap(({ workers }) => [...workers.values()]);
   }
 
-  /** Makes the probes fit what runs. `ending`: only readiness is still of interest. */
+  /** Starts and stops probe workers to match the running containers. With `ending`, only readiness probes run. */
   sync(pod: coreV1.Pod, rt: RuntimePod, ending: boolean): void {
     const uid = pod.metadata.uid!;
     const podIP = rt.sandboxes[0]?.ips[0] ?? pod.status?.hostIP ?? "";

@@ -1,11 +1,11 @@
 export interface Outcome {
   ok: boolean;
-  /** What the event says. */
+  /** The event message. */
   output: string;
-  /** Nobody listened: the application has not seen the probe. */
+  /** The connection was refused, so the application has not seen the probe. */
   refused?: boolean;
-  /** It worked, and there is something to say of it all the same. */
+  /** Set if the probe succeeded with a warning. */
   warning?: boolean;
-  /** The probe itself went wrong, so its outcome counts neither way; this is what upstream calls it. */
+  /** Upstream's result for a probe that could not run. It counts toward neither threshold. */
   errored?: "failure" | "unknown";
 }

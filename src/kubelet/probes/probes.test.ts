@@ -66,7 +66,7 @@ describe("probe actions", () => {
     expect((await get("/moved")).output).toBe("/ok");
     expect(await get("/away")).toEqual({ ok: true, warning: true, output: "Probe terminated redirects, Response body: " });
   });
-  test("httpGet says that time is up, or that nobody listens", async () => {
+  test("httpGet reports timeouts and refused connections", async () => {
     expect((await get("/slow", {}, 1)).output).toEndWith("context deadline exceeded (Client.Timeout exceeded while awaiting headers)");
     expect(await get("/", { port: 1 })).toEqual({
       ok: false,
@@ -82,7 +82,7 @@ describe("probe actions", () => {
       refused: true,
     });
   });
-  test("a probe that goes wrong itself counts neither way", async () => {
+  test("a probe error counts as neither success nor failure", async () => {
     const output = 'couldn\'t find port: "none" in container c';
     expect(await probe({ tcpSocket: { port: "none" } })).toEqual({ ok: false, output, errored: "unknown" });
     expect(await get("/half", {}, 1)).toEqual({
@@ -205,7 +205,7 @@ describe("the probe manager", () => {
     t.manager.stop();
   });
 
-  test("what went wrong in the probe itself neither fails a container nor makes it ready", async () => {
+  test("a probe error neither fails a container nor makes it ready", async () => {
     const probe = { exec: {}, failureThreshold: 1, periodSeconds: 300 };
     const t = setUp({ livenessProbe: probe, readinessProbe: probe }, () => ({ ok: false, output: "x", errored: "unknown" }));
     await eventually("two warnings", () => t.unhealthy.length === 2 || undefined);

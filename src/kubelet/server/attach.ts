@@ -1,6 +1,5 @@
-// Attaching to a container that takes input once, without losing what it wrote
-// before the client came: output is followed in the container's log from its
-// beginning, and the runtime's own attach carries the input.
+// Attach for stdinOnce containers. Output is read from the start of the log so that none is lost, and the runtime's
+// attach carries the input.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { ExecSession, RemoteCommand, Sink, Upgrade } from "../../rpc/remotecommand/mod.ts";
 import { rpcMessage } from "../cri/client.ts";
@@ -12,9 +11,9 @@ import { AttachedOutput } from "./attached-output.ts";
 import { HttpError } from "./http.ts";
 import { logLines } from "./log-reader.ts";
 
-/** Milliseconds after which a newline goes out though the runtime's attach has not shown it: its line is older than that. */
+/** Milliseconds after which a pending newline is sent without confirmation, because its line predates the attach. */
 const NEWLINE_DELAY = 30;
-/** Milliseconds that the log of an ended container has to show what the runtime's attach has shown. */
+/** Milliseconds for an exited container's log to catch up with the attach stream. */
 const DRAIN_TIME = 500;
 
 /** Whether attaching to a container begins with what it has already written. */
@@ -46,7 +45,7 @@ export async function attachFromStart(input: AttachInput): Promise<void> {
   }
 }
 
-/** Where the runtime attaches; undefined when the container has ended. */
+/** Returns the runtime's attach URL, or undefined if the container has exited. */
 async function runtimeAttach({ context, uid, container }: AttachInput): Promise<string | undefined> {
   if (container.state !== "running") return undefined;
   try {
@@ -66,7 +65,7 @@ class Attachment {
   /** All of the log has been read, for now. */
   #idle = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  /** The runtime's attach goes on. */
+  /** Whether the runtime's attach stream is open. */
   #attached = false;
   /** When the container was first seen to have ended. */
   #ended: number | undefined;
@@ -85,7 +84,7 @@ class Attachment {
       void this.#attach(url, AbortSignal.any([over.signal, signal])).finally(() => {
         this.#attached = false;
         this.#wake();
-        // Its end is most often the container's: look whether it is.
+        // The stream usually ends because the container exited.
         this.#input.context.pleg.expect(this.#input.uid);
       });
     }
@@ -136,7 +135,7 @@ class Attachment {
     }
   }
 
-  /** Sends the newlines at the end that are known to be there. */
+  /** Sends the trailing newlines that are confirmed. */
   #settle(): void {
     if (!this.#idle) return;
     let unsure = false;
@@ -166,7 +165,10 @@ class Attachment {
     for (const fn of this.#wakers) fn();
   }
 
-  /** The input, and what the runtime shows of the output, to compare. Never rejects: a container may end at any time. */
+  /**
+   * Forwards input, and records the attach output for comparison with the log. Never rejects, because the container may
+   * exit at any time.
+   */
   async #attach(url: string, signal: AbortSignal): Promise<void> {
     try {
       const { dialExec } = await import("../../rpc/remotecommand/mod.ts");

@@ -11,7 +11,7 @@ test("the newline after a line goes out with what follows it", () => {
   expect([output.waits, String(output.release()), String(output.release())]).toEqual([true, "\n", ""]);
 });
 
-test("what an attached client was sent tells whether the last line ended", () => {
+test("the attach stream shows whether the last line had a newline", () => {
   const cases: [seen: string[], log: LogLine[], ended: boolean | undefined, behind: boolean][] = [
     [[], [line("a")], undefined, false],
     [["a\n"], [line("a")], true, false],

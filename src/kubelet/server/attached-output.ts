@@ -1,9 +1,8 @@
-// What a container wrote to one stream, from the lines of its log. The log does
-// not tell whether its last line ended with a newline; what an attached client
-// was sent does, so a newline at the end waits until that is known.
+// Reconstructs an output stream from a container's log. The log does not record whether the last line had a newline, so
+// that newline is held until the attach stream confirms it.
 import type { LogLine } from "../cri/log-format.ts";
 
-/** Bytes at the end by which the two are compared. */
+/** The number of trailing bytes to compare. */
 const COMPARED = 256;
 
 const nothing: Buffer = Buffer.alloc(0);
@@ -17,13 +16,13 @@ const endOf = (a: Buffer, b: Uint8Array): Buffer => {
 const endsWith = (a: Buffer, b: Buffer): boolean => a.length >= b.length && a.subarray(a.length - b.length).equals(b);
 
 export class AttachedOutput {
-  /** The end of what the log has, without the newline that waits. */
+  /** The tail of the log, without the pending newline. */
   #logged: Buffer = nothing;
-  /** The end of what was sent to an attached client. */
+  /** The tail of the attach stream. */
   #seen: Buffer = nothing;
   #waits = false;
 
-  /** What a line of the log adds, but for the newline at its end. */
+  /** Returns the output for a log line, holding back its newline. */
   line({ content, partial }: LogLine): Buffer {
     const out = this.#waits ? Buffer.concat([newline, content]) : content;
     this.#waits = !partial;
@@ -31,29 +30,29 @@ export class AttachedOutput {
     return out;
   }
 
-  /** An attached client was sent some of it. */
+  /** Records output from the attach stream. */
   seen(data: Uint8Array): void {
     if (data.length > 0) this.#seen = endOf(this.#seen, data);
   }
 
-  /** Whether a newline waits. */
+  /** Whether a newline is pending. */
   get waits(): boolean {
     return this.#waits;
   }
 
-  /** Whether the last line ended with a newline; undefined where what was sent does not tell, or not yet. */
+  /** Whether the last line ended with a newline; undefined if unknown. */
   get ended(): boolean | undefined {
     if (this.#seen.length === 0) return undefined;
     if (endsWith(endOf(this.#logged, newline), this.#seen)) return true;
     return endsWith(this.#logged, this.#seen) ? false : undefined;
   }
 
-  /** Whether an attached client was sent what the log does not have yet. */
+  /** Whether the log lags behind the attach stream. */
   get behind(): boolean {
     return this.#seen.length > 0 && !endsWith(this.#logged, this.#seen) && !(this.#waits && this.ended === true);
   }
 
-  /** The newline that waits, which now is known to be one. */
+  /** Returns and clears the pending newline. */
   release(): Buffer {
     if (!this.#waits) return nothing;
     this.#waits = false;

@@ -1,6 +1,5 @@
-// Who may use the kubelet's API: clients with a certificate of the cluster's
-// authority or a bearer token, as RBAC says for nodes/… (Kubernetes
-// documentation, "Kubelet authentication/authorization").
+// Authenticates kubelet API clients by certificate or bearer token, and authorizes them for node subresources
+// (Kubernetes documentation, "Kubelet authentication/authorization").
 import { DelegatedAuth } from "../../client/delegated-auth.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { HttpError } from "./http.ts";
@@ -39,7 +38,7 @@ export class Authorizer {
     if (!user) throw new HttpError(401, "Unauthorized");
     const verb = verbs[method] ?? "get";
     const fine = subresources.find(([prefix]) => path === prefix || path.startsWith(`${prefix}/`))?.[1];
-    // nodes/proxy covers all; the finer ones came later.
+    // nodes/proxy also grants the fine-grained subresources.
     for (const subresource of fine ? [fine, "proxy"] : ["proxy"]) {
       const resourceAttributes = { verb, version: "v1", resource: "nodes", subresource, name: this.#node };
       if (await this.#auth.allows(user, { resourceAttributes })) return;

@@ -17,7 +17,7 @@ interface Group {
   labels: Labels;
   usage: Usage & Partial<Pick<ContainerUsage, "rootfs" | "startedAt" | "pressure">>;
   limits?: ReturnType<typeof containerResources>;
-  /** Of those with a quota. */
+  /** Only for cgroups with a CPU quota. */
   throttling?: ReturnType<typeof cgroupThrottling>;
   oomKills?: number;
   disks?: readonly Disk[];
@@ -108,7 +108,7 @@ const labelsOf = (id: string, more: Labels = {}): Labels => ({ container: "", id
 
 function ofContainer(context: PodContext, pod: coreV1.Pod, told: ContainerUsage, disks: readonly Disk[]): Group {
   const { id: name, container, image, namespace } = told;
-  // Where a runtime calls its cgroups otherwise, there is what it tells.
+  // Falls back to CRI stats if the runtime names its cgroups differently.
   const path = containerCgroup(podCgroup(context.node, pod), name);
   const own = groupUsage(path);
   const spec = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find((c) => c.name === container);

@@ -10,7 +10,7 @@ const pod = (name: string, volumes: coreV1.Volume[]): coreV1.Pod => ({
   spec: { containers: [], volumes },
 });
 
-test("a claim tells how full it is once, whichever pods use it, and is looked at once a minute", async () => {
+test("a shared PVC is reported once, and measured once a minute", async () => {
   const looked: string[] = [];
   const usage = async ({ metadata }: coreV1.Pod) => {
     looked.push(metadata.name!);

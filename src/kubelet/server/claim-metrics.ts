@@ -1,12 +1,11 @@
-// How full the claims of pods are, for alerts on disks that run full
-// (k8s.io/kubernetes/pkg/kubelet/metrics/collectors/volume_stats.go).
+// PVC usage metrics (upstream's pkg/kubelet/metrics/collectors/volume_stats.go).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { family } from "../../platform/metrics.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
 
-/** Milliseconds between two looks, which may read whole folders. */
+/** Milliseconds to cache the result, because measuring may walk whole directories. */
 const PERIOD = 60_000;
 
 const metrics: readonly [name: string, help: string, value: (u: VolumeUsage) => number][] = [
@@ -69,7 +68,7 @@ export class ClaimMetrics {
       .join("");
   }
 
-  /** None of a pod whose volumes go in this moment, or don't answer: the others are told all the same. */
+  /** Skips a pod whose volumes are unresponsive or being removed, so that the others are still reported. */
   async #volumesOf(pod: coreV1.Pod) {
     try {
       return [...(await this.#o.volumes.usage(pod)).values()];

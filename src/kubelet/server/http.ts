@@ -1,8 +1,8 @@
-// Requests and their answers, over HTTP/1.1 and HTTP/2 alike.
+// Requests and responses for both HTTP/1.1 and HTTP/2.
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
 
-/** What a request gets instead of what it asked for. */
+/** An error response. */
 export class HttpError extends Error {
   override name = "HttpError";
   readonly status: number;
@@ -19,11 +19,11 @@ export interface RequestHead {
   readonly url: string;
   /** Values of one name joined by ", ". */
   readonly headers: Readonly<Record<string, string>>;
-  /** Names and values in turn, as they came. */
+  /** Alternating names and values, as received. */
   readonly rawHeaders: readonly string[];
 }
 
-/** @param fields names in lower case and values in turn, those of HTTP/2's own included */
+/** @param fields alternating lowercase names and values, including pseudo-headers */
 export function requestHead(fields: readonly string[]): RequestHead {
   const own: Record<string, string> = {};
   const headers: Record<string, string> = {};
@@ -43,7 +43,7 @@ export function requestHead(fields: readonly string[]): RequestHead {
 const bytesOf = (chunk: Uint8Array | string) => (typeof chunk === "string" ? Buffer.from(chunk) : chunk);
 
 export class Reply {
-  /** Hears the rest of the request; no body is read. */
+  /** Receives the remaining stream events. The body is not read. */
   readonly rest: StreamListener;
   readonly #exchange: Exchange;
   readonly #headOnly: boolean;
@@ -84,7 +84,7 @@ export class Reply {
     this.#exchange.sendHeaders([":status", String(status), "content-type", type, ...size], this.#headOnly);
   }
 
-  /** Resolves when there is room for more. */
+  /** Resolves when the stream can accept more data. */
   async write(chunk: Uint8Array | string): Promise<void> {
     if (this.signal.aborted || this.#headOnly) return;
     const { promise } = this.#drained;

@@ -1,5 +1,4 @@
-// Reads a container's log file: its end, since a time, and what is still to
-// come (upstream's pkg/kubelet/kuberuntime/logs).
+// Reads, tails and follows container log files (upstream's pkg/kubelet/kuberuntime/logs).
 import type { FSWatcher } from "node:fs";
 import { type FileHandle, stat } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -22,7 +21,7 @@ export interface LogSource {
   path: string;
   /** Whether the container may still write. */
   running(): boolean;
-  /** Calls back when the container's state may have changed; returns what ends that. */
+  /** Calls back when the container's state may have changed. Returns an unsubscribe function. */
   onChange(fn: () => void): () => void;
 }
 
@@ -49,14 +48,13 @@ export async function tailOffset(file: FileHandle, lines: number): Promise<numbe
 }
 
 /**
- * Bun's watch leaves out what follows a change of the same file within some
- * milliseconds. So for this long after one, in milliseconds, a reader looks again
- * this often.
+ * Bun's watcher drops events that closely follow another for the same file, so readers poll briefly after each event.
+ * In milliseconds.
  */
-const JOINED_FOR = 50;
-const LOOK_EVERY = 4;
+const COALESCING_WINDOW = 50;
+const POLL_INTERVAL = 4;
 
-/** Wakes a reader when a folder or a container changes. */
+/** Wakes a reader when a directory or a container changes. */
 class Waker {
   #wake: (() => void) | undefined;
   #pending = false;
@@ -82,7 +80,7 @@ class Waker {
     if (!this.#pending)
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
-        if (performance.now() - this.#changed < JOINED_FOR) timer = setTimeout(resolve, LOOK_EVERY);
+        if (performance.now() - this.#changed < COALESCING_WINDOW) timer = setTimeout(resolve, POLL_INTERVAL);
       });
     clearTimeout(timer);
     this.#wake = undefined;
@@ -109,10 +107,7 @@ export async function* readLog(source: LogSource, options: LogOptions, signal: A
   }
 }
 
-/**
- * The log's lines as they stand in it, some at a time; undefined each time that
- * all is read and more may come. Throws as readLog.
- */
+/** Yields batches of raw log lines, and undefined whenever it catches up with a followed log. Throws as readLog. */
 export async function* logLines(
   source: LogSource,
   options: Pick<LogOptions, "follow" | "tail">,
@@ -125,11 +120,11 @@ export async function* logLines(
     // The container may write on while its last lines are read.
     let wanted = options.follow ? Number.POSITIVE_INFINITY : (options.tail ?? Number.POSITIVE_INFINITY);
     let rest: Buffer = Buffer.alloc(0);
-    /** Another file is in this one's place. */
+    /** Whether the file has been rotated. */
     let left = false;
     const buffer = Buffer.alloc(BLOCK);
     while (!signal.aborted && wanted > 0) {
-      // Asked before reading: what a container wrote before it ended is read after.
+      // Check before reading, so that output written just before the exit is not missed.
       const running = source.running();
       const { bytesRead } = await file.read(buffer, 0, BLOCK, offset);
       if (bytesRead > 0) {
@@ -162,7 +157,7 @@ export async function* logLines(
   }
 }
 
-/** So many of the lines, or all; an unbounded number is not counted. */
+/** Returns the first `most` lines. Without a limit, lines are not counted. */
 function firstLines(data: Buffer, most: number): { data: Buffer; count: number } {
   if (most === Number.POSITIVE_INFINITY) return { data, count: 0 };
   let count = 0;

@@ -52,12 +52,12 @@ describe("readLog", () => {
   });
 });
 
-test("the last lines are as many as asked for while the container writes on, and a follower gets what comes too", async () => {
+test("tail returns the requested lines while the container writes, and follow adds the new ones", async () => {
   const collect = async (options: LogOptions) => {
     writeFileSync(path, line(0, "first") + line(1, "second") + line(2, "third"));
     const gone = new AbortController();
     let asked = 0;
-    // It is asked when the last lines are found, and not yet read.
+    // Called after the tail is located and before it is read.
     const running = () => {
       if (asked++ === 0) appendFileSync(path, line(3, "more"));
       return true;
@@ -106,7 +106,7 @@ test("a follower sees what was written between its last read and a rotation", as
   const gone = new AbortController();
   let rotate = false;
   const source = {
-    // It is asked for when all is read, to see whether the file is still the one.
+    // Accessed at the end of the file, to check for a rotation.
     get path() {
       if (rotate) {
         rotate = false;
@@ -128,7 +128,7 @@ test("a follower sees what was written between its last read and a rotation", as
   expect(text).toBe("first\nlast of the old\nnew file\n");
 });
 
-test("a follower sees what comes right after something else", async () => {
+test("a follower sees writes in quick succession", async () => {
   writeFileSync(path, "");
   const gone = new AbortController();
   let seen = "";

@@ -35,7 +35,7 @@ export function logOptions(q: URLSearchParams, now: number): LogOptions & { prev
   };
 }
 
-/** The container whose log is meant. Throws HttpError 400 in upstream's words. */
+/** Selects the container instance to read. Throws HttpError 400 with upstream's message. */
 export function containerForLogs(pod: coreV1.Pod, name: string, previous: boolean): string {
   const podName = pod.metadata.name;
   const s = pod.status;
@@ -84,7 +84,7 @@ export async function containerLogs(
   try {
     for await (const chunk of readLog(source, options, reply.signal)) await reply.write(chunk);
   } catch (error) {
-    // The log of a container that was just removed has no more to say.
+    // The container and its log may just have been removed.
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
   reply.end();

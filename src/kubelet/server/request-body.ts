@@ -6,7 +6,7 @@ import { HttpError } from "./http.ts";
 /** Bytes. */
 const MAX_BODY = 1 << 20;
 
-/** Collects the body beside `rest`, which hears everything else. The function resolves to its JSON, and throws HttpError. */
+/** Buffers the body and forwards other events to `rest`. The returned function resolves to the parsed JSON or throws HttpError. */
 export function withJsonBody(exchange: Exchange, rest: StreamListener, hasEnded: boolean): [StreamListener, () => Promise<unknown>] {
   const chunks: Uint8Array[] = [];
   let size = 0;

@@ -20,7 +20,7 @@ let ca: string;
 let admin: { cert: string; key: string };
 let stranger: { cert: string; key: string };
 
-/** A runtime whose own command only says what it was asked. */
+/** A runtime whose exec echoes its request. */
 const exec = async ({ cmd, stdout, stderr }: { cmd: string[]; stdout: boolean; stderr: boolean }) => {
   const spec = { process: { env: [], args: [] } };
   const target = { id: "c1", bundle: dir, spec, runtime: new OciRuntime("/bin/echo", dir) };
@@ -56,7 +56,7 @@ afterAll(async () => {
 const get = (path: string, client?: { cert: string; key: string }, method = "GET") =>
   fetch(server.address + path, { method, tls: { ca, ...client }, keepalive: false });
 
-test("a client of the cluster's authority is answered, and others only by /healthz", async () => {
+test("only /healthz is served to clients without a certificate from the cluster CA", async () => {
   expect(await (await get("/configz", admin)).json()).toEqual({ kubeletconfig: { maxPods: 110 } });
   expect((await get("/configz")).status).toBe(401);
   expect(await (await get("/flagz", admin)).text()).toEndWith("\nmax-pods=110\n");
@@ -65,7 +65,7 @@ test("a client of the cluster's authority is answered, and others only by /healt
   expect(await (await get("/healthz")).text()).toBe("ok");
 });
 
-test("HEAD tells the length alone, and what is not there is not found", async () => {
+test("HEAD returns only the length, and unknown paths return 404", async () => {
   const head = await get("/pods", admin, "HEAD");
   expect([head.status, Number(head.headers.get("content-length")) > 10, await head.text()]).toEqual([200, true, ""]);
   expect((await get("/nothing", admin)).status).toBe(404);
@@ -82,7 +82,7 @@ test("a command's output comes through, and its connections leave nothing behind
     session.close();
     return output;
   };
-  /** Of the whole process, in which other tests have run. */
+  /** Process-wide, so earlier tests count too. */
   const connections = () => {
     Bun.gc(true);
     const { TLSSocket = 0, HTTPParser = 0, Tunnel = 0 } = heapStats().objectTypeCounts;

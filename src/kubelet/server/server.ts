@@ -1,5 +1,4 @@
-// The kubelet's own API (HTTPS): what the apiserver asks of it for logs, exec,
-// attach and port-forward, and what monitoring reads.
+// The kubelet API (HTTPS): logs, exec, attach, port-forward, stats and metrics.
 
 import type { Duplex } from "node:stream";
 import { type Described, zPage, zPaths } from "../../api/features/z-pages.ts";
@@ -132,11 +131,11 @@ const routes: Record<string, Handler> = {
 const streams = new Set(["exec", "attach", "portForward"]);
 /** What --enable-debugging-handlers=false turns off. */
 const debugging = new Set([...streams, "run", "containerLogs", "runningpods", "logs", "configz", "flagz"]);
-/** What a request may ask to become. */
+/** The supported Upgrade protocols. */
 const protocols = new Set(["websocket", "spdy/3.1"]);
-/** Bytes of a request's head: the commands of exec stand there. */
+/** The header size limit in bytes. It is large because exec commands are in the URL. */
 const MAX_HEAD = 1024 * 1024;
-/** Milliseconds after which the kernel asks whether a silent client is there. */
+/** In milliseconds. */
 const TCP_KEEP_ALIVE = 180_000;
 
 export class KubeletServer {
@@ -152,7 +151,7 @@ export class KubeletServer {
     this.#authorizer = new Authorizer(options.context.transport, options.nodeName, options.settings);
   }
 
-  /** Listens; rejects with what keeps it from that. */
+  /** Starts listening, or rejects. */
   static async start(options: KubeletServerOptions): Promise<KubeletServer> {
     const { host, port, fallbackToFreePort } = options.serving;
     const made = new KubeletServer(options);
@@ -173,7 +172,7 @@ export class KubeletServer {
     this.#listener = await listen(
       { host, port },
       {
-        // Without a certificate, or with a wrong one, a token may do.
+        // A client without a valid certificate may still have a token.
         tls: { ...tls, ...tlsLimitsOf(this.options.settings), clientCa: tls.clientCa || undefined, admitUnverified: true },
         maxHeaderListSize: MAX_HEAD,
         tcpKeepAlive: TCP_KEEP_ALIVE,
@@ -244,7 +243,7 @@ export class KubeletServer {
   }
 
   async #upgrade(request: RequestHead, socket: Duplex, head: Uint8Array, peer: Peer): Promise<void> {
-    // A client that goes away is no error of ours.
+    // A client disconnect is not a server error.
     socket.on("error", () => socket.destroy());
     try {
       const { url, parts } = this.#parse(request.url);
@@ -257,7 +256,7 @@ export class KubeletServer {
       await serveStream(this.options.context, this.options.pods, verb, parts, url.searchParams, upgrade);
     } catch (error) {
       const code = error instanceof HttpError ? error.status : 500;
-      // Go's clients read plain words as YAML, in which "rpc error: …" is an object that says nothing.
+      // Send a Status: Go clients parse plain text as YAML, which loses a message such as "rpc error: …".
       const text = JSON.stringify(spoken(code, error instanceof HttpError ? error.message : rpcMessage(error)).status);
       const lines = ["Connection: close", "Content-Type: application/json", `Content-Length: ${Buffer.byteLength(text)}`];
       socket.end(`HTTP/1.1 ${code} Error\r\n${lines.join("\r\n")}\r\n\r\n${text}`);
@@ -281,7 +280,7 @@ export class KubeletServer {
 
   async #authorize({ certificate }: Peer, { method, headers }: RequestHead, path: string): Promise<void> {
     const { anonymousAuth, authenticationTokenWebhook } = this.options.settings;
-    // As upstream's health endpoint on localhost: it tells nothing.
+    // Unauthenticated, like upstream's localhost health endpoint. It reveals nothing.
     if (anonymousAuth !== false && (path === "/healthz" || path === "/healthz/ping")) return;
     await this.#authorizer.check(certificate, authenticationTokenWebhook ? headers.authorization : undefined, method, path);
   }

@@ -4,7 +4,7 @@ export interface ServingTls {
   /** PEM. */
   cert: string;
   key: string;
-  /** PEM of the authority whose client certificates may use the kubelet's API; without it only tokens do. */
+  /** The client CA in PEM. Without it, only tokens authenticate. */
   clientCa?: string;
 }
 
@@ -16,6 +16,6 @@ export interface Serving {
   tls: ServingTls;
   /** Take another port when this one is in use. */
   fallbackToFreePort?: boolean;
-  /** Called once it listens, with the node's names and addresses, by whoever will have other certificates for it. */
+  /** Called with the node's names and addresses once the server listens, to set up certificate rotation. */
   listening?(hosts: readonly string[], listener: Pick<Http2Listener, "useCertificate" | "useClientCa">): void;
 }

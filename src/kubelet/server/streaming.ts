@@ -1,6 +1,5 @@
-// exec, attach and port-forward: the runtime tells where to stream, and the
-// client's upgraded connection is passed through to there byte by byte, so
-// that SPDY and WebSocket both work.
+// Proxies exec, attach and port-forward to the runtime's streaming URL. Bytes pass through unchanged, so both SPDY and
+// WebSocket work.
 
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -57,7 +56,7 @@ export async function serveStream(
   passThrough(upgrade, await streamUrl(context, pods, verb, parts, query));
 }
 
-/** Where the runtime wants a request's stream. */
+/** Requests a streaming URL from the runtime. */
 async function streamUrl(context: PodContext, pods: PodManager, verb: string, parts: string[], q: URLSearchParams): Promise<URL> {
   const { runtime } = context.cri;
   const streams = execStreams(q);

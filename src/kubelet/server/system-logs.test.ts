@@ -31,14 +31,14 @@ async function get(...parts: string[]): Promise<string> {
   return text;
 }
 
-test("a folder lists what is there, and a file is given as it is", async () => {
+test("directories are listed and files are served unchanged", async () => {
   expect((await get()).match(/>[^<\n]+</g)).toEqual([">a&lt;b<", ">apt/<", ">latest<", ">out<", ">syslog<"]);
   expect(await get("syslog")).toBe("a line\n");
   expect(await get("latest")).toBe("a line\n");
   expect(await get("a<b")).toBe("");
 });
 
-test("nothing outside is given, whether by a path or by a link", async () => {
+test("neither paths nor links escape the log directory", async () => {
   for (const parts of [["out"], ["..", "secret"], ["../secret"], ["nothing"], ["syslog", "x"]])
     await expect(get(...parts)).rejects.toMatchObject({ status: 404 });
 });

@@ -1,5 +1,4 @@
-// GET /logs/…: what the machine's services have written below /var/log. A folder is a
-// page of links, as Go's file server has it, and a file is given as it is.
+// GET /logs/… serves /var/log. Directories are listed as by Go's file server.
 import { createReadStream } from "node:fs";
 import { readdir, realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -16,8 +15,8 @@ async function page(folder: string): Promise<string> {
 }
 
 /**
- * @param parts of the path below the folder
- * Throws HttpError 404, also for links that lead out: a pod that may write there must not read the machine's files by them.
+ * @param parts path segments below the log directory
+ * @throws HttpError 404, also for links that escape it, which a pod could create to read host files
  */
 export async function systemLogs(
   parts: readonly string[],
@@ -35,7 +34,7 @@ export async function systemLogs(
   const found = await stat(path);
   if (found.isDirectory()) return reply.text(200, await page(path), "text/html; charset=utf-8");
   if (!found.isFile()) throw missing();
-  // What is written meanwhile comes with the next request.
+  // Data that is appended during the response is not sent.
   reply.begin(200, "text/plain; charset=utf-8", found.size);
   if (found.size > 0)
     for await (const chunk of createReadStream(path, { end: found.size - 1 })) {

@@ -4,7 +4,7 @@ import { inGroups, shutdownGroups } from "./groups.ts";
 
 const settings = { shutdownGracePeriod: 0, shutdownGracePeriodCriticalPods: 0, shutdownGracePeriodByPodPriority: [] };
 
-test("critical pods have the end of the time to themselves", () => {
+test("the end of the grace period is reserved for critical pods", () => {
   expect(shutdownGroups(settings)).toEqual([]);
   expect(shutdownGroups({ ...settings, shutdownGracePeriod: 30_000, shutdownGracePeriodCriticalPods: 10_000 })).toEqual([
     { priority: 0, seconds: 20 },
@@ -26,7 +26,7 @@ test("each pod ends with the group that its priority has reached", () => {
   ]);
 });
 
-test("times that contradict each other are refused in upstream's words", () => {
+test("inconsistent grace periods are rejected with upstream's messages", () => {
   const wrong = (given: Partial<typeof settings>) => () => shutdownGroups({ ...settings, ...given });
   expect(wrong({ shutdownGracePeriodCriticalPods: 2000 })).toThrow(
     "invalid configuration: shutdownGracePeriodCriticalPods 2s must be <= shutdownGracePeriod 0s",

@@ -18,7 +18,7 @@ export interface ShutdownSettings {
 
 const shown = (ms: number) => `${ms / 1000}s`;
 
-/** The groups from the lowest priority up; none where pods are not told. Throws in upstream's words. */
+/** Returns the groups by ascending priority; none if graceful shutdown is off. Throws upstream's message for invalid settings. */
 export function shutdownGroups(settings: ShutdownSettings): ShutdownGroup[] {
   const { shutdownGracePeriod: all, shutdownGracePeriodCriticalPods: critical, shutdownGracePeriodByPodPriority: given } = settings;
   const refuse = (why: string) => new Error(`invalid configuration: ${why}`);

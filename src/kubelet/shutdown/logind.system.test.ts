@@ -33,7 +33,7 @@ test.skipIf(lacks("dbus-daemon"))("a shutdown waits for the lock, which is taken
   }
 });
 
-test.skipIf(lacks("dbus-daemon"))("a bus that is gone is an error, for somebody has to look for the next one", async () => {
+test.skipIf(lacks("dbus-daemon"))("a lost D-Bus connection throws, so that the caller can reconnect", async () => {
   const service = await TestLogind.start();
   using logind = await Logind.connect(service.socket);
   await service[Symbol.asyncDispose]();

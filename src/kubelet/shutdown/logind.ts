@@ -1,5 +1,4 @@
-// systemd-logind, which tells of a shutdown and waits for those who asked it to
-// (https://systemd.io/INHIBITOR_LOCKS).
+// A client for systemd-logind's shutdown signal and inhibitor locks (https://systemd.io/INHIBITOR_LOCKS).
 import { closeSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -10,9 +9,9 @@ const PATH = "/org/freedesktop/login1";
 const MANAGER = `${SERVICE}.Manager`;
 const login = { destination: SERVICE, path: PATH };
 
-/** Milliseconds between looks for a signal. */
-const LOOK = 250;
-/** Milliseconds until logind is asked again whether it has read its configuration, and how often. */
+/** Milliseconds between polls for a D-Bus signal. */
+const POLL_INTERVAL = 250;
+/** The initial delay in milliseconds, and the number of checks, while logind reloads its configuration. */
 const RELOAD = 100;
 const RELOAD_TRIES = 5;
 
@@ -31,17 +30,17 @@ export class Logind implements Disposable {
     return new Logind(await Bus.connect(bus), configDir);
   }
 
-  /** Milliseconds that it waits for others at most. */
-  async #longestDelay(): Promise<number> {
+  /** Returns InhibitDelayMaxUSec in milliseconds. */
+  async #maxInhibitDelay(): Promise<number> {
     const properties = { ...login, interface: "org.freedesktop.DBus.Properties", member: "Get", signature: "ss" };
     const [microseconds] = await this.#bus.call({ ...properties, arguments: [MANAGER, "InhibitDelayMaxUSec"] });
     return Number(microseconds) / 1000;
   }
 
-  /** Has every shutdown wait that long, from now on. Rejects where logind grants less. */
+  /** Delays shutdowns by up to this long. Rejects if logind allows less. */
   async inhibit(milliseconds: number): Promise<void> {
     await this.#bus.subscribe(`type='signal',interface='${MANAGER}',member='PrepareForShutdown',path='${PATH}'`);
-    if ((await this.#longestDelay()) < milliseconds) await this.#raise(milliseconds);
+    if ((await this.#maxInhibitDelay()) < milliseconds) await this.#raise(milliseconds);
     await this.lock();
   }
 
@@ -51,12 +50,12 @@ export class Logind implements Disposable {
     writeFileSync(join(this.#configDir, "99-kubelet.conf"), `# Kubelet logind override\n[Login]\nInhibitDelayMaxSec=${seconds}\n`);
     const systemd = { destination: "org.freedesktop.systemd1", path: "/org/freedesktop/systemd1" };
     const kill = { ...systemd, interface: "org.freedesktop.systemd1.Manager", member: "KillUnit", signature: "ssi" };
-    // SIGHUP has it read its configuration.
+    // SIGHUP reloads logind's configuration.
     await this.#bus.call({ ...kill, arguments: ["systemd-logind.service", "all", 1] });
     let granted = 0;
     for (let i = 0; i < RELOAD_TRIES; i++) {
       await delay(RELOAD * 2 ** i);
-      granted = await this.#longestDelay();
+      granted = await this.#maxInhibitDelay();
       if (granted >= milliseconds) return;
     }
     throw new Error(
@@ -78,11 +77,11 @@ export class Logind implements Disposable {
     this.#lock = undefined;
   }
 
-  /** Tells of each shutdown that begins, with true, and of each that is called off. Throws once logind is gone. */
+  /** Yields true when a shutdown starts and false when it is canceled. Throws if the connection is lost. */
   async *shutdowns(signal: AbortSignal): AsyncGenerator<boolean> {
     while (!signal.aborted) {
       for (const { member, values } of this.#bus.received()) if (member === "PrepareForShutdown") yield values[0] === true;
-      await delay(LOOK, undefined, { signal, ref: false }).catch(() => {});
+      await delay(POLL_INTERVAL, undefined, { signal, ref: false }).catch(() => {});
     }
   }
 

@@ -15,23 +15,23 @@ import { Logind } from "./logind.ts";
 export interface NodeShutdownOptions {
   groups: readonly ShutdownGroup[];
   rootDir: string;
-  /** The pods that take up room on the node. */
+  /** The pods that hold node resources. */
   active(): readonly coreV1.Pod[];
   /** Resolves when nothing of the pod is left but its object. */
   end(pod: coreV1.Pod, why: Ended): Promise<void>;
-  /** The node's condition is another one. */
+  /** Called when the node's readiness changes. */
   changed(): void;
   inform(reason: string, message: string): void;
   log: Logger;
 }
 
-/** When the last one was, in RFC 3339. */
+/** The times of the last shutdown, in RFC 3339. */
 interface Times {
   startTime: string;
   endTime?: string;
 }
 
-/** Of the kubelet's folder: when the last shutdown was. */
+/** The state file in the kubelet's root directory. */
 export const SHUTDOWN_FILE = "graceful_node_shutdown_state";
 
 const RECONNECT = 1000;
@@ -55,12 +55,12 @@ export class NodeShutdown {
     return this.#isShuttingDown ? ["node is shutting down"] : [];
   }
 
-  /** Why no pod is taken any more. */
+  /** The admission failure during a shutdown. */
   get refusal(): Refusal | undefined {
     return this.#isShuttingDown ? refusal : undefined;
   }
 
-  /** Seconds since the epoch, 0 for what has not been. */
+  /** Seconds since the epoch; 0 if unset. */
   get times(): { start: number; end: number } {
     const seconds = (time: string | undefined) => (time ? Math.floor(Date.parse(time) / 1000) : 0);
     return { start: seconds(this.#times?.startTime), end: seconds(this.#times?.endTime) };
@@ -75,7 +75,7 @@ export class NodeShutdown {
     this.#stop.abort();
   }
 
-  /** Follows logind, and whoever takes its place, for as long as there is one. */
+  /** Watches logind for shutdowns, and reconnects if it restarts. */
   async #follow(): Promise<void> {
     const { log, groups } = this.#o;
     const { signal } = this.#stop;

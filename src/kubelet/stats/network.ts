@@ -1,4 +1,4 @@
-// What went through the links of the node and of its pods.
+// Network interface statistics of the node and its pods.
 import { readFileSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { rpcMessage } from "../cri/client.ts";
@@ -55,7 +55,7 @@ const mainInterface = () => /^(\S+)\t00000000\t/m.exec(readFileSync("/proc/net/r
 
 export const nodeNetwork = () => network(nodeInterfaces(), mainInterface());
 
-/** Undefined on the host's network, and where the pod is going or the runtime can't say. */
+/** Returns undefined for hostNetwork pods, and if the runtime has no stats for the sandbox. */
 export async function podNetwork({ cri, pleg, log }: PodContext, pod: coreV1.Pod): Promise<ReturnType<typeof network> | undefined> {
   const [sandbox] = pleg.get(pod.metadata.uid!).sandboxes;
   if (!sandbox?.ready || sandbox.hostNetwork) return undefined;

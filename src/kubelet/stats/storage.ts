@@ -1,4 +1,4 @@
-// What a pod takes up on the node's disk.
+// A pod's disk usage.
 
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -15,7 +15,7 @@ export interface PodStorage {
   volumes: Map<string, VolumeUsage & { claim?: string }>;
   /** By the container's name. */
   logs: Map<string, DiskUsage>;
-  /** Volumes that go with the pod, logs, and the files that the kubelet made for it. What containers wrote to their own layers is the runtime's to tell. */
+  /** Local ephemeral volumes, logs and kubelet-managed files. The runtime reports writable layers separately. */
   ephemeral: DiskUsage;
 }
 

@@ -15,7 +15,7 @@ import { type ContainerUsage, containerUsages, groupUsage, nodeUsage, ownUsage, 
 
 const iso = (ms: number) => new Date(ms).toISOString();
 
-/** CPU time at the last look, for the rate since then. */
+/** The previous CPU samples, for computing rates. */
 let last = new Map<string, Usage>();
 
 function cpuRate(key: string, usage: Usage, seen: Map<string, Usage>): number | undefined {
@@ -153,7 +153,7 @@ export async function summary(context: PodContext, pods: readonly coreV1.Pod[], 
   return stats;
 }
 
-/** How many processes the machine may have, and has. */
+/** Returns the machine's PID limit and process count. */
 export function processes(): { time: string; maxpid: number; curproc: number } {
   const most = ["pid_max", "threads-max"].map((name) => Number(readFileSync(`/proc/sys/kernel/${name}`, "utf8")));
   const running = readFileSync("/proc/loadavg", "utf8").split(" ")[3]!.split("/")[1];

@@ -1,4 +1,4 @@
-// What the node, its pods and their containers use of CPU and memory.
+// CPU and memory usage of the node, pods and containers.
 
 import { readFileSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -18,11 +18,11 @@ export interface Usage {
   memory: number;
   workingSet: number;
   rss: number;
-  /** Until the working set is at its limit; absent without one. */
+  /** The limit minus the working set; absent without a limit. */
   available?: number;
-  /** Absent where the runtime does not tell. */
+  /** Absent if the runtime does not report it. */
   swap?: number;
-  /** Of files; told of cgroups alone. */
+  /** The page cache. Known only when read from a cgroup. */
   cache?: number;
   pageFaults: number;
   majorPageFaults: number;
@@ -39,7 +39,7 @@ export interface ContainerUsage extends Usage {
   id: string;
   image: string;
   startedAt: number;
-  /** What it has written to its own layer. */
+  /** Usage of the writable layer. */
   rootfs?: DiskUsage;
   /** As far as the runtime reports it. */
   pressure?: Pressure;
@@ -55,7 +55,7 @@ const stallOf = (data: PsiData | undefined) => ({
 
 const stallsOf = (psi: PsiStats | undefined): Stalls | undefined => psi && { full: stallOf(psi.Full), some: stallOf(psi.Some) };
 
-/** What each running container uses, of one pod or of all, as the runtime tells. */
+/** Returns the CRI stats of running containers, for one pod or all. */
 export async function containerUsages(context: PodContext, podUid?: string): Promise<ContainerUsage[]> {
   const filter = podUid === undefined ? {} : { filter: { labelSelector: { [POD_UID_LABEL]: podUid } } };
   const { stats } = await context.cri.runtime.listContainerStats(filter).catch((error: unknown) => {
@@ -82,7 +82,7 @@ export async function containerUsages(context: PodContext, podUid?: string): Pro
       memory: Number(s.memory?.usageBytes?.value ?? s.memory?.workingSetBytes?.value ?? 0n),
       workingSet: Number(s.memory?.workingSetBytes?.value ?? 0n),
       rss: Number(s.memory?.rssBytes?.value ?? 0n),
-      // containerd tells 0 where there is no limit.
+      // containerd reports 0 if there is no limit.
       available: Number(s.memory?.availableBytes?.value ?? 0n) || undefined,
       pageFaults: Number(s.memory?.pageFaults?.value ?? 0n),
       majorPageFaults: Number(s.memory?.majorPageFaults?.value ?? 0n),

@@ -1,5 +1,5 @@
-// The apiserver in memory with what a kubelet needs besides: strategic patches,
-// tokens of service accounts, access reviews and grace periods.
+// An in-memory API server with the extras that a kubelet needs: strategic merge patches, service account tokens, access
+// reviews and grace periods.
 import type * as authenticationV1 from "../../api/gen/authentication/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { applyStrategicMergePatch } from "../../api/patch/strategic.ts";
@@ -15,7 +15,7 @@ const schemas: Record<string, MessageSchema> = {
 
 export class KubeletTestApi extends MemoryApi {
   tokens = 0;
-  /** Seconds that tokens hold. */
+  /** The lifetime of issued tokens. */
   tokenSeconds = 3600;
 
   override async patch<T>(target: Target & { name: string }, type: PatchType, patch: unknown): Promise<T> {

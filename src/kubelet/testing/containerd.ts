@@ -1,5 +1,4 @@
-// Debian's containerd as a peer of tests: one of our own with its own root,
-// state, socket, bridge and address range, gone with all of them at the end.
+// A private containerd for tests. Its root, state, socket, bridge and CIDR are removed on disposal.
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -37,7 +36,7 @@ async function run(cmd: string[], input?: Buffer): Promise<void> {
   if (code !== 0) throw new Error(`${cmd.join(" ")} ended with ${code}: ${err}`);
 }
 
-/** @param hostPorts whether pods may have ports of the host, for which each start and end runs one more plugin */
+/** @param hostPorts enables host ports, at the cost of one more CNI plugin call per sandbox start and stop */
 export async function startContainerd({ hostPorts = true } = {}): Promise<TestRuntime & { pid: number }> {
   const dir = mkdtempSync(join(tmpdir(), "kl-"));
   // Root of a user namespace has to reach the bundles.

@@ -1,5 +1,4 @@
-// A driver of devices as the kubelet sees one: its registration and its service, on
-// sockets below the kubelet's folder.
+// A test DRA driver that serves its registration and plugin sockets in the kubelet's root directory.
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { DRAPlugin } from "../../rpc/gen/kubelet/dra_pb.ts";
@@ -12,7 +11,7 @@ export const DRIVER = "gpu.example.com";
 export interface TestDriver {
   /** "prepare NAME" and "unprepare NAME", in their order. */
   readonly calls: string[];
-  /** What it answers instead of preparing. */
+  /** If set, preparation fails with this error. */
   fails: string | undefined;
   stop(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-// A message bus of a test's own with a logind on it, as small as a kubelet needs it.
+// A private D-Bus daemon with a minimal logind.
 import { closeSync, existsSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,9 +15,9 @@ export class TestLogind implements AsyncDisposable {
   readonly #locks: string[] = [];
   readonly #timer: ReturnType<typeof setInterval>;
   #bus: Bus | undefined;
-  /** How long it waits for others, in seconds. */
+  /** InhibitDelayMaxSec. */
   longestDelay = 5;
-  /** What longestDelay is once its configuration was read again. */
+  /** The value of longestDelay after a configuration reload. */
   configured: number | undefined;
 
   private constructor() {
@@ -50,7 +50,7 @@ export class TestLogind implements AsyncDisposable {
   #reply({ serial, sender, member }: Received): void {
     const reply: Outgoing = { type: "return", replySerial: serial, destination: sender! };
     if (member === "Inhibit") {
-      // Locked for as long as somebody has the file open that is passed on.
+      // The lock is held while the client keeps the passed file descriptor open.
       const path = join(this.#dir, `lock-${this.#locks.length}`);
       const lock = openSync(path, "w");
       tryLock(lock);
@@ -63,7 +63,7 @@ export class TestLogind implements AsyncDisposable {
     } else this.#bus!.send({ ...reply, signature: "v", arguments: [BigInt(this.longestDelay) * 1_000_000n] });
   }
 
-  /** How many wait for a shutdown to be told of. */
+  /** The number of inhibitor locks held. */
   get inhibitors(): number {
     return this.#locks.filter((path) => {
       const file = openSync(path, "r");
@@ -73,7 +73,7 @@ export class TestLogind implements AsyncDisposable {
     }).length;
   }
 
-  /** Tells that the machine is about to shut down, or that it is not after all. */
+  /** Emits PrepareForShutdown. */
   prepare(isShuttingDown: boolean): void {
     const signal = { path: "/org/freedesktop/login1", interface: MANAGER, member: "PrepareForShutdown", signature: "b" };
     this.#bus!.send({ type: "signal", ...signal, arguments: [isShuttingDown] });

@@ -1,4 +1,4 @@
-// A kubelet on a runtime with an apiserver in memory, and what tests ask of it.
+// A test fixture: a kubelet with a real runtime and an in-memory API server.
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -10,7 +10,7 @@ import type { KubeletOptions } from "../options.ts";
 import { removeAllPods } from "../remove-all.ts";
 import { KubeletTestApi } from "./api.ts";
 
-/** A runtime of our own with the image below, gone without a trace at the end. */
+/** A private runtime that has IMAGE. Disposal removes all its state. */
 export interface TestRuntime extends AsyncDisposable {
   dir: string;
   socket: string;
@@ -41,7 +41,7 @@ export async function eventually<T>(
 export class TestNode implements AsyncDisposable {
   readonly api = new KubeletTestApi();
   readonly rootDir: string;
-  /** Folder of static pods. */
+  /** Directory of static pods. */
   readonly manifests: string;
   readonly #runtime: TestRuntime;
   readonly #pki: TestPki;
@@ -78,7 +78,7 @@ export class TestNode implements AsyncDisposable {
       serving: { host: "127.0.0.1", port: 0, tls: { ...this.#pki.issue("n1"), clientCa: this.#pki.ca } },
       staticPodPath: this.manifests,
       allowedUnsafeSysctls: ["net.ipv4.conf.eth0.*"],
-      // The disk of the machine that runs the tests may be as full as it likes.
+      // No disk thresholds, because the test machine's disk may be nearly full.
       evictionHard: { "memory.available": "1Mi" },
       ...this.#options,
     });
@@ -155,7 +155,7 @@ export class TestNode implements AsyncDisposable {
     return this.api.get<coreV1.Pod>({ ...pods, namespace: NAMESPACE, name });
   }
 
-  /** Waits until a pod is as `test` says. */
+  /** Waits until a pod satisfies `test`. */
   until(name: string, what: string, test: (pod: coreV1.Pod) => unknown, timeout?: number): Promise<coreV1.Pod> {
     return eventually(
       `${name} ${what}`,

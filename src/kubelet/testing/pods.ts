@@ -1,4 +1,4 @@
-// Pods and what a runtime holds of them, for tests of the pure cores.
+// Builders of pods and runtime states for unit tests.
 
 import { defaultGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -7,7 +7,7 @@ import { containerHash } from "../model/labels.ts";
 import type { RuntimeContainer, RuntimePod, RuntimeSandbox } from "../model/runtime-pod.ts";
 import type { Verdicts } from "../model/verdicts.ts";
 
-/** As the apiserver hands it on. */
+/** Returns a pod as the API server would serve it. */
 export function makePod(spec: Partial<coreV1.PodSpec> = {}, metadata: Partial<coreV1.Pod["metadata"]> = {}): coreV1.Pod {
   const pod: coreV1.Pod = structuredClone({
     apiVersion: "v1",

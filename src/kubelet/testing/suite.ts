@@ -1,4 +1,4 @@
-// What a kubelet does on a runtime, whichever that is.
+// Kubelet tests that run against every container runtime.
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { lacks, type Need } from "../../testing/needs.ts";
 import { eventually, TestNode, type TestRuntime } from "./node.ts";
@@ -13,7 +13,7 @@ import { volumeTests } from "./suite/volumes.ts";
 
 setDefaultTimeout(120_000);
 
-/** Makes the tests, for a runtime with these needs. */
+/** Defines the suite for one runtime. */
 export function kubeletSuite(name: string, needs: readonly Need[], start: () => Promise<TestRuntime>): void {
   describe.skipIf(lacks(...needs))(`a kubelet on ${name}`, () => tests(name, start));
 }
@@ -58,6 +58,6 @@ function tests(name: string, start: () => Promise<TestRuntime>): void {
   lifecycleTests(subject);
   serverTests(subject);
   refusalTests(subject);
-  // Last, as its own last test takes the node away.
+  // These must run last, because their final test removes the node.
   recoveryTests(subject);
 }

@@ -1,10 +1,10 @@
-// Reckoning with what NUMA nodes have. Pure.
+// Arithmetic on per-NUMA-node resource amounts. Pure.
 import type { Amounts } from "./machine.ts";
 
 export const total = (amounts: Amounts, resource: string, nodes: readonly number[]): number =>
   nodes.reduce((sum, node) => sum + (amounts[resource]?.[node] ?? 0), 0);
 
-/** @param sign -1 takes `b` away */
+/** @param sign -1 subtracts `b` */
 export function plus(a: Amounts, b: Amounts, sign: 1 | -1 = 1): Amounts {
   const sum: Record<string, Record<number, number>> = structuredClone(a);
   for (const [resource, byNode] of Object.entries(b))
@@ -13,7 +13,7 @@ export function plus(a: Amounts, b: Amounts, sign: 1 | -1 = 1): Amounts {
   return sum;
 }
 
-/** So much of a resource, from the first of the nodes on; less where they have no more. */
+/** Takes up to `wanted` of a resource from the nodes, in order. */
 export function drawn(amounts: Amounts, resource: string, wanted: number, nodes: readonly number[]): Amounts {
   const byNode: Record<number, number> = {};
   let missing = wanted;
@@ -25,7 +25,7 @@ export function drawn(amounts: Amounts, resource: string, wanted: number, nodes:
   return missing === wanted ? {} : { [resource]: byNode };
 }
 
-/** All sets of them, the smallest first. */
+/** Returns all non-empty subsets, smallest first. */
 export const setsOf = (nodes: readonly number[]): number[][] =>
   Array.from({ length: 2 ** nodes.length - 1 }, (_, i) => nodes.filter((_, bit) => ((i + 1) >> bit) & 1)).sort(
     (a, b) => a.length - b.length,

@@ -13,7 +13,7 @@ import { type SupplySettings, supplyOf } from "./supply.ts";
 const without = (...taken: number[]) =>
   parseCpus("0-7").flatMap((id) => (taken.includes(id) ? [] : [{ id, core: id % 4, node: (id % 4) >> 1 }]));
 
-test("CPUs are taken by whole cores, from one NUMA node, and single ones where a core is begun", () => {
+test("CPUs are taken as whole cores from one NUMA node, and single CPUs from partly used cores", () => {
   expect(take(without(), 2)).toEqual([0, 4]);
   expect(take(without(0), 1)).toEqual([4]);
   expect(take(without(0), 2)).toEqual([1, 5]);
@@ -32,7 +32,7 @@ function sized(name: string, cpu: number | string, gibs = 1, more = {}): coreV1.
   return { name, resources: { requests: all, limits: all } };
 }
 
-/** What each of the pods gets, as they come one after the other, or why it gets nothing. */
+/** Assigns the pods in order, and returns each one's assignment or failure. */
 function admitted(policies: Partial<Policies>, ...specs: coreV1.PodSpec[]): (Assignment | string)[] {
   const all = { ...withDefaults(topologyOptions, { cpuManagerPolicy: "static" }), ...policies };
   const given: Assignment[] = [];
@@ -58,7 +58,7 @@ const places = (outcomes: (Assignment | string)[]) =>
           .join("; "),
   );
 
-test("only whole CPUs of guaranteed pods are a container's own, and only these pods' memory is of certain nodes", () => {
+test("only Guaranteed pods get pinned memory, and exclusive CPUs for integer requests", () => {
   const [guaranteed, burstable] = admitted({}, pod(sized("a", 2), sized("b", "1500m")), pod(sized("a", 2), { name: "b" }));
   expect(guaranteed).toMatchObject({ a: { cpus: [0, 4], memoryNodes: [0] }, b: { cpus: [], memoryNodes: [0] } });
   expect(burstable).toEqual({});
@@ -73,7 +73,7 @@ test("init containers borrow of later containers, and not of sidecars", () => {
   expect(Object.values(given).reduce<Amounts>((all, share) => plus(all, share.holds), {})).toEqual({ memory: { 0: 4 * GIB } });
 });
 
-test("memory is of one NUMA node where it fits, and nodes that serve a container together serve no other alone", () => {
+test("memory comes from one NUMA node if it fits, and node sets never partly overlap", () => {
   const needs = (gibs: number) => pod(sized("a", "500m", gibs));
   expect(places(admitted({}, needs(3), needs(3), needs(2)))).toEqual(["cpus  memory 0", "cpus  memory 1", "UnexpectedAdmissionError"]);
   expect(places(admitted({}, needs(5), needs(1)))).toEqual(["cpus  memory 0,1", "cpus  memory 0,1"]);
@@ -141,7 +141,7 @@ test("whatever comes, no two pods have one CPU, and no NUMA node gives more than
   );
 });
 
-test("what is reserved of memory has to be what the node keeps from pods, and of nodes that are there", () => {
+test("reserved memory must match the node's reservations and name existing NUMA nodes", () => {
   const made = (reserved: string) => {
     const given = withDefaults(topologyOptions, {
       memoryManagerPolicy: "Static",

@@ -1,5 +1,4 @@
-// What the containers of a pod get for themselves, and of which NUMA nodes: the static policies
-// of CPUs (KEP-3570) and memory (KEP-1769), and their alignment with devices (KEP-693). Pure.
+// Assigns exclusive CPUs (KEP-3570) and memory (KEP-1769) to containers, NUMA-aligned with their devices (KEP-693). Pure.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
 import { qosClass } from "../../api/rules/qos.ts";
@@ -9,28 +8,28 @@ import { ofWholeCores, take, threadsPerCore } from "./cpus.ts";
 import type { Amounts, Cpu } from "./machine.ts";
 import type { TopologySettings } from "./settings.ts";
 
-/** What one container has. */
+/** One container's assignment. */
 export interface Share {
-  /** Its own; without any it shares those that nobody has. */
+  /** Exclusive CPUs; empty for the shared pool. */
   cpus: readonly number[];
-  /** The NUMA nodes that its memory is of; without any, of all. */
+  /** NUMA nodes for memory; empty for any. */
   memoryNodes: readonly number[];
-  /** The NUMA nodes that its devices are to be of; without any, of all. */
+  /** NUMA nodes for devices; empty for any. */
   deviceNodes: readonly number[];
-  /** What it keeps from other pods. What an init container borrows of later ones is not in it. */
+  /** The amounts unavailable to other pods. Excludes amounts that an init container borrows from later containers. */
   holds: Amounts;
 }
 
 /** By the names of a pod's containers. */
 export type Assignment = Readonly<Record<string, Share>>;
 
-/** What the node has for pods. */
+/** The node's assignable resources. */
 export interface Supply {
   nodes: readonly number[];
   cpus: readonly Cpu[];
-  /** Those of them that no container gets for itself. */
+  /** CPUs that are never assigned exclusively. */
   reserved: readonly number[];
-  /** With the static policy memory and huge pages, and with a policy of topology the devices that tell their NUMA node. */
+  /** Memory and huge pages under the Static memory policy, and devices with NUMA information under a topology policy. */
   amounts: Amounts;
 }
 
@@ -39,7 +38,7 @@ export type Policies = Pick<
   "cpuManagerPolicy" | "cpuManagerPolicyOptions" | "topologyManagerPolicy" | "topologyManagerScope"
 >;
 
-/** A pod can't be given what it asks for; the reason is upstream's. */
+/** A pod's resources cannot be assigned. The reason matches upstream's. */
 export class Unassignable extends Error {
   readonly reason: string;
   constructor(reason: string, message: string) {
@@ -53,7 +52,7 @@ const short = (why: string) => new Unassignable("UnexpectedAdmissionError", `All
 /** How much of each resource; "cpu" counts whole CPUs. */
 type Demand = ReadonlyMap<string, number>;
 
-/** What can be given. */
+/** Available resources. */
 interface Pool {
   cpus: readonly Cpu[];
   amounts: Amounts;
@@ -65,7 +64,7 @@ const only = (demand: Demand, which: (resource: string) => boolean): Demand => n
 const has = ({ cpus, amounts }: Pool, resource: string, nodes: readonly number[]) =>
   resource === "cpu" ? cpus.filter((cpu) => nodes.includes(cpu.node)).length : total(amounts, resource, nodes);
 
-/** Gives one container after the other its share of what other pods have left. */
+/** Assigns free resources to a pod's containers, one at a time. */
 class Assigner {
   readonly #supply: Supply;
   readonly #policies: Policies;
@@ -106,7 +105,7 @@ class Assigner {
     return new Map(asked.filter((entry) => entry[1] > 0 && counts(entry)));
   }
 
-  /** The kernel takes memory of any of a container's nodes, so two containers have the same ones or none in common. */
+  /** The kernel allocates from any of a container's nodes, so the node sets of two containers must be equal or disjoint. */
   #mayHaveMemoryOf(nodes: readonly number[]): boolean {
     return this.#shares.every(({ memoryNodes: theirs }) => theirs.join() === nodes.join() || !theirs.some((node) => nodes.includes(node)));
   }
@@ -119,13 +118,13 @@ class Assigner {
     );
   }
 
-  /** The NUMA nodes for all of a demand; undefined where each resource may be of others. */
+  /** Returns the NUMA nodes for a whole demand, or undefined if its resources need no alignment. */
   align(demand: Demand, pool: Pool = this.#free): number[] | undefined {
     const policy = this.#policies.topologyManagerPolicy;
     if (policy === "none" || demand.size === 0) return undefined;
     const sets = setsOf(this.#supply.nodes);
     const fewest = [...demand].map(([resource, n]) => sets.find((nodes) => has(this.#supply, resource, nodes) >= n)?.length);
-    // No resource may be of more nodes than it would be on an empty machine.
+    // A preferred set has no more nodes than each resource would need on an idle machine.
     const isPreferred = ({ length }: number[]) => fewest.every((n) => n === length) && (policy !== "single-numa-node" || length === 1);
     const fitting = this.#fitting(demand, pool);
     const preferred = fitting.find(isPreferred);
@@ -176,7 +175,7 @@ const combine = (demands: readonly Demand[], how: (...amounts: number[]) => numb
   new Map(demands.flatMap((d) => [...d.keys()]).map((resource) => [resource, how(...demands.map((d) => d.get(resource) ?? 0))]));
 const sum = (...amounts: number[]) => amounts.reduce((a, b) => a + b, 0);
 
-/** @throws Unassignable where the pod can't be on the node beside the others */
+/** @throws Unassignable if the pod does not fit */
 export function assign(spec: coreV1.PodSpec, supply: Supply, others: readonly Assignment[], policies: Policies): Assignment {
   const assigner = new Assigner(spec, supply, others.flatMap(Object.values), policies);
   const demands = (containers: readonly coreV1.Container[]) => containers.map((container) => assigner.demand(container));

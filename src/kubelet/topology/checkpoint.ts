@@ -1,2 +1,2 @@
-/** In the kubelet's root directory: what pods were assigned, by their UIDs. */
+/** The checkpoint of assignments by pod UID, in the kubelet's root directory. */
 export const ASSIGNMENTS_FILE = "topology_assignments.json";

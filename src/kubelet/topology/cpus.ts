@@ -1,15 +1,15 @@
-// Which CPUs a container gets for itself, by the static policy. Pure.
+// Selects exclusive CPUs for the static policy. Pure.
 import type { Cpu } from "./machine.ts";
 
 const groups = (cpus: readonly Cpu[], by: "core" | "node") => [...Map.groupBy(cpus, (cpu) => cpu[by]).values()];
 
-/** The smallest that has so many, which leaves larger ones whole; else the largest. */
+/** Returns the smallest group with at least `count` CPUs, or else the largest. */
 function fitting(all: Cpu[][], count: number): Cpu[] {
   const most = Math.min(count, Math.max(...all.map((group) => group.length)));
   return all.sort((a, b) => a.length - b.length).find((group) => group.length >= most)!;
 }
 
-/** So many of the free ones, on as few NUMA nodes and cores as can be. Throws where there are too few. */
+/** Takes `count` free CPUs from as few NUMA nodes and cores as possible. Throws if there are too few. */
 export function take(free: readonly Cpu[], count: number): number[] {
   if (count > free.length) throw new Error(`not enough cpus available to satisfy request: requested=${count}, available=${free.length}`);
   const taken: number[] = [];
@@ -23,7 +23,7 @@ export function take(free: readonly Cpu[], count: number): number[] {
   return taken;
 }
 
-/** Of the free ones, those whose core has no other thread that is taken. */
+/** Returns the CPUs of cores that are entirely free. */
 export function ofWholeCores(free: readonly Cpu[], all: readonly Cpu[]): Cpu[] {
   const begun = new Set(all.filter((cpu) => !free.includes(cpu)).map((cpu) => cpu.core));
   return free.filter((cpu) => !begun.has(cpu.core));

@@ -15,10 +15,10 @@ export interface Cpu {
 /** Bytes or devices, by the resource and by the NUMA node that has them. */
 export type Amounts = Readonly<Record<string, Readonly<Record<number, number>>>>;
 
-const FOLDER = "/sys/devices/system/cpu";
+const CPU_DIR = "/sys/devices/system/cpu";
 const NODES = "/sys/devices/system/node";
 
-/** Throws for what is no such list. */
+/** Parses a CPU list. Throws if it is invalid. */
 export function parseCpus(text: string): number[] {
   const ids = (text.trim() === "" ? [] : text.split(",")).flatMap((part) => {
     const [, first, last = first] = /^(\d{1,4})(?:-(\d{1,4}))?$/.exec(part.trim()) ?? [];
@@ -28,23 +28,23 @@ export function parseCpus(text: string): number[] {
   return [...new Set(ids)];
 }
 
-/** Those that this process may run on, which are what the node tells as its capacity. */
+/** Returns the CPUs in this process's affinity mask, which are the node's capacity. */
 export function machineCpus(): Cpu[] {
   const allowed = new Set(parseCpus(/^Cpus_allowed_list:(.*)$/m.exec(readText("/proc/self/status") ?? "")?.[1] ?? ""));
-  return parseCpus(readText(`${FOLDER}/online`) ?? "")
+  return parseCpus(readText(`${CPU_DIR}/online`) ?? "")
     .filter((id) => allowed.has(id))
     .map((id) => ({
       id,
-      core: parseCpus(readText(`${FOLDER}/cpu${id}/topology/thread_siblings_list`) ?? "")[0] ?? id,
+      core: parseCpus(readText(`${CPU_DIR}/cpu${id}/topology/thread_siblings_list`) ?? "")[0] ?? id,
       node: Number(
-        readdirSync(`${FOLDER}/cpu${id}`)
+        readdirSync(`${CPU_DIR}/cpu${id}`)
           .find((name) => /^node\d+$/.test(name))
           ?.slice(4) ?? 0,
       ),
     }));
 }
 
-/** Memory, and huge pages of each size, which are no part of it. A kernel without NUMA has one node. */
+/** Returns regular memory and huge pages per NUMA node. A kernel without NUMA has one node. */
 export function machineMemory(): Amounts {
   const online = readText(`${NODES}/online`);
   const amounts: Record<string, Record<number, number>> = {};

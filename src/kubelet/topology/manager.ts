@@ -1,4 +1,4 @@
-// Gives pods their CPUs and NUMA nodes when they are admitted, keeps them there, and all others off these CPUs.
+// The CPU, memory and topology managers. Assigns CPUs and NUMA nodes at admission, and enforces them with cpusets.
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
@@ -12,16 +12,16 @@ import { type Amounts, machineCpus, machineMemory } from "./machine.ts";
 import { type SupplySettings, supplyOf } from "./supply.ts";
 
 /** Milliseconds. Files that kubeadm writes say 0s. */
-const SHORTEST_PERIOD = 1000;
+const MIN_RECONCILE_PERIOD = 1000;
 const cpuOptions = ["full-pcpus-only", "strict-cpu-reservation"];
 
 export interface TopologyOptions extends SupplySettings {
   rootDir: string;
   cri: Cri;
   pleg: Pleg;
-  /** The healthy devices that tell their NUMA node. */
+  /** Healthy devices that report a NUMA node. */
   devices(): Amounts;
-  /** Whether a pod may still use what it was given. */
+  /** Whether a pod still holds its assignment. */
   isActive(uid: string): boolean;
   log: Logger;
 }
@@ -32,8 +32,8 @@ export class TopologyManager {
   readonly supply: Supply;
   /** By the pod's UID. */
   readonly #assigned: Map<string, Assignment>;
-  /** What running containers were last told, by their ids. */
-  #told = new Map<string, string>();
+  /** The last cpuset applied, by container ID. */
+  #appliedCpusets = new Map<string, string>();
   #round = Promise.resolve();
   #timer: ReturnType<typeof setInterval> | undefined;
 
@@ -57,14 +57,14 @@ export class TopologyManager {
   /** Once the runtime's pods are known. */
   start(): void {
     if (this.#o.cpuManagerPolicy !== "static") return;
-    this.#timer = setInterval(() => void this.#reconcile(), Math.max(SHORTEST_PERIOD, this.#o.cpuManagerReconcilePeriod)).unref();
+    this.#timer = setInterval(() => void this.#reconcile(), Math.max(MIN_RECONCILE_PERIOD, this.#o.cpuManagerReconcilePeriod)).unref();
   }
 
   stop(): void {
     clearInterval(this.#timer);
   }
 
-  /** Gives a pod its shares, unless it has them. Returns why that can't be. */
+  /** Assigns a pod's resources once. Returns the admission failure, if any. */
   admit({ metadata, spec }: coreV1.Pod): { reason: string; message: string } | undefined {
     const uid = metadata.uid!;
     if (this.#assigned.has(uid)) return undefined;
@@ -86,12 +86,12 @@ export class TopologyManager {
     return Object.values(this.#assigned.get(metadata.uid!) ?? {}).some(({ cpus }) => cpus.length > 0);
   }
 
-  /** The NUMA nodes that a container's devices are to be of; none for any. */
+  /** Returns the NUMA nodes for a container's devices; empty for any. */
   deviceNodes({ metadata }: coreV1.Pod, container: string): readonly number[] {
     return this.shareOf(metadata.uid!, container)?.deviceNodes ?? [];
   }
 
-  /** Where a container is to run. By then that is on the disk, and others have left the CPUs that are its own. */
+  /** Returns a container's cpuset, after it is checkpointed and other containers have left its exclusive CPUs. */
   async resourcesOf({ metadata }: coreV1.Pod, container: string): Promise<{ cpusetCpus: string; cpusetMems: string; cpuQuota?: bigint }> {
     const share = this.shareOf(metadata.uid!, container);
     const isAlone = share !== undefined && share.cpus.length > 0;
@@ -100,7 +100,7 @@ export class TopologyManager {
     return {
       cpusetCpus: this.#o.cpuManagerPolicy === "static" ? this.#cpusOf(metadata.uid!, container) : "",
       cpusetMems: share?.memoryNodes.join() ?? "",
-      // It can't use more than its CPUs, and a quota of just that much would throttle it now and then.
+      // The cpuset already limits the container, and an equal quota would sometimes throttle it.
       ...(isAlone ? { cpuQuota: -1n } : {}),
     };
   }
@@ -121,32 +121,32 @@ export class TopologyManager {
     return (this.#o.cpuManagerPolicyOptions["strict-cpu-reservation"] && unreserved.length > 0 ? unreserved : shared).join();
   }
 
-  /** Takes back what pods had that have ended. The file may keep it until the next is given: a start finds the same. */
+  /** Releases the assignments of terminated pods. The checkpoint may lag, because a restart releases them again. */
   #release(): void {
     for (const uid of this.#assigned.keys())
       if (!this.#o.isActive(uid) && !this.#o.pleg.get(uid).containers.some(isLive)) this.#assigned.delete(uid);
   }
 
-  /** One round after the other, so that no older list overtakes a newer one. */
+  /** Serialized, so that an older cpuset never overwrites a newer one. */
   #reconcile(): Promise<void> {
-    this.#round = this.#round.then(() => this.#tell());
+    this.#round = this.#round.then(() => this.#updateCpusets());
     return this.#round;
   }
 
-  async #tell(): Promise<void> {
+  async #updateCpusets(): Promise<void> {
     this.#release();
     const told = new Map<string, string>();
     for (const { uid, containers } of [...this.#o.pleg.all.values()])
       for (const { id, name } of containers.filter(isLive)) {
         const cpusetCpus = this.#cpusOf(uid, name);
         try {
-          if (this.#told.get(id) !== cpusetCpus)
+          if (this.#appliedCpusets.get(id) !== cpusetCpus)
             await this.#o.cri.runtime.updateContainerResources({ containerId: id, linux: { cpusetCpus } });
           told.set(id, cpusetCpus);
         } catch (error) {
           this.#o.log.warn("Failed to update the container's cpuset; will retry", { container: id, err: rpcMessage(error) });
         }
       }
-    this.#told = told;
+    this.#appliedCpusets = told;
   }
 }

@@ -1,4 +1,4 @@
-// What the managers of CPUs, memory and topology can be told, by upstream's names.
+// Settings of the CPU, memory and topology managers, with upstream's names.
 import { choice, duration, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { toBytes } from "../../api/quantity.ts";
@@ -79,6 +79,6 @@ export const topologyOptions = {
 
 export type TopologySettings = Settings<typeof topologyOptions>;
 
-/** Whether anything is given by NUMA nodes, or for a container alone. */
+/** Whether any CPU, memory or topology policy is enabled. */
 export const isManaged = (o: TopologySettings): boolean =>
   o.cpuManagerPolicy === "static" || o.memoryManagerPolicy === "Static" || o.topologyManagerPolicy !== "none";

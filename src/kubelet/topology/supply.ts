@@ -1,4 +1,4 @@
-// What of the machine's CPUs and memory is for pods, by the kubelet's settings. Pure.
+// Computes the assignable CPUs and memory from the kubelet's settings. Pure.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { fromValue } from "../../api/quantity.ts";
 import { amount } from "../../api/rules/resources.ts";
@@ -9,8 +9,8 @@ import { take } from "./cpus.ts";
 import type { Amounts, Cpu } from "./machine.ts";
 import type { TopologySettings } from "./settings.ts";
 
-/** Each set of them is looked at for each container. */
-const MOST_NODES = 8;
+/** Limited because every subset of the nodes is considered for each container. */
+const MAX_NUMA_NODES = 8;
 
 export interface SupplySettings extends TopologySettings {
   systemReserved: ResourceList;
@@ -19,7 +19,7 @@ export interface SupplySettings extends TopologySettings {
   keptMemory: number;
 }
 
-/** Those that no container gets for itself, so that the others always have one. */
+/** Returns the CPUs that are never exclusive, so that the shared pool is never empty. */
 function reservedCpus(all: readonly Cpu[], { reservedSystemCPUs: named, systemReserved, kubeReserved }: SupplySettings): readonly number[] {
   const unknown = named.find((id) => !all.some((cpu) => cpu.id === id));
   if (unknown !== undefined) throw new UsageError(`--reserved-cpus: this machine has no CPU ${unknown}`);
@@ -49,8 +49,10 @@ function memoryForPods(memory: Amounts, nodes: readonly number[], { reservedMemo
 export function supplyOf(cpus: readonly Cpu[], memory: Amounts, settings: SupplySettings): Supply {
   const nodes = Object.keys(memory.memory!).map(Number);
   const pinsMemory = settings.memoryManagerPolicy === "Static";
-  if (nodes.length > MOST_NODES && (pinsMemory || settings.topologyManagerPolicy !== "none"))
-    throw new UsageError(`the memory and topology managers support at most ${MOST_NODES} NUMA nodes, and this machine has ${nodes.length}`);
+  if (nodes.length > MAX_NUMA_NODES && (pinsMemory || settings.topologyManagerPolicy !== "none"))
+    throw new UsageError(
+      `the memory and topology managers support at most ${MAX_NUMA_NODES} NUMA nodes, and this machine has ${nodes.length}`,
+    );
   return {
     nodes,
     cpus,

@@ -1,4 +1,4 @@
-// What users write into volumes and mount(8) or mkfs(8) would get.
+// User-supplied volume fields that become arguments of mount(8) or mkfs(8).
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -41,7 +41,7 @@ test("the same content is not written again", async () => {
   expect(readlinkSync(join(dir, "..data"))).toBe(before);
 });
 
-test("what a writer that was killed after the swap has left undone is done by the next, though the content is the same", async () => {
+test("the next write repairs a crash after the swap, even with unchanged content", async () => {
   await writeAtomically(dir, payload({ a: "1", "d/b": "2" }));
   rmSync(join(dir, "a"));
   symlinkSync("..data/gone", join(dir, "gone"));

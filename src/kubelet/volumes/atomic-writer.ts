@@ -1,7 +1,5 @@
-// Writes a set of files so that a reader sees all of the old or all of the new:
-// the files stand in a folder named by time, `..data` is a symbolic link to it
-// that is swapped by rename, and each name a link through `..data` (upstream's
-// pkg/volume/util/atomic_writer.go).
+// Updates a set of files atomically (upstream's pkg/volume/util/atomic_writer.go). The files are in a timestamped
+// directory, the symbolic link `..data` is swapped to it by rename, and each visible name links through `..data`.
 
 import { closeSync, fchmodSync, fchownSync, openSync, writeFileSync } from "node:fs";
 import { chown, lstat, readdir, readFile, readlink, rename, rm, symlink } from "node:fs/promises";
@@ -23,11 +21,11 @@ export type Payload = Map<string, FileContent>;
 
 /** Bytes of all files. An object has at most 1 MiB, but `items` can name each key any number of times. */
 const MAX_PAYLOAD = 64 << 20;
-/** Milliseconds that others in the process wait at most while many files are written. */
+/** Milliseconds of writing before yielding to the event loop. */
 const SLICE = 4;
 
 const DATA_LINK = "..data";
-/** Of the folders that `..data` leads to. Containers could once write to their volumes, and so set the link. */
+/** Matches valid targets of `..data`. In earlier releases, containers could write to these volumes and change the link. */
 const TIMED = /^\.\.\d{4}(_\d\d){5}\.\d+$/;
 
 async function current(dir: string): Promise<string | undefined> {
@@ -66,9 +64,8 @@ const timeName = (now: Date) =>
   `..${now.toISOString().replace(/[-:]/g, "_").replace(/T/, "_").replace(/\..*$/, "")}.${Math.floor(Math.random() * 1e9)}`;
 
 /**
- * Makes the link of each name that has none, and removes those of other names;
- * false where nothing was to be done. What is no link isn't ours: a runtime makes
- * folders to mount other volumes on.
+ * Adds missing links and removes stale ones. Returns whether anything changed. Other entries are kept, because runtimes
+ * create mount points here.
  */
 async function link(dir: string, payload: Payload): Promise<boolean> {
   const tops = new Set([...payload.keys()].map((p) => p.split("/")[0]!));
@@ -106,8 +103,8 @@ async function writeInside(folder: PathHandle, [name, ...rest]: string[], conten
 }
 
 /**
- * Makes a folder hold exactly the payload. Does nothing, and answers false,
- * when it does already. Throws a RangeError for a path that leads outside, and for too much data.
+ * Makes a directory contain exactly the payload. Returns false if it already does. Throws RangeError for an escaping
+ * path or too much data.
  */
 export async function writeAtomically(dir: string, payload: Payload, ownership: Ownership = {}): Promise<boolean> {
   for (const path of payload.keys()) {
@@ -119,7 +116,7 @@ export async function writeAtomically(dir: string, payload: Payload, ownership: 
     throw new RangeError(`the files of the volume exceed the limit of ${MAX_PAYLOAD >> 20} MiB`);
   using top = new PathHandle(dir);
   const before = await current(dir);
-  // A writer that was killed may have come to the swap and no further.
+  // An earlier writer may have been killed between the swap and linking.
   if (before !== undefined && (await same(join(dir, before), payload))) return await link(dir, payload);
 
   const name = timeName(new Date());

@@ -1,5 +1,4 @@
-// Claims, and volumes that have one of their own: what is behind them is mounted
-// as if the pod had named it.
+// Resolves PVCs and generic ephemeral volumes to the source of their PersistentVolume.
 
 import { stat } from "node:fs/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -9,7 +8,7 @@ import { storageFinalizers } from "../../api/rules/well-known.ts";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { type Claimed, type ClaimPlugin, VolumeError, type VolumeHost, type VolumeSources } from "./plugin.ts";
 
-/** Of a PersistentVolume's spec, what does not say where its data is. */
+/** The fields of a PersistentVolume's spec that are not volume sources. */
 type About = Exclude<keyof coreV1.PersistentVolumeSpec, keyof coreV1.PersistentVolumeSource>;
 
 const isDevice = (path: string) =>
@@ -18,7 +17,7 @@ const isDevice = (path: string) =>
     () => false,
   );
 
-/** The volume as a pod would name it. */
+/** Converts a PersistentVolume to a pod volume source. */
 async function sourceOf(volume: coreV1.PersistentVolume, { localVolumesDir }: VolumeHost): Promise<VolumeSources> {
   const {
     accessModes: _accessModes,
@@ -36,7 +35,7 @@ async function sourceOf(volume: coreV1.PersistentVolume, { localVolumesDir }: Vo
   const local = recorded && { ...recorded, path: localPathOf(volume, localVolumesDir)! };
   if (local) await checkResponsive(local.path);
   if (local && volumeMode !== "Block" && (await isDevice(local.path))) return { localDevice: local };
-  // A folder or device of the node that has to be there: elsewhere its data would be missing.
+  // The path must exist: creating it would hide that the data is missing.
   return local
     ? { hostPath: { path: local.path, type: volumeMode === "Block" ? "BlockDevice" : "Directory" } }
     : (source as Omit<coreV1.Volume, "name">);

@@ -1,5 +1,4 @@
-// What the kubelet notes beside a mount of a storage driver's, so that it can be
-// taken down by whoever comes after: upstream's vol_data.json, with its keys.
+// Upstream's vol_data.json, which is stored beside each CSI mount so that a later kubelet can unmount it.
 import { readdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { writeDurable } from "../../platform/files.ts";
@@ -7,16 +6,16 @@ import { writeDurable } from "../../platform/files.ts";
 export interface VolumeData {
   volumeHandle: string;
   driverName: string;
-  /** Absent beside what is staged for all pods. */
+  /** Absent for staging mounts. */
   volumeLifecycleMode?: "Persistent" | "Ephemeral";
   specVolID?: string;
   nodeName?: string;
   attachmentID?: string;
   /** The SELinux label in its mount options. */
   seLinuxMountContext?: string | undefined;
-  /** The group that it was given to, once that is done. */
+  /** Set once the fsGroup has been applied. */
   fsGroup?: string;
-  /** The driver surely has nothing mounted there, and is not asked to take it down. */
+  /** Nothing is mounted, so teardown skips the driver. */
   vacant?: "true";
 }
 
@@ -27,7 +26,7 @@ const none = (error: NodeJS.ErrnoException) => {
   return undefined;
 };
 
-/** `mount` is the folder that the driver mounts; the file stands beside it. */
+/** Writes the file beside the mount point `mount`. */
 export const writeData = (mount: string, data: VolumeData): void => writeDurable(join(dirname(mount), FILE), JSON.stringify(data));
 
 export async function readData(mount: string): Promise<VolumeData | undefined> {
@@ -37,14 +36,14 @@ export async function readData(mount: string): Promise<VolumeData | undefined> {
 
 const folders = async (path: string): Promise<string[]> => ((await readdir(path).catch(none)) ?? []).map((name) => join(path, name));
 
-/** The mounts of a pod's volumes, by what is noted beside them. */
+/** Lists a pod's CSI mounts from their data files. */
 async function mountsOf(podDir: string): Promise<{ mount: string; data: VolumeData }[]> {
   const all = await folders(join(podDir, "volumes", "kubernetes.io~csi"));
   const found = await Promise.all(all.map(async (dir) => ({ mount: join(dir, "mount"), data: await readData(join(dir, "mount")) })));
   return found.flatMap(({ mount, data }) => (data ? [{ mount, data }] : []));
 }
 
-/** What is staged for the pods of the node. */
+/** Lists the node's staged volumes. */
 export async function staged(rootDir: string): Promise<VolumeData[]> {
   const drivers = await folders(join(rootDir, "plugins", "kubernetes.io", "csi"));
   const volumes = (await Promise.all(drivers.map(folders))).flat();

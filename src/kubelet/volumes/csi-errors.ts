@@ -1,11 +1,11 @@
-// What an error of a storage driver says about the call that ended with it.
+// Classifies the errors of CSI calls.
 import { Code, RpcError } from "../../rpc/model/types.ts";
 
 const undecided: readonly Code[] = [Code.Canceled, Code.DeadlineExceeded, Code.Unavailable, Code.ResourceExhausted, Code.Aborted];
 const infeasible: readonly Code[] = [Code.InvalidArgument, Code.OutOfRange, Code.NotFound];
 
-/** The driver has not done it, and is not at work on it. After other errors it may be either. */
+/** Whether the operation definitely failed. After other errors, it may have succeeded or still be running. */
 export const isFinal = (error: unknown): error is RpcError => error instanceof RpcError && !undecided.includes(error.code);
 
-/** To ask for the same again is of no use. */
+/** Whether retrying the same request cannot succeed. */
 export const isInfeasible = (error: RpcError): boolean => infeasible.includes(error.code);

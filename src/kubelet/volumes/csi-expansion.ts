@@ -1,4 +1,4 @@
-// The node's part in making a volume larger, and what its claim is told of it (KEP-1790).
+// Node-side volume expansion and the PVC's resize status (KEP-1790).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { compareQuantity } from "../../api/quantity.ts";
 import { timestamp } from "../../api/rules/time.ts";
@@ -10,7 +10,7 @@ type Status = coreV1.PersistentVolumeClaimStatus;
 
 const ERROR = "NodeResizeError";
 const resizeConditions = ["FileSystemResizePending", "Resizing", "ControllerResizeError", ERROR];
-/** Older resizers tell no stage. */
+/** Older resizers set no resize status. */
 const stagesOfNode = [undefined, "NodeResizePending", "NodeResizeInProgress"];
 
 const isDue = (status: Status, size: string) =>
@@ -24,7 +24,7 @@ const done = ({ conditions = [] }: Status, storage: string) => ({
 
 function failed({ spec, status: { conditions = [] } = {} }: coreV1.PersistentVolumeClaim, size: string, error: RpcError) {
   const before = conditions.find((c) => c.type === ERROR);
-  // The user has asked for another size since it failed, which the resizer takes up only when this one is given up.
+  // The user requested another size after the failure. The resizer acts on it only once this size is marked infeasible.
   const isUnwanted = before !== undefined && compareQuantity(spec.resources?.requests?.storage ?? size, size) !== 0;
   const lastTransitionTime = before?.lastTransitionTime ?? timestamp(Date.now());
   const condition = { type: ERROR, status: "True", lastTransitionTime, message: `failed to expand pvc with ${error.message}` };
@@ -34,7 +34,7 @@ function failed({ spec, status: { conditions = [] } = {} }: coreV1.PersistentVol
   };
 }
 
-/** Calls `grow` with the volume as it is now, if that is larger than its claim says. Throws what `grow` does. */
+/** Calls `grow` if the PersistentVolume is larger than the PVC's status shows. Rethrows its errors. */
 export async function expandIfDue(
   { metadata, spec }: coreV1.PersistentVolume,
   host: VolumeHost,
@@ -53,7 +53,7 @@ export async function expandIfDue(
   } catch (error) {
     if (!isFinal(error)) throw error;
     await host.csi.tellClaim(claim, failed(claim, size, error));
-    // It can't while it is in use, and pods go on with the size that it has.
+    // The driver cannot expand the volume online, so pods keep the current size.
     if (error.code === Code.FailedPrecondition) return;
     throw error;
   }

@@ -1,6 +1,4 @@
-// Volumes of storage drivers: staged once for the node, then published to each
-// pod, by the driver's own socket (the Container Storage Interface; upstream's
-// pkg/volume/csi).
+// Stages CSI volumes once per node and publishes them to each pod (upstream's pkg/volume/csi).
 
 import { lstat, mkdir, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -23,13 +21,13 @@ import { AttachLimitError, VolumeError, type VolumeHost, type VolumePlace, type 
 import { contextOptions, mountLabel } from "./selinux.ts";
 import { fileSystemUsage, type VolumeUsage } from "./usage.ts";
 
-/** Milliseconds that a driver has for a call (upstream's csiTimeout), and an attachment to come. */
+/** Timeout of driver calls and of waiting for an attachment, in milliseconds (upstream's csiTimeout). */
 const TIMEOUT = 120_000;
 const ATTACH_PERIOD = 500;
 
 interface Found {
   driver: CsiDriver;
-  /** What the cluster says of the driver; it may say nothing. */
+  /** The CSIDriver object, if one exists. */
   object: storageV1.CSIDriver | undefined;
   handle: string;
   readOnly: boolean;
@@ -40,7 +38,7 @@ interface Found {
   label?: string | undefined;
 }
 
-/** Calls about one volume come one after the other. */
+/** Serializes calls per volume. */
 const lock = new KeyedLock();
 
 async function find(source: VolumeSource<"csi">, { pod, host, name, volume, readOnly }: VolumePlace): Promise<Found> {
@@ -69,7 +67,7 @@ async function find(source: VolumeSource<"csi">, { pod, host, name, volume, read
 const stagingPath = (host: VolumeHost, driver: string, handle: string): string =>
   join(host.csi.rootDir, "plugins", "kubernetes.io", "csi", stagingFolder(driver, handle), "globalmount");
 
-/** What the driver said when it attached the volume to this node. Waits for that, if the driver attaches at all. */
+/** Waits for the VolumeAttachment, if the driver needs one, and returns its publish context. */
 async function attached({ driver, object, handle }: Found, { host, signal }: VolumePlace): Promise<Record<string, string>> {
   if (object?.spec.attachRequired === false) return {};
   const name = attachmentName(handle, driver.name, host.csi.nodeName);
@@ -123,7 +121,7 @@ async function stage(found: Found, { pod, host }: VolumePlace, publishContext: R
   const { driver, handle, volume } = found;
   const path = stagingPath(host, driver.name, handle);
   await mkdir(path, { recursive: true, mode: 0o750 });
-  // Also where nothing is staged: the node's status tells by this what it uses.
+  // Written even without staging, because the node's volumesInUse is derived from it.
   const before = await readData(path);
   const data = { volumeHandle: handle, driverName: driver.name, seLinuxMountContext: found.label };
   writeData(path, data);
@@ -156,7 +154,7 @@ async function labelOf({ driver, object, handle, volume }: Found, { pod, name, h
   return label;
 }
 
-/** Notes that the pod wants the volume, before the driver hears of it: whatever comes of that goes with the pod. */
+/** Records the mount before calling the driver, so that teardown also finds a partial mount. */
 async function note(found: Found, place: VolumePlace): Promise<VolumeData> {
   const { driver, handle, volume } = found;
   const { name, path, host } = place;
@@ -251,12 +249,12 @@ export async function tearDown(path: string, host: VolumeHost): Promise<void> {
       await driver.node.nodeUnpublishVolume({ volumeId: data.volumeHandle, targetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
     }
     if (data.volumeLifecycleMode !== "Ephemeral" && !(await isUsed(host.csi.rootDir, data, path))) await unstage(host, data);
-    // Last, for by its note the next attempt finds what has failed.
+    // Last, because a retry finds the volume by its data file.
     await removeTarget(path);
   });
 }
 
-/** Makes the file system as large as its volume has become. */
+/** Expands the file system to the volume's size. */
 async function expand(found: Found, { path, host }: VolumePlace): Promise<void> {
   const { driver, handle, volume } = found;
   if (!volume || found.readOnly || !driver.can("EXPAND_VOLUME")) return;
@@ -290,7 +288,7 @@ export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage
   return { used: both("used"), free: both("available"), capacity: both("total") };
 }
 
-/** As MountPlugin has them. */
+/** This function and `upkeep` implement MountPlugin. */
 export async function setUp(source: VolumeSource<"csi">, place: VolumePlace): Promise<void> {
   const found = await mount(source, place);
   const { fsGroup: group, fsGroupChangePolicy: policy } = place.pod.spec.securityContext ?? {};
@@ -298,7 +296,7 @@ export async function setUp(source: VolumeSource<"csi">, place: VolumePlace): Pr
   const isOurs = takesGroup(found.object, { readOnly, fsType, accessModes: volume?.spec.accessModes, isInline: !volume });
   if (group !== undefined && isOurs && volume?.spec.volumeMode !== "Block" && !found.driver.can("VOLUME_MOUNT_GROUP")) {
     const data = await readData(place.path);
-    // What the pod's programs have made of permissions since is theirs.
+    // Apply fsGroup only once, to preserve the pod's later permission changes.
     if (data?.fsGroup !== String(group)) {
       await giveToGroup(place.path, { group, policy, readOnly });
       writeData(place.path, { ...data!, fsGroup: String(group) });
@@ -309,7 +307,7 @@ export async function setUp(source: VolumeSource<"csi">, place: VolumePlace): Pr
 
 export async function upkeep(source: VolumeSource<"csi">, place: VolumePlace): Promise<void> {
   const found = await find(source, place);
-  // For drivers whose volumes show what changes, such as tokens.
+  // Some drivers' volumes have changing content, such as tokens.
   if (found.object?.spec.requiresRepublish) await mount(source, place);
   await expand(found, place);
 }

@@ -1,4 +1,4 @@
-// What a driver is told of a volume (upstream's pkg/volume/csi). Pure.
+// Builds the fields of CSI requests (upstream's pkg/volume/csi). Pure.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
@@ -11,9 +11,9 @@ export interface CapabilityInput {
   volumeMode?: string;
   fsType?: string;
   mountOptions?: readonly string[];
-  /** For drivers that see to the pod's group themselves. */
+  /** The fsGroup, for drivers with VOLUME_MOUNT_GROUP. */
   group?: number;
-  /** The driver tells one writer from several on a node. */
+  /** Whether the driver supports SINGLE_NODE_MULTI_WRITER. */
   tellsWriters: boolean;
 }
 
@@ -37,7 +37,7 @@ export function capability(input: CapabilityInput): Capability {
   return { accessType, accessMode: { mode: accessMode(accessModes[0] ?? "ReadWriteOnce", tellsWriters) } };
 }
 
-/** What a driver that asks for it learns of the pod. */
+/** The volume context for drivers with podInfoOnMount. */
 export function podInfo({ metadata, spec }: coreV1.Pod, isInline: boolean): Record<string, string> {
   return {
     "csi.storage.k8s.io/pod.name": metadata.name ?? "",
@@ -55,7 +55,7 @@ export interface GroupInput {
   isInline: boolean;
 }
 
-/** Whether the kubelet gives the volume to the pod's group, as the driver's object says. */
+/** Whether the kubelet applies fsGroup, according to the driver's fsGroupPolicy. */
 export function takesGroup(driver: storageV1.CSIDriver | undefined, { fsType, readOnly, accessModes, isInline }: GroupInput): boolean {
   const policy = driver?.spec.fsGroupPolicy ?? "ReadWriteOnceWithFSType";
   if (readOnly || policy === "None") return false;

@@ -1,4 +1,4 @@
-// Upstream's pkg/volume/emptydir: a folder of the pod's own, on the disk, in memory or in huge pages.
+// emptyDir volumes on disk, in memory or in huge pages (upstream's pkg/volume/emptydir).
 
 import { chmod, chown, mkdir, rename, stat } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -10,7 +10,7 @@ import { hugePagesOf, pageSize } from "../model/huge-pages.ts";
 import { podTotals } from "../model/resources.ts";
 import { type MountPlugin, VolumeError } from "./plugin.ts";
 
-/** Bytes that a volume in memory may hold: no more than its limit, the pod's, and what the node has for pods. */
+/** Returns a tmpfs size in bytes: the smallest of sizeLimit, the pod's memory limit and allocatable memory. */
 export function memorySize(pod: coreV1.Pod, source: coreV1.EmptyDirVolumeSource, allocatable: string): number {
   const limits = [source.sizeLimit === undefined ? 0 : toBytes(source.sizeLimit), podTotals(pod.spec).memoryLimit ?? 0];
   return Math.min(toBytes(allocatable), ...limits.filter((limit) => limit > 0));
@@ -29,7 +29,7 @@ export interface TmpfsOptions {
   size: number;
 }
 
-/** Makes a folder in memory, unless it is there. */
+/** Mounts a tmpfs unless one is already mounted. */
 export async function ensureTmpfs(path: string, { mode, group = 0, size }: TmpfsOptions): Promise<void> {
   await mkdir(path, { recursive: true });
   if (await isMount(path)) return;
@@ -64,14 +64,14 @@ export function hugePageSize({ spec }: coreV1.Pod, medium: string): number {
   return size;
 }
 
-/** Set up once: what containers have made of its owner and permissions since is theirs. */
+/** Set up only once, to preserve containers' changes to ownership and permissions. */
 export const emptyDir: MountPlugin<"emptyDir"> = {
   type: "emptyDir",
   folder: "empty-dir",
   async setUp(source, { pod, path, host }) {
     const group = pod.spec.securityContext?.fsGroup;
     const mode = (source.mode ?? 0o777) | (group === undefined ? 0 : 0o2770);
-    // As a tmpfs is by itself: users can't delete each other's files.
+    // The sticky bit is the tmpfs default.
     if (source.medium === "Memory")
       return ensureTmpfs(path, {
         mode: source.mode === undefined ? mode | 0o1000 : mode,

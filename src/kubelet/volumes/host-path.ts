@@ -1,9 +1,9 @@
-// A path of the node's own, which stays when the pod goes.
+// hostPath volumes.
 import type { Stats } from "node:fs";
 import { mkdir, stat, writeFile } from "node:fs/promises";
 import { type MountPlugin, VolumeError } from "./plugin.ts";
 
-/** What has to be there already, by the type that asks for it. */
+/** The required file type for each hostPath type. */
 const checks: Record<string, [what: string, is: (found: Stats) => boolean]> = {
   Directory: ["a directory", (found) => found.isDirectory()],
   File: ["a file", (found) => found.isFile()],
@@ -27,7 +27,7 @@ export const hostPath: MountPlugin<"hostPath"> = {
     if (!(await find(path))) for (const { usual } of paths?.below(named) ?? []) paths!.ensureMountPoint(usual);
     const found = await find(path);
     if (!found && type === "FileOrCreate") return writeFile(path, "", { mode: 0o644, flag: "a" });
-    // Without a type the runtime makes a folder where nothing is, as upstream's do.
+    // Without a type, a missing path becomes a directory, as with other runtimes.
     if (!found && (type === "DirectoryOrCreate" || !(type in checks))) return void (await mkdir(path, { recursive: true, mode: 0o755 }));
     const check = checks[type.replace("OrCreate", "")];
     if (check && !(found && check[1](found))) throw new VolumeError(`hostPath type check failed: ${named} is not ${check[0]}`);

@@ -1,5 +1,4 @@
-// A device of the node that a PersistentVolume gives as a folder: it gets a file
-// system at its first use, and each pod mounts it in a folder of its own.
+// Local PersistentVolumes on a block device in Filesystem mode. The device is formatted on first use and mounted per pod.
 
 import { resolve } from "node:path";
 import { run } from "../../platform/process.ts";
@@ -7,10 +6,10 @@ import { KeyedLock } from "../model/keyed-lock.ts";
 import { mountAt, mountOptionsOf, must } from "./mount-program.ts";
 import { type MountPlugin, VolumeError } from "./plugin.ts";
 
-/** blkid found nothing that it knows. */
+/** blkid's exit code if it finds no signature. */
 const NOTHING = 2;
 
-/** Makes a file system on a device that has nothing on it. Throws for one that has something else. */
+/** Formats a blank device. Throws if it has other content. */
 async function format(device: string, type: string, readOnly: boolean): Promise<void> {
   const { code, stdout, stderr } = await run(["blkid", "-p", "-s", "TYPE", "-s", "PTTYPE", "-o", "export", device]);
   if (code === NOTHING && readOnly) throw new VolumeError(`cannot mount unformatted disk ${device} in read-only mode`);

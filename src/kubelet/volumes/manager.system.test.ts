@@ -14,7 +14,7 @@ afterAll(() => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-test.skipIf(lacks("root"))("a pod's folder behind a link goes without the user's files that are mounted in it", async () => {
+test.skipIf(lacks("root"))("removing a pod directory behind a link keeps the user's files that are mounted in it", async () => {
   const target = join(dir, "disk/pods/u1/volume-subpaths/v/c/0");
   mkdirSync(target, { recursive: true });
   mkdirSync(join(dir, "user/deep"), { recursive: true });
@@ -26,7 +26,7 @@ test.skipIf(lacks("root"))("a pod's folder behind a link goes without the user's
   expect(readFileSync(join(dir, "user/deep/file"), "utf8")).toBe("theirs");
 });
 
-test("no pod's UID leads out of the folder of pods", async () => {
+test("a pod UID cannot escape the pods directory", async () => {
   mkdirSync(join(dir, "kept/pods/u2"), { recursive: true });
   for (const uid of ["", ".", "..", "../../user", "u2/.."])
     await expect(removePodDir(join(dir, "kept"), uid)).rejects.toThrow("invalid pod UID");

@@ -1,6 +1,4 @@
-// Sets up the volumes of pods below <root>/pods/<uid>/volumes, keeps those that
-// show API objects up to date, and takes them down. What a volume holds is its
-// plugin's.
+// The volume manager sets up, refreshes and tears down volumes in <root>/pods/<uid>/volumes. Plugins implement each volume type.
 
 import { lstat, mkdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -27,50 +25,50 @@ import {
   type VolumeType,
 } from "./plugin.ts";
 import { volumePlugins } from "./plugins.ts";
-import { fileSystemUsage, folderUsage, type VolumeUsage } from "./usage.ts";
+import { directoryUsage, fileSystemUsage, type VolumeUsage } from "./usage.ts";
 
 const log = logger("kubelet");
 
 export interface VolumeOptions extends VolumeHost {
   rootDir: string;
   tokens: TokenManager;
-  /** Without them, all that there are. */
+  /** Defaults to all plugins. */
   plugins?: readonly VolumePlugin[];
 }
 
-/** A volume whose source has been found. */
+/** A volume whose source has been resolved. */
 export interface Volume {
   /** On the host. */
   readonly path: string;
-  /** Of a directory of the node: the path as the pod names it. */
+  /** For a host directory, the path in the pod spec. */
   readonly named?: string | undefined;
   /** The name of the PersistentVolume behind it. */
   readonly persistentVolume?: string | undefined;
-  /** Shows API objects: it can change, but not by containers. */
+  /** The content is projected from API objects and is read-only to containers. */
   readonly live: boolean;
   /** No container may write to it. */
   readonly readOnly: boolean;
-  /** A device, and no folder. */
+  /** Whether it is a raw block device. */
   readonly block: boolean;
 }
 
 interface Resolved extends Volume {
   plugin: MountPlugin;
   place: VolumePlace;
-  /** Of the PersistentVolumeClaim that it stands behind. */
+  /** The name of the PVC, if any. */
   claim?: string;
-  /** It belongs to the group that its pod names. */
+  /** Whether the pod's fsGroup applies. */
   fsGroup?: boolean;
   source: VolumeSource<VolumeType>;
 }
 
-/** Throws for what is no name of a folder: a static pod's UID is whatever its file says. */
+/** Throws if the UID is not a safe directory name. A static pod's UID comes from its manifest. */
 export function podDir(rootDir: string, uid: string): string {
   if (!/^[\w.:-]+$/.test(uid) || /^\.\.?$/.test(uid)) throw new VolumeError(`invalid pod UID ${JSON.stringify(uid)}`);
   return join(rootDir, "pods", uid);
 }
 
-/** Throws where a container uses a device as a folder, or the other way round. */
+/** Throws if a container's use of a volume does not match its volumeMode. */
 function checkMode({ spec }: coreV1.Pod, name: string, mode: string): void {
   const [asFolder, asDevice] = (["volumeMounts", "volumeDevices"] as const).map((field) =>
     allContainers(spec).some((c) => c[field]?.some((use) => use.name === name)),
@@ -85,10 +83,10 @@ const onlyReads = (pod: coreV1.Pod, claim: string | undefined): boolean =>
 
 const GID_ANNOTATION = "pv.beta.kubernetes.io/gid";
 
-/** What is being done for a pod's volumes. */
+/** Operations in progress for a pod's volumes. */
 interface Work {
   readonly end: AbortController;
-  /** Of plugins that take down by themselves: they could not find what is mounted after that. */
+  /** Calls of plugins that implement tearDown. Teardown waits for them, or it would miss their mounts. */
   readonly calls: Set<Promise<void>>;
   /** The plugin of each volume whose source has been found, mounted or not. */
   readonly desired: Map<string, MountPlugin>;
@@ -100,7 +98,7 @@ export class VolumeManager {
   /** By the pod's UID and the volume's name. */
   readonly #found = new Map<string, Map<string, Resolved>>();
   readonly #work = new Map<string, Work>();
-  /** The UID of the pod that has a volume of ReadWriteOncePod, by that one's name. */
+  /** The UID of the pod that holds each ReadWriteOncePod volume, by PersistentVolume name. */
   readonly #holders = new Map<string, string>();
   /** By path. */
   readonly #lock = new KeyedLock();
@@ -114,7 +112,7 @@ export class VolumeManager {
     return podDir(this.#options.rootDir, uid);
   }
 
-  /** A volume that was set up. Throws a VolumeError for others: where it stands may follow from a claim. */
+  /** Returns a volume that has been set up. Throws VolumeError otherwise, because its path may depend on a PVC. */
   volume(pod: coreV1.Pod, name: string): Volume {
     const found = this.#found.get(pod.metadata.uid!)?.get(name);
     if (!found) throw new VolumeError(`volume ${JSON.stringify(name)} is not set up`);
@@ -130,12 +128,12 @@ export class VolumeManager {
     return [...new Set(gids.sort().map(Number)).difference(new Set(spec.securityContext?.supplementalGroups))];
   }
 
-  /** Sets one volume up. Throws what keeps it from that. */
+  /** Sets up one volume, or throws. */
   async setUp(pod: coreV1.Pod, volume: coreV1.Volume): Promise<void> {
     await this.#setUp(pod, volume.name, await this.#resolve(pod, volume));
   }
 
-  /** Brings one up to date that shows API objects; others stay as they are. */
+  /** Refreshes a volume if it projects API objects. */
   async refresh(pod: coreV1.Pod, volume: coreV1.Volume): Promise<void> {
     const known = this.#found.get(pod.metadata.uid!)?.get(volume.name);
     if (known && !known.live) return;
@@ -144,7 +142,7 @@ export class VolumeManager {
     else this.#note(pod, volume.name, found);
   }
 
-  /** How full a pod's volumes are, by their names; hostPath's are the node's own. */
+  /** Returns the usage of a pod's volumes by name, except hostPath volumes. */
   async usage(pod: coreV1.Pod): Promise<Map<string, VolumeUsage & { claim?: string }>> {
     const found = [...(this.#found.get(pod.metadata.uid!) ?? [])].filter(
       ([, { claim, plugin, block }]) => !block && (claim || !plugin.path),
@@ -152,7 +150,7 @@ export class VolumeManager {
     const told = await Promise.all(
       found.map(async ([name, { path, claim, plugin }]) => {
         try {
-          const usage = await (plugin.usage?.(path, this.#options) ?? (claim ? fileSystemUsage(path) : folderUsage(path)));
+          const usage = await (plugin.usage?.(path, this.#options) ?? (claim ? fileSystemUsage(path) : directoryUsage(path)));
           return [[name, { ...usage, ...(claim ? { claim } : {}) }] as const];
         } catch (error) {
           // One broken mount must not cost the statistics, and the evictions, of the whole node.
@@ -164,7 +162,7 @@ export class VolumeManager {
     return new Map(told.flat());
   }
 
-  /** Throws where the server of one of a container's volumes is away: to prepare its mounts would hold the node up. */
+  /** Throws if a volume's file server is unresponsive, because preparing the mounts would block the kubelet. */
   async checkServers(pod: coreV1.Pod, { volumeMounts = [] }: coreV1.Container): Promise<void> {
     for (const { name } of volumeMounts) {
       const found = this.#found.get(pod.metadata.uid!)?.get(name);
@@ -192,7 +190,7 @@ export class VolumeManager {
     return work;
   }
 
-  /** Lets a plugin work, unless the pod's volumes were taken down since this one was found. */
+  /** Runs a plugin call unless the pod's volumes have been torn down meanwhile. */
   async #call({ plugin, place }: Resolved, work: () => Promise<void>): Promise<void> {
     if (place.signal?.aborted) return;
     const { calls } = this.#workOf(place.pod.metadata.uid!);
@@ -201,7 +199,7 @@ export class VolumeManager {
     await call.finally(() => calls.delete(call));
   }
 
-  /** The scheduler keeps a second pod away from such a volume, but not one that names its node itself. */
+  /** Enforces ReadWriteOncePod for pods that bypass the scheduler. */
   #hold({ pod, volume }: VolumePlace): void {
     if (!volume?.spec.accessModes?.includes("ReadWriteOncePod")) return;
     const [name, uid] = [volume.metadata.name!, pod.metadata.uid!];
@@ -210,7 +208,7 @@ export class VolumeManager {
     this.#holders.set(name, uid);
   }
 
-  /** Once for a pod: what its programs have made of permissions since is theirs, also when a container starts again. */
+  /** Applies fsGroup once per pod, so that a container restart preserves permission changes. */
   async #giveToGroup({ metadata, spec }: coreV1.Pod, name: string, { path, readOnly }: Resolved): Promise<void> {
     const { fsGroup: group, fsGroupChangePolicy: policy } = spec.securityContext ?? {};
     const done = join(this.podDir(metadata.uid!), "volumes", "kubernetes.io~local-volume", name);
@@ -233,7 +231,7 @@ export class VolumeManager {
     signal = this.#workOf(pod.metadata.uid!).end.signal,
   ): Promise<Resolved> {
     const { name, ...sources } = volume;
-    // One that says nothing is an empty folder.
+    // A volume without a source is an emptyDir.
     const [type, source] = Object.entries(sources).find(([, value]) => value !== undefined) ?? ["emptyDir", {}];
     const plugin = this.#plugins.get(type);
     if (!plugin) throw new VolumeError(`volumes of type ${type} are not supported by this kubelet`);
@@ -243,7 +241,7 @@ export class VolumeManager {
       return this.#resolve(pod, { ...behind.source, name }, behind, signal);
     }
     const { readOnly = false, claim, fsGroup, volume: behind } = claimed ?? {};
-    const folder = () => join(this.#folderOf(pod.metadata.uid!, plugin), behind?.metadata.name ?? name);
+    const folder = () => join(this.#pluginDir(pod.metadata.uid!, plugin), behind?.metadata.name ?? name);
     const named = plugin.path?.(source as never);
     const path = named === undefined ? join(folder(), plugin.inner ?? "") : (this.#options.paths?.actual(named) ?? named);
     const live = plugin.live ?? false;
@@ -273,12 +271,12 @@ export class VolumeManager {
     };
   }
 
-  /** Where a kind of volume has those of a pod. */
-  #folderOf(uid: string, plugin: MountPlugin): string {
+  /** Returns the directory of a pod's volumes of one type. */
+  #pluginDir(uid: string, plugin: MountPlugin): string {
     return join(this.podDir(uid), "volumes", `kubernetes.io~${plugin.folder}`);
   }
 
-  /** Has plugins see to what they have set up, as when a volume has become larger. Returns what failed, with its pod. */
+  /** Runs the plugins' periodic work, such as expansion. Returns the errors with their pods. */
   async upkeep(): Promise<[pod: coreV1.Pod, error: unknown][]> {
     const failed: [coreV1.Pod, unknown][] = [];
     for (const found of [...this.#found.values()].flatMap((volumes) => [...volumes.values()])) {
@@ -290,14 +288,14 @@ export class VolumeManager {
     return failed;
   }
 
-  /** Milliseconds since the epoch when a pod's tokens or certificates want to be renewed; undefined without any. */
+  /** Returns the next renewal time of a pod's tokens or certificates, in milliseconds since the epoch. */
   renewal(uid: string): number | undefined {
     const due = [this.#options.tokens.renewal(uid), this.#options.certificates?.renewal(uid)].filter((at) => at !== undefined);
     return due.length > 0 ? Math.min(...due) : undefined;
   }
 
-  /** Takes a pod's volumes down; the rest of its folder goes too unless it is kept for its last words. */
-  async tearDown(uid: string, keepFolder: boolean): Promise<void> {
+  /** Tears down a pod's volumes. `keepPodDir` preserves the pod directory, which has the termination messages. */
+  async tearDown(uid: string, keepPodDir: boolean): Promise<void> {
     const { end, calls } = this.#workOf(uid);
     end.abort();
     await Promise.allSettled(calls);
@@ -307,12 +305,12 @@ export class VolumeManager {
     this.#options.certificates?.forget(uid);
     for (const plugin of this.#plugins.values()) {
       if ("resolve" in plugin || !plugin.tearDown) continue;
-      const folder = this.#folderOf(uid, plugin);
+      const folder = this.#pluginDir(uid, plugin);
       for (const name of await namesIn(folder))
         await measure(plugin, "volume_unmount", () => plugin.tearDown!(join(folder, name, plugin.inner ?? ""), this.#options));
     }
     for (const [name, holder] of this.#holders) if (holder === uid) this.#holders.delete(name);
-    if (!keepFolder) return removePodDir(this.#options.rootDir, uid);
+    if (!keepPodDir) return removePodDir(this.#options.rootDir, uid);
     const dir = this.podDir(uid);
     detachAllUnder(dir);
     await Promise.all(["volumes", "volume-subpaths"].map((d) => removeTree(join(dir, d))));
@@ -326,13 +324,13 @@ export class VolumeManager {
     };
   }
 
-  /** The uids of the pods that have a folder. */
+  /** The uids of the pods that have a directory. */
   async known(): Promise<string[]> {
     return namesIn(join(this.#options.rootDir, "pods"));
   }
 }
 
-/** Unmounts all below a pod's folder, then deletes the folder. */
+/** Unmounts all below a pod's directory, then deletes the directory. */
 export async function removePodDir(rootDir: string, uid: string): Promise<void> {
   const dir = podDir(rootDir, uid);
   const there = await lstat(dir).catch(() => undefined);

@@ -17,7 +17,7 @@ afterAll(() => {
 });
 
 let made = 0;
-/** The mounts of a container, and the folders that stand for its volumes. */
+/** The mounts of a container, and the directories that stand for its volumes. */
 function pod(volumeMounts: coreV1.VolumeMount[], possible = true, spec: Partial<coreV1.PodSpec> = {}) {
   const place = join(dir, String(made++));
   const volumes = [
@@ -45,7 +45,7 @@ function pod(volumeMounts: coreV1.VolumeMount[], possible = true, spec: Partial<
   return { place, mounts };
 }
 
-test("what shows API objects is read-only, whatever the mount says", async () => {
+test("volumes that project API objects are always read-only", async () => {
   const names = ["data", "conf", "key", "info", "all"];
   const { mounts } = pod(names.map((name) => ({ name, mountPath: `/${name}`, readOnly: false })));
   expect((await mounts()).map((m) => [m.containerPath, m.readonly ?? false])).toEqual([
@@ -65,7 +65,7 @@ test("a container has the kubelet's hosts file, also on the host's network, unle
   expect((await paths("/etc/hosts")).some((path) => path.endsWith("/etc-hosts"))).toBe(false);
 });
 
-test("recursively read-only is what can be, or refused", async () => {
+test("recursiveReadOnly is applied where supported, or rejected", async () => {
   const mount = (recursiveReadOnly: string, more = {}) => [{ name: "data", mountPath: "/d", readOnly: true, recursiveReadOnly, ...more }];
   const result = async (...args: Parameters<typeof pod>) => (await pod(...args).mounts())[0]!.recursiveReadOnly;
   expect(await result(mount("IfPossible"))).toBe(true);
@@ -82,7 +82,7 @@ test("recursively read-only is what can be, or refused", async () => {
   );
 });
 
-test("what is mounted within a read-only volume finds a place there", async () => {
+test("a mount nested in a read-only volume gets a mount point", async () => {
   const { place, mounts } = pod([
     { name: "conf", mountPath: "/etc" },
     { name: "data", mountPath: "/etc/app/data/" },
@@ -95,7 +95,7 @@ test("what is mounted within a read-only volume finds a place there", async () =
   expect(readdirSync(join(place, "conf/app/data"))).toEqual([]);
 });
 
-test.skipIf(lacks("root"))("a sub-path is mounted as it is found, and made where nothing is", async () => {
+test.skipIf(lacks("root"))("a subPath is mounted, and created if it is missing", async () => {
   const { place, mounts } = pod([
     { name: "data", mountPath: "/a", subPath: "link/deep" },
     { name: "data", mountPath: "/b", subPath: "file" },

@@ -94,14 +94,14 @@ async function subPathMount(input: MountInput, volume: string, asked: string, in
     String(index),
   );
   await orRefuse(input, volume, "prepare subPath", async () => {
-    // The container that is started again may have had a file where now a folder is.
+    // The container that is started again may have had a file where now a directory is.
     detachAllUnder(target);
     await removeTree(target);
     await withPathInside(root, subPath, async (path) => {
       await mkdir(dirname(target), { recursive: true });
       if ((await stat(path)).isDirectory()) await mkdir(target);
       else await (await open(target, "wx")).close();
-      // What is mounted in it comes along, but not in a folder that holds this very pod: each such mount would double all before it.
+      // What is mounted in it comes along, but not in a directory that holds this very pod: each such mount would double all before it.
       const own = target.startsWith(`${(await realpath(path)).replace(/\/$/, "")}/`);
       bindMount(path, target, { recursive: !own });
     });
@@ -179,7 +179,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
     await chmod(path, 0o666);
     mounts.push({ hostPath: path, containerPath: resolve("/", container.terminationMessagePath) });
   }
-  // An image's place is a folder.
+  // An image's place is a directory.
   const places = mounts.map((mount) => (mount.image ? { ...mount, hostPath: "/" } : mount));
   for (const mount of closed) await makeMountPoints(mount, [...places, ...runtimeFiles]);
   return mounts;

@@ -1,5 +1,5 @@
-// What is mounted within a volume that is read-only to the runtime too needs a
-// place there: upstream's pkg/volume/util/nested_volumes.go.
+// Creates mount points for mounts nested in a read-only volume, where the runtime cannot (upstream's
+// pkg/volume/util/nested_volumes.go).
 import { open, stat } from "node:fs/promises";
 import { posix } from "node:path";
 import { mkdirInside, withPathInside } from "../../platform/linux/secure-join.ts";
@@ -9,7 +9,7 @@ export interface Placed {
   containerPath: string;
 }
 
-/** The paths, relative to the outer mount, of those that stand directly in it. */
+/** Returns the directly nested mounts, with paths relative to the outer mount. */
 export function nested(outer: Placed, mounts: readonly Placed[]): { path: string; mount: Placed }[] {
   const at = (m: Placed) => `${posix.normalize(m.containerPath).replace(/\/+$/, "")}/`;
   const inside = mounts.filter((m) => at(m) !== at(outer) && at(m).startsWith(at(outer)));
@@ -18,7 +18,7 @@ export function nested(outer: Placed, mounts: readonly Placed[]): { path: string
     .map((mount) => ({ path: at(mount).slice(at(outer).length, -1), mount }));
 }
 
-/** Makes the mount points that a volume lacks: folders for folders, files for all else. */
+/** Makes the mount points that a volume lacks: directories for directories, files for all else. */
 export async function makeMountPoints(outer: Placed, mounts: readonly Placed[]): Promise<void> {
   for (const { path, mount } of nested(outer, mounts)) {
     if ((await stat(mount.hostPath)).isDirectory()) {

@@ -1,4 +1,4 @@
-// Mounts by mount(8), which knows the options that people write, and each file system's helper.
+// Mounts with mount(8), which parses mount options and runs file system helpers.
 
 import { mkdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -21,13 +21,13 @@ interface Wanted {
 export const mountOptionsOf = (volume: coreV1.PersistentVolume | undefined): readonly string[] =>
   volume?.metadata.annotations?.["volume.beta.kubernetes.io/mount-options"]?.split(",") ?? volume?.spec.mountOptions ?? [];
 
-/** Throws a VolumeError with what a program said that fails. */
+/** Runs a command. Throws VolumeError with its stderr if it fails. */
 export async function must(argv: readonly string[], timeout?: number): Promise<void> {
   const { code, stderr } = await run(argv, { timeout });
   if (code !== 0) throw new VolumeError(`${argv.join(" ")}: ${stderr.trim() || `exit code ${code}`}`);
 }
 
-/** @param prepare says what to mount; not called where something is mounted already, which is not touched either */
+/** @param prepare returns the mount's arguments. It is not called if the path is already mounted. */
 export async function mountAt(path: string, prepare: () => Wanted | Promise<Wanted>): Promise<void> {
   await mkdir(dirname(path), { recursive: true });
   const target = join(realPath(dirname(path)), basename(path));

@@ -5,7 +5,7 @@ import { O_PATH } from "../../platform/files.ts";
 export interface Ownership {
   group: number;
   readOnly: boolean;
-  /** "OnRootMismatch" leaves a volume alone whose own folder is right already. */
+  /** "OnRootMismatch" skips a volume whose root already has the right group and mode. */
   policy?: string;
 }
 
@@ -33,7 +33,7 @@ function change(at: string | Buffer, flags: number, ownership: Ownership): void 
     if (stats.isDirectory())
       for (const name of readdirSync(opened, { encoding: "buffer" }) as unknown as Buffer[])
         change(Buffer.concat([Buffer.from(`${opened}/`), name]), constants.O_NOFOLLOW, ownership);
-    // By the descriptor, which a rename does not lead elsewhere; chown(2) takes away what chmod(2) has set.
+    // Use the descriptor, which a rename cannot redirect. chown(2) comes first because it clears set-ID bits.
     chownSync(opened, stats.uid, ownership.group);
     chmodSync(opened, (stats.mode & 0o7777) | wanted(stats, ownership.readOnly));
   } finally {

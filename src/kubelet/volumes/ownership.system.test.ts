@@ -8,7 +8,7 @@ import { giveToGroup } from "./ownership.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-ownership-"));
 afterAll(() => rmSync(dir, { recursive: true }));
 
-test.skipIf(lacks("root"))("a volume and all in it belong to the group, and links lead it nowhere", async () => {
+test.skipIf(lacks("root"))("fsGroup is applied recursively without following links", async () => {
   const volume = join(dir, "volume");
   mkdirSync(join(volume, "data"), { recursive: true });
   writeFileSync(join(volume, "data/file"), "", { mode: 0o600 });

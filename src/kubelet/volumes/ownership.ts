@@ -1,10 +1,10 @@
-// Gives a volume to the group of its pod (upstream's pkg/volume/volume_linux.go).
+// Applies a pod's fsGroup to a volume (upstream's pkg/volume/volume_linux.go).
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { threadFile } from "../../platform/threads.ts";
 import type { Ownership } from "./ownership-worker.ts";
 import { VolumeError } from "./plugin.ts";
 
-/** Changes what is there by then, the folder itself last. Follows no link, whatever other pods do in the volume meanwhile. */
+/** Changes ownership recursively, the root last. Never follows symbolic links, even if other pods modify the volume meanwhile. */
 export async function giveToGroup(path: string, ownership: Ownership): Promise<void> {
   await checkResponsive(path);
   const worker = new Worker(threadFile("kubelet/volumes/ownership-worker.ts"), { name: "fsgroup" });

@@ -1,5 +1,4 @@
-// What the kubelet has to know of one kind of volume. A new kind is a file with
-// its plugin, and a line in plugins.ts.
+// The volume plugin interface. To add a volume type, write a plugin and list it in plugins.ts.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
@@ -11,12 +10,12 @@ import type { Allocatable, PodAddresses } from "../model/field-path.ts";
 import type { NodePaths } from "../model/node-paths.ts";
 import type { VolumeUsage } from "./usage.ts";
 
-/** What only a PersistentVolume can be. */
+/** Sources that only a PersistentVolume can have. */
 interface Persistent {
   localDevice?: coreV1.LocalVolumeSource;
 }
 
-/** All that a volume can come from, by the field that says so, such as "configMap". */
+/** All volume sources, keyed by field name, such as "configMap". */
 export type VolumeSources = Omit<coreV1.Volume, "name"> & Persistent;
 
 export type VolumeType = keyof VolumeSources;
@@ -31,12 +30,12 @@ export class VolumeError extends Error {
 /** The Secret or ConfigMap that a volume shows does not exist. */
 export class MissingSourceError extends VolumeError {}
 
-/** The node can have no more volumes of a driver, though the scheduler thought so: the pod has to go elsewhere. */
+/** The node has reached a driver's attach limit although the scheduler found capacity. The pod must run elsewhere. */
 export class AttachLimitError extends VolumeError {
   override name = "AttachLimitError";
 }
 
-/** What plugins may ask of the node and the API. */
+/** The kubelet services available to plugins. */
 export interface VolumeHost {
   objects: Pick<ObjectCache, "configMap" | "secret">;
   tokens: Pick<TokenManager, "get">;
@@ -56,31 +55,31 @@ export interface VolumeHost {
   localVolumesDir?: string | undefined;
 }
 
-/** What volumes of storage drivers need besides. */
+/** Additional services for CSI volumes. */
 export interface CsiHost {
   rootDir: string;
   nodeName: string;
-  /** Throws for one that is not registered. */
+  /** Throws if the driver is not registered. */
   driver(name: string): CsiDriver;
-  /** What the cluster says of a driver, if anything. */
+  /** Returns the CSIDriver object, if one exists. */
   object(name: string): Promise<storageV1.CSIDriver | undefined>;
   attachment(name: string): Promise<storageV1.VolumeAttachment | undefined>;
   secret(namespace: string, name: string): Promise<coreV1.Secret>;
   token(pod: coreV1.Pod, request: storageV1.TokenRequest): Promise<{ token: string; expirationTimestamp: string }>;
   /** Changes a claim's status by a merge patch. */
   tellClaim(claim: coreV1.PersistentVolumeClaim, status: object): Promise<unknown>;
-  /** Asks a driver anew how many volumes the node can have, and tells the cluster. */
+  /** Refreshes a driver's volume limit in the CSINode. */
   recount(driver: string): Promise<void>;
-  /** The node uses other volumes than before. */
+  /** Called when the volumes in use change. */
   changed(): void;
 }
 
-/** The folder of a volume below its pod's. What is mounted there goes with the pod, whatever the plugin. */
+/** A volume's location in its pod's directory. Anything mounted there is unmounted with the pod. */
 export interface VolumePlace {
   readonly pod: coreV1.Pod;
-  /** As the pod calls it. */
+  /** The name in the pod spec. */
   readonly name: string;
-  /** Behind the pod's claim. */
+  /** The PersistentVolume bound to the pod's PVC. */
   readonly volume?: coreV1.PersistentVolume;
   /** The pod uses that claim only for reading. */
   readonly readOnly?: boolean;
@@ -92,39 +91,39 @@ export interface VolumePlace {
 
 export interface MountPlugin<T extends VolumeType = VolumeType> {
   readonly type: T;
-  /** Of its part in a folder's name: upstream's name of the plugin behind "kubernetes.io/". */
+  /** The plugin's directory name: upstream's plugin name without "kubernetes.io/". */
   readonly folder: string;
-  /** It shows API objects: setting it up again brings it up to date, and containers can't write to it. */
+  /** Whether the volume projects API objects. Such a volume is read-only, and `setUp` refreshes it. */
   readonly live?: boolean;
-  /** Where a volume stands that has no folder below its pod's, as the pod names it. */
+  /** Returns the path in the pod spec, for volumes outside the pod's directory. */
   path?(source: VolumeSource<T>): string;
-  /** The place that is mounted, in the volume's folder; the folder itself without it. */
+  /** The subdirectory to mount. Defaults to the volume's directory. */
   readonly inner?: string;
-  /** Sets it up, also where it is already. Throws what keeps it from that. */
+  /** Sets up the volume, or throws. Idempotent. */
   setUp(source: VolumeSource<T>, place: VolumePlace): Promise<void>;
-  /** Takes down what it set up at a path, going by what it left there. Without it, everything is unmounted and deleted. */
+  /** Tears down a volume using only on-disk state. By default, everything is unmounted and deleted. */
   tearDown?(path: string, host: VolumeHost): Promise<void>;
-  /** How full it is, where the file system that holds the path does not tell. */
+  /** Reports usage if it cannot be read from the file system. */
   usage?(path: string, host: VolumeHost): Promise<VolumeUsage>;
-  /** Called now and then while a pod has it. */
+  /** Called periodically while a pod uses the volume. */
   upkeep?(source: VolumeSource<T>, place: VolumePlace): Promise<void>;
 }
 
-/** A volume that stands for another, as a claim does. */
+/** A volume type that resolves to another source, such as a PVC. */
 export interface ClaimPlugin<T extends VolumeType = VolumeType> {
   readonly type: T;
-  /** Throws why there is nothing behind it yet. */
+  /** Throws if the claim cannot be used yet. */
   resolve(source: VolumeSource<T>, pod: coreV1.Pod, host: VolumeHost): Promise<Claimed>;
 }
 
 export interface Claimed {
   source: VolumeSources;
-  /** Of the PersistentVolumeClaim. */
+  /** The name of the PVC. */
   claim: string;
   volume?: coreV1.PersistentVolume;
   /** No container may write to it. */
   readOnly?: boolean;
-  /** It belongs to the group that its pod names. */
+  /** Whether the pod's fsGroup applies. */
   fsGroup?: boolean;
 }
 

@@ -30,7 +30,7 @@ async function find(_: coreV1.Pod, name: string) {
 }
 
 let made = 0;
-/** The volumes of a pod of its own, with a plugin of the test's where it gives one. */
+/** Creates the volumes of a new pod, with an optional test plugin. */
 function pod(volumes: coreV1.Volume[], claim?: ClaimPlugin) {
   const owner = makePod({ volumes }, { uid: `u${made++}`, labels: { app: "web" } });
   const manager = new VolumeManager({
@@ -52,7 +52,7 @@ function pod(volumes: coreV1.Volume[], claim?: ClaimPlugin) {
   return { owner, manager, setUp, refresh };
 }
 
-/** One of the machine's, which nobody opens here. */
+/** A host block device. The tests never open it. */
 const device = readdirSync("/dev")
   .map((name) => join("/dev", name))
   .find((path) => statSync(path, { throwIfNoEntry: false })?.isBlockDevice());
@@ -79,7 +79,7 @@ const files = (path: string) =>
       .map((name) => [name, readFileSync(join(path, name), "utf8")]),
   );
 
-test("a ConfigMap's entries are files, which follow it", async () => {
+test("a ConfigMap's entries become files and follow its updates", async () => {
   const { setUp, refresh } = pod([{ name: "v", configMap: { name: "conf", defaultMode: 0o600 } }]);
   const { path, live } = await setUp();
   expect([path.endsWith("/volumes/kubernetes.io~configmap/v"), live]).toEqual([true, true]);
@@ -90,7 +90,7 @@ test("a ConfigMap's entries are files, which follow it", async () => {
   expect(files(path)).toEqual({ a: "changed", b: "two" });
 });
 
-test("what an object lacks keeps a volume from being set up, unless it is optional", async () => {
+test("a missing object or key fails the setup unless it is optional", async () => {
   const attempt = (configMap: coreV1.ConfigMapVolumeSource) => pod([{ name: "v", configMap }]).setUp();
   await expect(attempt({ name: "gone" })).rejects.toThrow('configmap "gone" not found');
   await expect(attempt({ name: "conf", items: [{ key: "x", path: "x" }] })).rejects.toThrow("references non-existent config key: x");
@@ -109,7 +109,7 @@ test.skipIf(lacks("root"))("a projected volume has the files of all its parts, i
   expect(statSync(path).dev).not.toBe(statSync(dir).dev);
 });
 
-test("a path of the host is checked, or made, and is no folder of the pod's", async () => {
+test("a hostPath is checked or created, outside the pod's directory", async () => {
   const attempt = (path: string, type?: coreV1.HostPathType) => pod([{ name: "v", hostPath: { path: join(dir, path), type } }]).setUp();
   writeFileSync(join(dir, "file"), "");
   expect(await attempt("file", "File")).toMatchObject({ path: join(dir, "file"), live: false });
@@ -122,7 +122,7 @@ test("a path of the host is checked, or made, and is no folder of the pod's", as
   expect(["new/folder", "new/file", "other"].map((path) => statSync(join(dir, path)).isDirectory())).toEqual([true, false, true]);
 });
 
-test("a claim's volume is found later, and is of the kind that it is", async () => {
+test("a claim is resolved later to its volume's type", async () => {
   const bound = Promise.withResolvers<Claimed>();
   const claim: ClaimPlugin<"persistentVolumeClaim"> = { type: "persistentVolumeClaim", resolve: () => bound.promise };
   const { manager, owner, setUp } = pod([{ name: "v", persistentVolumeClaim: { claimName: "data" } }], claim);

@@ -62,7 +62,7 @@ export const projected = rendered({
     // Also after a failure: a source that is still being read would request its certificate again with the next try.
     await Promise.allSettled(reading);
     const parts = await Promise.all(reading);
-    // Of two files with one path the later stays.
+    // If two files have the same path, the later wins.
     return new Map(parts.flatMap((part) => [...part]));
   },
 });

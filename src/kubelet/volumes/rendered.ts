@@ -1,5 +1,4 @@
-// What volumes that show API objects have in common: files, written anew when
-// these change.
+// Shared code for volumes that project API objects as files.
 import { chmod, mkdir } from "node:fs/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -9,15 +8,14 @@ import { MissingSourceError, type MountPlugin, VolumeError, type VolumeHost, typ
 
 export const DEFAULT_MODE = 0o644;
 
-/** Of what a volume is made. */
 export interface RenderInput {
   pod: coreV1.Pod;
-  /** Of the volume. */
+  /** The volume's name. */
   name: string;
   host: VolumeHost;
-  /** Of files that don't say their own. */
+  /** The default file mode. */
   mode: number;
-  /** The owner of such files. */
+  /** The default file owner. */
   user?: number | undefined;
 }
 
@@ -41,7 +39,7 @@ export function rendered<T extends "configMap" | "secret" | "downwardAPI" | "pro
       if (kind.inMemory) await ensureTmpfs(path, { mode: 0o755, size: memorySize(pod, {}, host.allocatable().memory) });
       else {
         await mkdir(path, { recursive: true });
-        // Whatever the umask: containers read it as users of their own.
+        // Override the umask, because containers may run as any user.
         await chmod(path, 0o755);
       }
       const fsGroup = pod.spec.securityContext?.fsGroup;
@@ -50,14 +48,14 @@ export function rendered<T extends "configMap" | "secret" | "downwardAPI" | "pro
   };
 }
 
-/** A part of an object with named contents. */
+/** A reference to keys of a ConfigMap or Secret. */
 export interface Keyed {
   name?: string;
   items?: coreV1.KeyToPath[];
   optional?: boolean;
 }
 
-/** The object of that name; undefined where it is missing and may be. */
+/** Returns the referenced object, or undefined if it is missing and optional. */
 export async function referred<T>(ref: Keyed, what: string, get: (name: string) => Promise<T>): Promise<T | undefined> {
   try {
     if (ref.name) return await get(ref.name);

@@ -1,4 +1,4 @@
-// Sees now and then to volumes that change while pods have them, and to their drivers.
+// Runs periodic maintenance of mounted volumes and CSI drivers.
 import type { Logger } from "../../platform/log.ts";
 import { rpcMessage } from "../cri/client.ts";
 import type { VolumeManager } from "./manager.ts";

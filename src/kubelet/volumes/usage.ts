@@ -16,11 +16,11 @@ const usageOf = (s: FileSystemStats): VolumeUsage => ({
   capacity: { bytes: s.blocks * s.bsize, inodes: s.files },
 });
 
-/** Of a volume that is a file system, or stands for one. */
+/** Measures a volume that is a whole file system. */
 export const fileSystemUsage = async (path: string): Promise<VolumeUsage> => usageOf(await fileSystemStats(path));
 
-/** Of a folder that shares its file system with others. */
-export async function folderUsage(path: string): Promise<VolumeUsage> {
+/** Measures a directory on a shared file system. */
+export async function directoryUsage(path: string): Promise<VolumeUsage> {
   const [whole, used] = await Promise.all([fileSystemUsage(path), diskUsage(path)]);
   return { ...whole, used };
 }

@@ -1,5 +1,4 @@
-// ADD unpacks archives (Dockerfile reference, "Adding local tar archives"), known
-// by their content, whatever they are called.
+// ADD extracts archives, which are detected by content rather than by name (Dockerfile reference, "Adding local tar archives").
 import { closeSync, createReadStream, ftruncateSync, linkSync, mkdirSync, openSync, writeSync } from "node:fs";
 import { join, posix } from "node:path";
 import { binary, bytesOf, quoted } from "../images/bytes.ts";
@@ -9,7 +8,7 @@ import type { ImageRoot, MadeFile, Owner } from "./image-root.ts";
 
 const open = async (file: string) => tarEntries(await decompressed(createReadStream("", { fd: openSync(bytesOf(file), "r") })));
 
-/** Whether a file is a tar, packed or not. @throws Error for one that looks like it and is packed in a way that can't be read. */
+/** Whether a file is a plain or compressed tar. @throws Error for an unsupported compression. */
 export async function isArchive(file: string): Promise<boolean> {
   try {
     for await (const _ of await open(file)) return true;
@@ -32,9 +31,8 @@ async function spool(entry: TarEntry, file: string): Promise<void> {
 }
 
 /**
- * Unpacks an archive into a folder of the image. `scratch` is a folder that isn't
- * there yet, for the content until the layer is written.
- * @throws Error for an archive that is damaged, or doesn't fit what is there.
+ * Extracts an archive into the image. `scratch` is a new directory that holds the content until the layer is written.
+ * @throws Error if the archive is corrupt or conflicts with existing files.
  */
 export async function addArchive(root: ImageRoot, archive: string, target: string, scratch: string, owner?: Owner): Promise<void> {
   mkdirSync(scratch);
@@ -51,7 +49,7 @@ export async function addArchive(root: ImageRoot, archive: string, target: strin
       const first = root.find(`${place}${posix.normalize(`/${linkname}`)}`);
       if (first?.source === undefined)
         throw new Error(`${quoted(name)} in the archive links to ${quoted(linkname)}, which is not in the archive`);
-      // The layer's writer knows files with several names by that.
+      // The layer writer detects hard links by inode.
       const source = join(scratch, String(count++));
       linkSync(bytesOf(first.source), source);
       root.put(path, { ...first, source: binary(source) });

@@ -23,12 +23,12 @@ export interface ExportedImage<File = string> {
   layers: readonly LayerFile<File>[];
 }
 
-/** What an image is built on. */
+/** A base image. */
 export interface Base {
   config: ImageConfig;
   /** Blobs of its layers as files; absent where the runtime that imports the image has them. */
   layers?: readonly LayerFile[];
-  /** What is in it; nothing if absent. */
+  /** The base image's files; empty if absent. */
   files?: ImageFiles;
 }
 
@@ -70,7 +70,7 @@ export function manifestOf({ configBytes, layers }: ExportedImage<string | undef
 
 /** Writes the image with its own layers on those of its base. */
 export function writeImage(archive: string, name: string, config: ImageConfig, base: Base, layers: readonly BuiltLayer[]): BuiltImage {
-  // Layers that the importer has stand in the manifest by their names alone.
+  // Layers that the importing runtime already has are referenced by digest only.
   const below =
     base.layers ?? base.config.rootfs.diff_ids.map((digest) => ({ digest, size: 0, file: undefined, mediaType: MediaType.layer }));
   const all = [...below, ...layers.map((l) => ({ ...l, mediaType: MediaType.layer }))];

@@ -1,5 +1,4 @@
-// The files of the image that a build begins with, as each runtime lets us see
-// them: unpacked layers, or the layers' tars.
+// Reads a base image's files from unpacked layers or from layer tars.
 import { createReadStream, readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { bytesOf, follow } from "../images/bytes.ts";
@@ -9,7 +8,7 @@ import { type TarEntry, tarEntries } from "../images/tar-reader.ts";
 import type { FileInfo, ImageFiles } from "./image-root.ts";
 import { fileAt } from "./layer.ts";
 
-/** Of unpacked layers, the topmost first. */
+/** Reads unpacked layers, given topmost first. */
 export function filesOfFolders(folders: readonly string[]): ImageFiles {
   const layers = new LayerFolders(folders);
   return {
@@ -26,7 +25,7 @@ export function filesOfFolders(folders: readonly string[]): ImageFiles {
   };
 }
 
-/** Files whose content a build may ask for, under whatever name a link leads to them. */
+/** Files whose content a build may need, possibly through a symbolic link. */
 export const READ = /(passwd|group)$/;
 const WHITEOUT = ".wh.";
 const OPAQUE_MARK = ".wh..wh..opq";
@@ -39,20 +38,20 @@ function deleteBelow(files: Files, path: string): void {
   for (const other of files.keys()) if (other.startsWith(`${path}/`)) files.delete(other);
 }
 
-/** One layer as `unpackLayer` would make it. Paths are real: links of the layer itself are followed, those below it are hidden by what it has. */
+/** Models the result of `unpackLayer`. Paths are resolved through this layer's symbolic links, but not those of lower layers. */
 class PackedLayer {
   readonly #below: Files;
-  /** Folders stand before what is in them. */
+  /** Directories precede their content. */
   readonly #files: Files = new Map();
   readonly #removed = new Set<string>();
-  /** Folders that show nothing of the layers below. */
+  /** Opaque directories, which hide the lower layers. */
   readonly #opaque = new Set<string>();
 
   constructor(below: Files) {
     this.#below = below;
   }
 
-  /** Returns the file's real path and what it is there; undefined for what only removes others. */
+  /** Returns the entry's resolved path and metadata, or undefined for a whiteout. */
   add(entry: TarEntry): { path: string; info: FileInfo } | undefined {
     const written = posix.normalize(`/${entry.name}`).replace(/\/$/, "");
     if (written === "") return undefined;
@@ -90,7 +89,7 @@ class PackedLayer {
     return real;
   }
 
-  /** A folder without an entry is as the layers below have it. */
+  /** An implicit directory inherits its metadata from the lower layers. */
   #imply(folder: string): void {
     if (folder === "" || this.#files.get(folder)?.type === "directory") return;
     this.#imply(posix.dirname(folder).replace(/^\/$/, ""));
@@ -109,7 +108,7 @@ class PackedLayer {
     this.#files.set(path, info);
   }
 
-  /** What the layer itself has there stays; only what is below it goes. */
+  /** A whiteout affects only the lower layers. */
   #remove(path: string): void {
     const own = this.#files.get(path);
     if (own === undefined) this.#removed.add(path);
@@ -122,7 +121,7 @@ class PackedLayer {
   }
 }
 
-/** Of the layers' tars, packed or not, the lowest first. */
+/** Reads plain or compressed layer tars, given lowest first. */
 export async function filesOfTars(tars: readonly string[]): Promise<ImageFiles> {
   const files: Files = new Map();
   const contents = new Map<FileInfo, Buffer>();

@@ -1,5 +1,4 @@
-// Builds images from a folder: its Dockerfile, as far as that needs no program
-// to run, or else the folder as the root file system.
+// Builds an image from a Dockerfile without RUN, or else uses the directory as the root file system.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, posix, resolve } from "node:path";
@@ -23,12 +22,12 @@ export { type Base, type BuiltImage, saveArchive } from "./archive.ts";
 export interface BuildOptions {
   dir: string;
   name: string;
-  /** Dockerfile; looked for in the folder if absent. */
+  /** Dockerfile; looked for in the directory if absent. */
   file?: string;
   /** The patterns of `exclusionsOf`, if the caller has them already. */
   ignore?: readonly string[];
   buildArgs?: Record<string, string>;
-  /** Looks up what FROM names. @throws Error where that can't be. */
+  /** Resolves the image of a FROM instruction, or throws. */
   base: (name: string) => Promise<Base>;
 }
 
@@ -42,7 +41,7 @@ const refusedInstructions: Readonly<Record<string, string>> = {
   HEALTHCHECK: "HEALTHCHECK is not supported: Kubernetes has probes for it",
 };
 
-/** Options of instructions. Those that only matter to a build's cache are heeded by having none. */
+/** Supported instruction flags. Cache flags have no effect, because there is no build cache. */
 const flags: Readonly<Record<string, readonly string[]>> = {
   FROM: ["platform"],
   COPY: ["chown", "chmod", "link", "exclude"],
@@ -83,9 +82,9 @@ class Build {
   #root = new ImageRoot(noFiles);
   readonly #layers: BuiltLayer[] = [];
   #config: ProcessDefaults = {};
-  /** From ARG and ENV; those of ENV win and stay. */
+  /** ARG and ENV variables. ENV takes precedence and persists in the image. */
   #arguments = new Map<string, string>(platformArguments);
-  /** Those from before FROM. They hold for it, and then where they are declared again. */
+  /** ARGs declared before FROM. They apply to FROM, and later only if redeclared. */
   #globals: ReadonlyMap<string, string> = new Map();
   readonly #environment = new Map<string, string>();
   #started = false;
@@ -231,7 +230,7 @@ class Build {
     this.#layer();
   }
 
-  /** Whose the folders are that WORKDIR makes: USER's, or root's where the image doesn't know that one. */
+  /** Returns the owner of directories that WORKDIR creates: USER, or root if the image lacks that user. */
   #user(): Owner {
     try {
       return this.#config.User ? this.#owner(this.#config.User) : root;
@@ -267,7 +266,7 @@ class Build {
     const owner = i.flags.chown === undefined ? undefined : this.#owner(this.#expand(i.flags.chown));
     const target: Target = {
       path: binary(this.#inImage(written)),
-      // Several files can only go into a folder.
+      // Several files can only go into a directory.
       isFolder: /(^|\/)\.{0,2}$/.test(written) || sources.length > 1,
       owner: owner ?? root,
       mode: mode === undefined ? undefined : Number.parseInt(mode, 8),
@@ -318,7 +317,7 @@ export function findDockerfile(dir: string, given: string | undefined): string |
   return found;
 }
 
-/** Builds, hands the archive to `use`, and takes the scratch files away. @throws Error saying what is wrong with the input. */
+/** Builds an image, passes it to `use`, and removes the temporary files. @throws Error for invalid input. */
 export async function buildImage<T>(options: BuildOptions, use: (image: BuiltImage) => Promise<T>): Promise<T> {
   const file = findDockerfile(options.dir, options.file);
   normalise(options.name);

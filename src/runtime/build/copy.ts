@@ -1,5 +1,4 @@
-// COPY and ADD: which files of the folder they mean, and where they go. Where
-// something is there already, it goes as BuildKit does it (tonistiigi/fsutil, copy).
+// Resolves the sources and destinations of COPY and ADD. Conflicts are handled as in BuildKit (tonistiigi/fsutil).
 import { posix } from "node:path";
 import { binary, bytesOf, follow } from "../images/bytes.ts";
 import { linkTarget, statOf } from "../images/layer-folders.ts";
@@ -7,19 +6,19 @@ import type { ImageRoot, MadeFile, Owner } from "./image-root.ts";
 import { fileAt, namesIn } from "./layer.ts";
 import { hasWildcard, type Ignore, ignoring, matcher } from "./patterns.ts";
 
-/** A file or folder that is copied. */
+/** A file or directory that is copied. */
 export interface Source {
-  /** As it is named, which a link may have led elsewhere; "" for the whole folder. */
+  /** The name before resolving symbolic links; "" for the whole context. */
   name: string;
-  /** Where it is on this machine. */
+  /** The host path. */
   path: string;
-  /** Where it is in the folder that is built, without a slash before it. */
+  /** The path relative to the build context. */
   inside: string;
 }
 
 const text = (name: string) => bytesOf(name).toString();
 
-/** The folder that is built. Paths in it are as those of an image. */
+/** The build context. Paths use the same encoding as image paths. */
 export class Context {
   readonly #folder: string;
   readonly #ignored: Ignore;
@@ -40,7 +39,7 @@ export class Context {
     return this.content({ name: "", path: this.#folder, inside: "" });
   }
 
-  /** What a pattern means; a name without wildcards has to be there. @throws Error if it isn't. */
+  /** Expands a pattern. @throws Error if a name without wildcards does not exist. */
   sources(pattern: string): Source[] {
     const relative = posix.normalize(pattern).replace(/^\/+|\/$/g, "");
     if (relative === ".." || relative.startsWith("../")) throw new Error(`${pattern} is outside the build context`);
@@ -50,7 +49,7 @@ export class Context {
     return found.filter(({ name, path }) => name === "" || statOf(path)?.isDirectory() || !this.#excluded(text(name)));
   }
 
-  /** What is in a folder, and isn't left out, with its path in that folder. */
+  /** Yields a directory's included files with their relative paths. */
   *content(folder: Source, under = ""): Generator<[path: string, file: MadeFile]> {
     for (const name of namesIn(folder.path + under)) {
       const path = `${under}/${name}`;
@@ -60,7 +59,7 @@ export class Context {
       const file = fileAt(folder.path + path);
       if (file === undefined) continue;
       const below = file.type === "directory" ? [...this.content(folder, path)] : [];
-      // A folder that is left out comes only with what is kept in it.
+      // An excluded directory is copied only if some of its content is included.
       if (!(isIgnored || isExcluded) || below.length > 0) yield [path, file];
       yield* below;
     }
@@ -81,7 +80,7 @@ export class Context {
   }
 
   #source(path: string): Source | undefined {
-    // Links are followed as if the folder were the root, so none leads out of it.
+    // Links are followed as if the directory were the root, so none leads out of it.
     const real = follow(path, (at) => linkTarget(this.#folder + at));
     const stats = statOf(this.#folder + real);
     const inside = real.slice(1);
@@ -93,16 +92,16 @@ export class Context {
 }
 
 export interface Target {
-  /** Its place in the image, from the root on. */
+  /** The absolute path in the image. */
   path: string;
-  /** Whether it is written as a folder. */
+  /** Whether it is written as a directory. */
   isFolder: boolean;
   owner: Owner;
-  /** Of all that is copied; each file's own if absent. */
+  /** Overrides the mode of all copied files. */
   mode?: number;
 }
 
-/** Copies a folder's content, or a file into a folder or to a name. @throws Error where something else is in the way. */
+/** Copies a directory's content, or a file into a directory or to a name. @throws Error where something else is in the way. */
 export function copyTo(root: ImageRoot, context: Context, sources: readonly Source[], target: Target): void {
   const { owner, mode } = target;
   const adapted = (file: MadeFile): MadeFile => ({ ...file, ...owner, mode: mode ?? file.mode });

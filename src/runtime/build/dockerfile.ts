@@ -45,7 +45,7 @@ export function parseDockerfile(text: string): Instruction[] {
   for (let i = 0; i < lines.length; i++) {
     const begin = i + 1;
     let line = lines[i]!.trim();
-    // Directives stand before all else, also before comments.
+    // Parser directives must precede everything else, including comments.
     const directive: RegExpExecArray | null = isHead ? /^#\s*([a-z]+)\s*=\s*(.*)$/i.exec(line) : null;
     isHead = directive !== null;
     if (directive?.[1]?.toLowerCase() === "escape" && directive[2] !== "\\")
@@ -83,7 +83,7 @@ function jsonList(text: string): string[] | undefined {
     const value = JSON.parse(text) as unknown;
     return Array.isArray(value) && value.every((v) => typeof v === "string") ? value : undefined;
   } catch {
-    // What only looks like a list is a line of shell, by the language's own rule.
+    // Invalid JSON is treated as the shell form.
     return undefined;
   }
 }
@@ -126,7 +126,7 @@ class Expansion {
     this.#variables = variables;
   }
 
-  /** Up to the end, or up to a character that isn't quoted, which is passed over. */
+  /** Expands to the end of the text, or up to and including an unquoted `end`. */
   run(end?: string): string {
     let out = "";
     while (this.#at < this.#text.length) {
@@ -185,7 +185,7 @@ class Expansion {
   }
 }
 
-/** A word's value: without its quotes, and with the values of variables; without `variables` dollars stay. @throws Error saying what is wrong. */
+/** Removes quotes from a word and substitutes `variables`, if given. @throws Error for invalid syntax. */
 export const expand = (word: string, variables?: Variables): string => new Expansion(word, variables).run();
 
 /** The values of a line's words; quotes and backslashes join what has spaces. */

@@ -1,5 +1,5 @@
-// What is not part of a build context, for every builder: what its ignore files name, and what holds a cluster's keys.
-// Data directories and backups are often inside a project. Paths are as in images/bytes.ts.
+// Build context exclusions for every builder: ignore files, plus data directories and backups, which contain cluster
+// keys and are often inside a project. Paths are as in images/bytes.ts.
 import { closeSync, lstatSync, openSync, readFileSync, readSync } from "node:fs";
 import { posix } from "node:path";
 import { backupMagic } from "../../platform/backup-magic.ts";
@@ -15,7 +15,7 @@ export interface Exclusions {
   withheld: string[];
 }
 
-/** Undefined for what this process may not read, or is gone: no builder can copy that either. */
+/** Returns undefined for an unreadable or missing file, which no builder could copy either. */
 function ifReadable<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -1,15 +1,13 @@
-// The files of an image while it is built: those of its base, and over them what
-// the build has made. Paths are those of the image, with names as in
-// images/bytes.ts; the root is "".
+// The file system of an image during a build: new files over those of the base. Paths are as in images/bytes.ts, and the root is "".
 import { posix } from "node:path";
 import { follow, quoted } from "../images/bytes.ts";
 import type { TarEntry } from "../images/tar-reader.ts";
 
 export type FileInfo = Pick<TarEntry, "type" | "mode" | "uid" | "gid" | "mtime"> & { linkname?: string };
 
-/** What a build asks of the image that it begins with. */
+/** Read access to a base image. */
 export interface ImageFiles {
-  /** What is at a path, whose links are not followed. */
+  /** Looks up a path without following symbolic links. */
   find(path: string): FileInfo | undefined;
   /** A small file's content. */
   read(path: string): Buffer | undefined;
@@ -19,7 +17,7 @@ export const noFiles: ImageFiles = { find: () => undefined, read: () => undefine
 
 /** A file of a new layer. */
 export interface MadeFile extends FileInfo, Partial<Pick<TarEntry, "xattrs" | "devmajor" | "devminor">> {
-  /** The file of this machine that its content is from, and what isn't said here. */
+  /** The host file that provides the content and remaining metadata. */
   source?: string;
 }
 
@@ -61,7 +59,7 @@ export class ImageRoot {
     return path === "" || this.find(path)?.type === "directory";
   }
 
-  /** Makes a folder, and those above it, unless it is there. Returns its path without links. @throws Error where something else is in the way. */
+  /** Creates a directory and its parents, and returns its resolved path. @throws Error if a file is in the way. */
   makeFolders(path: string, owner: Owner): string {
     const real = this.resolve(path);
     const parts = real.split("/").slice(1);
@@ -74,9 +72,8 @@ export class ImageRoot {
   }
 
   /**
-   * Puts a file into a folder that is there. A folder that is there already stays
-   * as it is, unless `over` is set.
-   * @throws Error where one is a folder and the other isn't.
+   * Adds a file to an existing directory. An existing directory entry is replaced only with `over`.
+   * @throws Error if a directory and a non-directory conflict.
    */
   put(path: string, file: MadeFile, over = false): void {
     const before = this.find(path);
@@ -92,7 +89,7 @@ export class ImageRoot {
     this.#changed.add(path);
   }
 
-  /** What has changed since the last layer, with the folders that it is in, in an order to unpack it. */
+  /** Returns the files changed since the last layer with their parent directories, in extraction order. */
   takeLayer(): [path: string, file: MadeFile][] {
     const paths = new Set(this.#changed);
     for (const path of this.#changed) for (let at = posix.dirname(path); at !== "/"; at = posix.dirname(at)) paths.add(at);

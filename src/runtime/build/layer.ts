@@ -9,12 +9,12 @@ import { TarFile } from "./tar-file.ts";
 
 export interface BuiltLayer {
   file: string;
-  /** Of the plain tar, which is both blob and diff. */
+  /** The digest of the uncompressed tar, which is also its diff ID. */
   digest: string;
   size: number;
 }
 
-/** Attributes that belong to a file, and not to this machine's use of it. */
+/** Extended attributes that are not specific to the host. */
 const KEPT_XATTR = /^(user\.|security\.capability$)/;
 
 const types = new Map<number, EntryType>([
@@ -26,7 +26,7 @@ const types = new Map<number, EntryType>([
   [constants.S_IFLNK, "symlink"],
 ]);
 
-/** A file of this machine as it goes into an image; undefined for sockets, which are of a running system. Paths as in images/bytes.ts. */
+/** Describes a host file for a layer; undefined for sockets. Paths are as in images/bytes.ts. */
 export function fileAt(source: string): MadeFile | undefined {
   const s = lstatSync(bytesOf(source), { bigint: true });
   const type = types.get(Number(s.mode) & constants.S_IFMT);
@@ -37,17 +37,17 @@ export function fileAt(source: string): MadeFile | undefined {
     mode: Number(s.mode) & 0o7777,
     uid: Number(s.uid),
     gid: Number(s.gid),
-    // Whole seconds: those who compare times do it with what a plain header can hold.
+    // Truncate to seconds, the precision of a ustar header.
     mtime: seconds * 1_000_000_000n,
     source,
     ...(type === "symlink" ? { linkname: readlinkSync(bytesOf(source), { encoding: "latin1" as BufferEncoding }) } : {}),
   };
 }
 
-/** Names in a folder of this machine, in order. */
+/** Names in a directory of this machine, in order. */
 export const namesIn = (folder: string): string[] => readdirSync(bytesOf(folder), { encoding: "latin1" as BufferEncoding }).sort();
 
-/** Everything in a folder, as an image with that root has it. */
+/** Everything in a directory, as an image with that root has it. */
 export function* filesOf(folder: string, under = ""): Generator<[path: string, file: MadeFile]> {
   for (const name of namesIn(folder + under)) {
     const path = `${under}/${name}`;
@@ -58,7 +58,7 @@ export function* filesOf(folder: string, under = ""): Generator<[path: string, f
   }
 }
 
-/** What else a header tells of the file that an entry is made of. */
+/** Returns the remaining header fields of a source file. */
 function sourceHeader(source: string, type: EntryType): Partial<TarHeader> & { inode?: string } {
   const s = lstatSync(bytesOf(source), { bigint: true });
   const names = type === "symlink" ? [] : listXattrs(bytesOf(source)).filter((name) => KEPT_XATTR.test(name));
@@ -73,13 +73,13 @@ function sourceHeader(source: string, type: EntryType): Partial<TarHeader> & { i
   };
 }
 
-/** The headers of a layer's tar, each with the file that it is made of. A file with several names has its content once. */
+/** Yields the tar headers with their source files. Hard-linked content is stored once. */
 export function* entriesOf(files: Iterable<[path: string, file: MadeFile]>): Generator<{ header: TarHeader; source: string | undefined }> {
   const inodes = new Map<string, string>();
   for (const [path, { source, ...info }] of files) {
     const { inode, ...more } = source === undefined ? {} : sourceHeader(source, info.type);
     const header = { ...more, ...info, name: path.slice(1) + (info.type === "directory" ? "/" : "") };
-    // Not if one of them was given another owner or mode.
+    // Files with different owners or modes cannot be hard links.
     const same = inode === undefined ? undefined : `${inode} ${info.mode} ${info.uid} ${info.gid}`;
     const first = same === undefined ? undefined : inodes.get(same);
     if (same !== undefined) inodes.set(same, first ?? header.name);

@@ -6,7 +6,7 @@ import { readTextFile } from "../../platform/text-file.ts";
 
 const quote = (text: string) => text.replace(/[\\^$.*+?()[\]{}|/-]/g, "\\$&");
 
-/** What a pattern fits, whole; `deep` gives "**" its meaning. @throws Error for a class without an end. */
+/** Compiles a pattern to an anchored RegExp; `deep` enables "**". @throws Error for an unterminated character class. */
 export function matcher(pattern: string, deep = false): RegExp {
   let source = "";
   for (let i = 0; i < pattern.length; i++) {
@@ -34,13 +34,13 @@ export const hasWildcard = (pattern: string): boolean => /[*?[]/.test(pattern.re
 export const literal = (path: string): string => path.replace(/[\\*?[\]!#]/g, "\\$&").replace(/^\s|\s$|[\p{Cc}\ufffd^]/gu, "?");
 
 export interface Ignore {
-  /** Whether a path of the folder is left out. */
+  /** Whether a path of the directory is left out. */
   (path: string): boolean;
-  /** Whether something in a folder that is left out may be kept. */
+  /** Whether something in a directory that is left out may be kept. */
   mayKeepBelow(directory: string): boolean;
 }
 
-/** The rules of some lines; the last that fits a path, or a folder that it is in, decides. */
+/** Compiles ignore rules. The last rule that matches a path or one of its parents wins. */
 export function ignoring(lines: readonly string[]): Ignore {
   const rules = lines
     .filter((line) => !line.startsWith("#") && line.trim() !== "")

@@ -1,4 +1,4 @@
-// A tar that is written to a file of this machine, and hashed on its way.
+// Writes a tar file and computes its digest.
 import { createHash } from "node:crypto";
 import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { bytesOf, quoted } from "../images/bytes.ts";
@@ -16,20 +16,20 @@ export class TarFile implements Disposable {
     this.#fd = openSync(file, "w");
   }
 
-  /** An entry whose content is at hand, or that has none. */
+  /** Adds an entry from memory. */
   add(header: TarHeader, content: Uint8Array = Buffer.alloc(0)): void {
     this.#write(tarHeader({ ...header, size: content.length }));
     this.#write(content);
     this.#write(paddingOf(content.length));
   }
 
-  /** An entry with so many bytes of a file, whose path is as in images/bytes.ts. */
+  /** Adds an entry with `size` bytes of a file, whose path is as in images/bytes.ts. */
   addFile(header: TarHeader, source: string, size: number): void {
     this.#write(tarHeader({ ...header, size }));
     const fd = openSync(bytesOf(source), "r");
     try {
       const chunk = Buffer.alloc(Math.min(size, CHUNK));
-      // It may grow meanwhile, and its size stands in the header by now.
+      // The file may grow, but the header with its size is already written.
       for (let left = size; left > 0; ) {
         const read = readSync(fd, chunk, 0, Math.min(left, chunk.length), null);
         if (read === 0) throw new Error(`${quoted(source)} was truncated while it was being read`);

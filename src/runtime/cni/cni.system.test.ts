@@ -60,7 +60,7 @@ test("plugins run in order with the result of the one before, and backwards on t
   expect(calls[1]).not.toContain('"capabilities"');
 });
 
-test("a plugin's failure is told in its words", async () => {
+test("a plugin's error message is reported", async () => {
   using p = plugins();
   const config = parseConfig('{"cniVersion":"1.0.0","name":"n","type":"bad"}');
   await expect(addNetwork(config, target, [p.dir])).rejects.toThrow('plugin type="bad" failed (add): try again; later');
@@ -138,7 +138,7 @@ test.skipIf(lacks("root", "nft"))("nft takes the rules of host ports, for IPv4 a
   }
 });
 
-test("the plugin for host ports hands on what connected the pod, with ports and without", async () => {
+test("the host port plugin passes on prevResult, with or without ports", async () => {
   const prevResult = { cniVersion: "1.0.0", interfaces: [{ name: "lo" }], ips: [{ address: "10.0.0.2/24" }] };
   const call = { containerId: "c1", netns: "/run/ns", ifName: "eth0", args: {} };
   const program = hostPortProgram("test", new Map());

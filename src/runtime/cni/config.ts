@@ -22,7 +22,7 @@ const filesIn = (dir: string, pattern: RegExp): string[] =>
 const pluginsIn = (dir: string): CniPlugin[] =>
   filesIn(dir, /\.conf$/).map((name) => JSON.parse(readTextFile(join(dir, name))) as CniPlugin);
 
-/** The first usable configuration of a folder, in the order of file names. @throws Error saying what is wrong. */
+/** The first usable configuration of a directory, in the order of file names. @throws Error saying what is wrong. */
 export function loadConfig(dir: string): CniConfig {
   const names = filesIn(dir, /\.(conflist|conf|json)$/);
   if (names.length === 0) throw new Error(`no network config found in ${dir}`);

@@ -14,7 +14,7 @@ function mappingOf(given: object): PortMapping {
   return { hostPort: hostport, containerPort: containerport, protocol: `${protocol}`.toLowerCase(), hostIP: hostip };
 }
 
-/** Has another runtime open and close host ports: the last of its plugins. */
+/** Appended to containerd's plugin chain to open and close host ports. */
 export const hostPortPlugin: CniPlugin = { type: "kubun-hostport", capabilities: { portMappings: true } };
 
 /** Attachments in a file that must not survive a reboot. */

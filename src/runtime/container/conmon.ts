@@ -1,5 +1,4 @@
-// conmon watches one container: it holds its standard streams, writes its log
-// in the CRI format and its exit code to a file, and lives on without us.
+// conmon monitors one container. It holds the standard streams, writes the CRI log and the exit code, and outlives the runtime.
 import { closeSync, constants, existsSync, openSync, readFileSync, symlinkSync, writeSync } from "node:fs";
 import net from "node:net";
 import { basename, dirname, join } from "node:path";
@@ -38,7 +37,7 @@ export class CreateError extends Error {
   override name = "CreateError";
 }
 
-/** conmon cuts the path at a colon. It stays in the bundle, so a link there leads to the folder for as long as it runs. */
+/** conmon splits the path at a colon, so such a path goes through a link in the bundle, its working directory. */
 function logArgument(bundle: string, path: string): string {
   if (!path.includes(":")) return path;
   symlinkSync(dirname(path), join(bundle, "logs"));
@@ -69,7 +68,7 @@ export async function createUnderConmon(options: ConmonOptions): Promise<number>
     channel = spawnWithChannel(argv, {
       stderr,
       cwd: bundle,
-      // It refuses arguments that its locale does not have.
+      // conmon rejects arguments that are invalid in its locale.
       env: { PATH: process.env.PATH ?? "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C.UTF-8", _OCI_SYNCPIPE: "3" },
     });
   } finally {
@@ -132,16 +131,16 @@ function control(bundle: string, kind: number, a: number, b: number): void {
   }
 }
 
-/** Tells the container's terminal its size in characters, at most 1000 each. */
+/** Resizes the container's terminal, to at most 1000 rows and columns. */
 export const resizeTerminal = (bundle: string, height: number, width: number): void =>
   control(bundle, RESIZE, Math.min(height, 1000), Math.min(width, 1000));
 
 /** Milliseconds until conmon must have opened a new log. */
-const REOPEN_PATIENCE = 10_000;
+const REOPEN_TIMEOUT = 10_000;
 
-/** Makes conmon open the log file anew, after it was renamed; resolves when the new one is there. Rejects with ENXIO if conmon is gone. */
+/** Makes conmon open the log file again, after it was renamed; resolves when the new one is there. Rejects with ENXIO if conmon is gone. */
 export async function reopenLog(bundle: string, path: string): Promise<void> {
   control(bundle, REOPEN, 0, 0);
-  if (!(await pollUntil(() => existsSync(path), { interval: 1, timeout: REOPEN_PATIENCE })))
+  if (!(await pollUntil(() => existsSync(path), { interval: 1, timeout: REOPEN_TIMEOUT })))
     throw new Error(`conmon did not reopen the log at ${path}`);
 }

@@ -1,5 +1,4 @@
-// Containers from creation to removal. What they need to go on by themselves
-// is in their processes, in conmon and on disk; what is here can be lost.
+// The container lifecycle. Durable state is in conmon and on disk, so the in-memory state can be rebuilt.
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -45,26 +44,26 @@ export interface ContainersOptions extends layout.RuntimePaths {
   log: Logger;
 }
 
-/** containerd's code for a container whose end nobody saw. */
+/** containerd's exit code for an unknown exit status. */
 const UNKNOWN_EXIT = 255;
 /** containerd's code for a container that could not be started. */
 const START_ERROR = 128;
-/** Milliseconds that a killed process may take to end before we say so. */
-const KILL_PATIENCE = 30_000;
-/** Milliseconds until an exit that could not be read is looked at again. */
+/** Milliseconds to wait for a killed process to exit. */
+const KILL_TIMEOUT = 30_000;
+/** Milliseconds before retrying an unreadable exit file. */
 const EXIT_RETRY = 1000;
 
 const now = () => BigInt(Date.now()) * 1_000_000n;
 
 interface Entry {
   record: ContainerRecord;
-  /** The OCI runtime creating it, from CreateContainer on, so that StartContainer finds it done. */
+  /** The OCI create call, which CreateContainer starts in the background. */
   creating?: Promise<void>;
-  /** StartContainer is at work, and will look for the end itself. */
+  /** StartContainer is running and will check for an exit itself. */
   starting?: boolean;
-  /** Resolves at its end. */
+  /** Resolves when the container exits. */
   ended: PromiseWithResolvers<void>;
-  /** What is taken away after its end: the OCI runtime's state, its group, its mount. */
+  /** The cleanup after exit: OCI state, cgroup and root mount. */
   reaping?: Promise<void>;
   removing?: Promise<void>;
 }
@@ -81,7 +80,7 @@ export class Containers {
     this.#exits = new ExitWatcher(layout.exits(options), (id) => this.#sawExit(id));
   }
 
-  /** Takes over what runs and learns of what ended. Sandboxes have to be adopted before. */
+  /** Adopts running containers and records missed exits. Sandboxes must be adopted first. */
   async adopt(): Promise<void> {
     mkdirSync(layout.containers(this.#options), { recursive: true, mode: 0o700 });
     this.#exits.start();
@@ -109,12 +108,12 @@ export class Containers {
     return this.#entry(id).record;
   }
 
-  /** By ID or a unique beginning of it. */
+  /** Finds a container by ID or unique ID prefix. */
   find(id: string): ContainerRecord | undefined {
     return this.#find(id)?.record;
   }
 
-  /** Those that are meant, after a look at whether those that should run still do. */
+  /** Lists matching containers after checking them for exits. */
   list(isMeant: (record: ContainerRecord) => boolean = () => true): ContainerRecord[] {
     const meant = [...this.#all.values()].filter((e) => isMeant(e.record));
     for (const entry of meant) this.#reconcile(entry);
@@ -129,7 +128,6 @@ export class Containers {
     return this.#dir(record.id);
   }
 
-  /** Layers that containers stand on. */
   layersInUse(): Set<string> {
     return new Set([...this.#all.values()].flatMap((e) => e.record.imageLayers));
   }
@@ -142,7 +140,7 @@ export class Containers {
     const name = config.image?.image ?? "";
     const image = this.#options.images.find(name);
     if (image === undefined) throw new RpcError(Code.NotFound, `failed to resolve image ${JSON.stringify(name)}: not found`);
-    // Until it is among the others, which its volumes' content may delay.
+    // Hold the layers until the container is registered, which copying image volumes may delay.
     const mounted = imagesOf(config, this.#options.images);
     const layers = [...new Set([image, ...mounted.values()].flatMap((i) => i.layers))];
     using _hold = this.#options.images.hold(layers);
@@ -191,7 +189,7 @@ export class Containers {
       this.#save(record);
       const entry: Entry = { record, ended: Promise.withResolvers() };
       entry.creating = this.#createProcess(entry, spec.process.terminal ?? false);
-      // StartContainer reports what went wrong; until then nobody may be waiting.
+      // Avoid an unhandled rejection. StartContainer reports the error.
       entry.creating.catch(() => {});
       this.#all.set(id, entry);
       this.#emit(record, ContainerEventType.CONTAINER_CREATED_EVENT);
@@ -213,7 +211,7 @@ export class Containers {
     try {
       await entry.creating;
       if (record.init === undefined) throw new Error("the container was never created");
-      // Taken before, for it may be over before we hear that it began.
+      // Take the time first, because the container may exit before the call returns.
       startedAt = now();
       await this.#options.oci.start(record.id, record.init);
     } catch (error) {
@@ -226,11 +224,11 @@ export class Containers {
     record.startedAt = startedAt;
     this.#save(record);
     this.#emit(record, ContainerEventType.CONTAINER_STARTED_EVENT);
-    // It may have been too quick for the watcher to know it as started.
+    // The container may have exited while it was still marked as starting.
     this.#reconcile(entry);
   }
 
-  /** Asks it to end, and makes it end after `timeout` milliseconds. */
+  /** Sends the stop signal, and kills the container after `timeout` milliseconds. */
   async stop(id: string, timeout: number): Promise<void> {
     const entry = this.#find(id);
     if (entry === undefined) return;
@@ -251,9 +249,9 @@ export class Containers {
       if (await this.#endsWithin(entry, timeout)) return;
     }
     signal(record.init, "SIGKILL");
-    // Where the pod shares a PID namespace, or has the host's, the rest of its processes don't go with the first one.
-    await killCgroup(record.cgroupPath, KILL_PATIENCE);
-    if (!(await this.#endsWithin(entry, KILL_PATIENCE))) {
+    // In a shared or host PID namespace, other processes survive the init process.
+    await killCgroup(record.cgroupPath, KILL_TIMEOUT);
+    if (!(await this.#endsWithin(entry, KILL_TIMEOUT))) {
       throw new RpcError(Code.DeadlineExceeded, `container ${JSON.stringify(record.id)} did not exit after SIGKILL`);
     }
   }
@@ -304,7 +302,7 @@ export class Containers {
     return entry.record;
   }
 
-  /** A container whose processes another one of its pod wants to see. */
+  /** Returns the container whose PID namespace is to be joined. */
   #targetIn(sandbox: SandboxRecord, id: string): ContainerRecord {
     const target = this.running(id);
     if (target.sandboxId === sandbox.id) return target;
@@ -358,7 +356,7 @@ export class Containers {
     this.#save(record);
   }
 
-  /** Learns what an earlier runtime did and didn't live to write down. */
+  /** Recovers state that an earlier runtime did not save before it crashed. */
   #recover(record: ContainerRecord): void {
     if (record.exit !== undefined || record.bootId !== bootId()) return;
     const pids = pidFile(this.dir(record));
@@ -389,7 +387,7 @@ export class Containers {
     if (record.exit !== undefined || entry.starting) return;
     const file = this.#exits.read(record.id);
     if (file !== undefined) {
-      // conmon may tell of the exit first. The group stays until the container is deleted.
+      // conmon may report the exit before the OOM kill, so check the cgroup too.
       const oom = existsSync(join(this.dir(record), "oom")) || oomKills(record.cgroupPath) > 0n;
       this.#finish(entry, { ...file, reason: oom ? "OOMKilled" : file.code === 0 ? "Completed" : "Error", message: "" });
       return;
@@ -398,12 +396,12 @@ export class Containers {
     const gone = record.bootId !== bootId() || record.init === undefined || !alive(record.init);
     if (gone)
       this.#confirmGone(entry).catch((error: unknown) => {
-        // The next look at it comes here again.
+        // The next reconcile retries.
         this.#options.log.error("Failed to confirm that the container has exited", error, { containerID: record.id });
       });
   }
 
-  /** Its process is gone, but conmon may be about to write why. */
+  /** The process is gone, but conmon may not have written the exit file yet. */
   async #confirmGone(entry: Entry): Promise<void> {
     const { record } = entry;
     const bundle = this.dir(record);
@@ -422,12 +420,12 @@ export class Containers {
   #finish(entry: Entry, exit: Exit): void {
     const { record } = entry;
     if (record.exit !== undefined) return;
-    // A file's time is the kernel's coarse clock's, which is some milliseconds behind.
+    // File times use the kernel's coarse clock, which lags by a few milliseconds.
     record.exit = record.startedAt !== undefined && exit.at < record.startedAt ? { ...exit, at: record.startedAt } : exit;
     try {
       if (existsSync(this.dir(record))) this.#save(record);
     } catch (error) {
-      // On a full disk it ends all the same. The next runtime finds out again, by the file that conmon has left.
+      // The disk may be full. The next runtime recovers the status from conmon's exit file.
       this.#options.log.error("Failed to save the container's exit status", error, { containerID: record.id });
     }
     entry.reaping = this.#reap(record).catch((error: unknown) => {
@@ -453,7 +451,7 @@ export class Containers {
     return ended ?? false;
   }
 
-  /** Looks after the process itself now and then, for the day conmon is killed. */
+  /** Polls the process in case conmon is killed. */
   async #watch(entry: Entry, signal: AbortSignal): Promise<boolean> {
     while (!signal.aborted) {
       this.#reconcile(entry);

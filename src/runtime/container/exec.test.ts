@@ -9,7 +9,7 @@ import { type ExecTarget, prepareExec } from "./exec.ts";
 const bundle = mkdtempSync(join(tmpdir(), "exec-"));
 afterAll(() => rmSync(bundle, { recursive: true, force: true }));
 
-test("a command that can't be killed is logged, and nothing thrown at the timer or signal that ends it", () => {
+test("a failure to kill a command is logged, not thrown", () => {
   const target = { id: "c1", bundle, spec: { process: { env: [] } }, runtime: new OciRuntime("runc", bundle) } as unknown as ExecTarget;
   const session = prepareExec(target, ["true"], false);
   const [dir] = readdirSync(bundle);

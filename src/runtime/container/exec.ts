@@ -1,5 +1,5 @@
-// Commands inside running containers. The OCI runtime stays as our child for
-// as long as the command runs, so the session ends with us; the container doesn't.
+// Runs commands in containers. The OCI runtime stays a child of this process, so exec sessions, unlike containers, do
+// not survive a restart.
 
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ const log = logger("cri-runtime");
 
 export interface ExecTarget {
   id: string;
-  /** Folder for what the session needs while it runs. */
+  /** The directory for the session's temporary files. */
   bundle: string;
   spec: OciSpec;
   runtime: OciRuntime;
@@ -25,7 +25,7 @@ export interface ExecTarget {
 export interface Session {
   /** Command line that runs it. */
   argv: string[];
-  /** Kills the command itself, not only what leads to it. Never throws: it is called by timers and signals, which nobody waits for. */
+  /** Kills the command itself, not just the OCI runtime. Never throws, because timers and abort handlers call it. */
   kill(): void;
   /** Says whether the command could not be started at all, and why. */
   failure(code: number): string | undefined;
@@ -58,7 +58,7 @@ export function prepareExec(target: ExecTarget, cmd: readonly string[], tty: boo
       }
     },
     failure(code) {
-      // A command that ran has left its pid; the runtime's log tells of those that didn't.
+      // A PID file shows that the command started. Otherwise, the runtime's log has the error.
       if (code === 0 || readOr(pidFile, "") !== "") return undefined;
       return lastMessage(readOr(runtimeLog, "")) || `exec failed with exit code ${code}`;
     },
@@ -81,7 +81,7 @@ export interface ExecResult {
   exitCode: number;
 }
 
-/** What one stream of a command's output is cut to, in bytes; the kubelet's own limit. */
+/** The byte limit per output stream, the same as the kubelet's. */
 const MAX_OUTPUT = 16 << 20;
 
 async function collect(stream: ReadableStream<Uint8Array>): Promise<Uint8Array> {
@@ -106,7 +106,7 @@ export async function execSync(target: ExecTarget, cmd: readonly string[], timeo
             () => {
               timedOut = true;
               session.kill();
-              // What the command left behind may hold the pipes open for ever.
+              // The command's children could keep the pipes open forever.
               child.kill("SIGKILL");
             },
             Math.min(timeout, MAX_TIMER_DELAY),

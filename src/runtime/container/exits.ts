@@ -1,5 +1,4 @@
-// Learns of ends of containers from the files that conmon writes, at once by
-// inotify; the files stay, so an end while we were away is found too.
+// Watches conmon's exit files with inotify. The files persist, so exits during runtime downtime are found too.
 import { type FSWatcher, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { watchDirectory } from "../../platform/watch-directory.ts";
@@ -23,7 +22,7 @@ export class ExitWatcher {
 
   start(): void {
     mkdirSync(this.#dir, { recursive: true, mode: 0o711 });
-    // conmon writes beside the file and renames, so names with a suffix pass by.
+    // Ignore conmon's temporary files.
     this.#watcher = watchDirectory(this.#dir, (name) => {
       if (name !== null && /^[0-9a-f]{64}$/.test(name)) this.#onExit(name);
     });

@@ -1,5 +1,4 @@
-// Files of the machine that a container with users of its own mounts: its root
-// sees them as the machine's root does.
+// ID-mapped mounts for containers in a user namespace.
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
@@ -10,8 +9,8 @@ import { Code, RpcError } from "../../rpc/model/types.ts";
 const folder = (dir: string) => join(dir, "mapped");
 
 /**
- * The mounts, of which those that ask for it lead to such a view of their files, below a container's folder.
- * The originals stay for the container's status: the kubelet reads the termination message after the views are gone.
+ * Creates the requested ID-mapped mounts in the container's directory, and returns mounts that point to them. The
+ * originals stay unchanged, because the kubelet reads the termination message after these are unmounted.
  */
 export function mapMounts(dir: string, mounts: readonly Mount[], userNamespace: string | undefined): Mount[] {
   return mounts.map((mount, index) => {

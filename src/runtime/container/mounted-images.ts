@@ -1,5 +1,4 @@
-// Images that a container mounts as volumes (KEP-4639): each as a root of its
-// own below the container's folder, which goes with it.
+// Image volumes (KEP-4639). Each is mounted in the container's directory and removed with it.
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
@@ -24,7 +23,7 @@ export function imagesOf(config: ContainerConfig, images: ImageStore): Map<Mount
   );
 }
 
-/** Mounts them below a container's folder, and has the container's mounts lead there. */
+/** Mounts the images and points the container's mounts at them. */
 export function mountImages(dir: string, found: ReadonlyMap<Mount, ImageRecord>, images: ImageStore, users?: OwnUsers): void {
   for (const [index, [mount, image]] of [...found].entries()) {
     const own = join(folder(dir), String(index));

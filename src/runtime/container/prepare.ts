@@ -1,5 +1,4 @@
-// What a container's OCI configuration is made from: the user, the mounts'
-// sources, the devices and the profile as they are on this machine now.
+// Gathers the host state for a container's OCI spec: user, mount sources, devices and security profiles.
 
 import { existsSync, mkdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -29,10 +28,10 @@ import { mapMounts } from "./mapped-mounts.ts";
 import { checkPropagation } from "./propagation.ts";
 import { imageVolumes } from "./volumes.ts";
 
-/** Bytes of /etc/passwd or /etc/group, which are read in one piece: room for 50,000 users. */
+/** The size limit of /etc/passwd and /etc/group in bytes, enough for 50,000 users. */
 const MAX_USER_FILE = 4 << 20;
 
-/** Who it runs as, looked up in its own files. @throws Error for a name that isn't in them. */
+/** Resolves the user from the container's files. @throws Error for an unknown name. */
 export function containerUser(config: ContainerConfig, imageUser: string | undefined, rootfs: string): ResolvedUser {
   const security = config.linux?.securityContext;
   const file = (path: string) => {
@@ -69,7 +68,7 @@ export interface SpecParts {
   hostPathOf?: HostPathOf;
 }
 
-/** The OCI configuration. Makes host folders that mounts name and that don't exist. `pidOf` finds a running container's process. */
+/** The OCI configuration. Makes host directories that mounts name and that don't exist. `pidOf` finds a running container's process. */
 export async function prepareSpec(parts: SpecParts, pidOf: (container: string) => number | undefined, log: Logger): Promise<OciSpec> {
   const { id, config, sandbox, sandboxDir, image, user, rootfs, cgroupPath } = parts;
   const security = config.linux?.securityContext;
@@ -128,7 +127,7 @@ export async function prepareSpec(parts: SpecParts, pidOf: (container: string) =
   return spec;
 }
 
-/** Lays the values that are set over those before. */
+/** Overrides `before` with the fields that are set in `next`. */
 export function mergeResources(before: LinuxContainerResources | undefined, next: LinuxContainerResources): LinuxContainerResources {
   if (before === undefined) return next;
   const merged = { ...before } as Record<string, unknown>;

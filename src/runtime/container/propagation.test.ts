@@ -5,7 +5,7 @@ import { checkPropagation } from "./propagation.ts";
 
 const { PROPAGATION_BIDIRECTIONAL: both, PROPAGATION_HOST_TO_CONTAINER: down, PROPAGATION_PRIVATE: none } = MountPropagation;
 
-test("a container can't ask for mounts to pass where the host's own are not shared", () => {
+test("mount propagation is rejected if the host mount is not shared", () => {
   const lines = ["1 0 8:1 / / rw - ext4 /dev/sda rw", "2 1 8:2 / /a rw shared:1 - ext4 d rw", "3 1 8:3 / /b rw master:1 - ext4 d rw"];
   const ask = (hostPath: string, propagation: MountPropagation) => () =>
     checkPropagation([{ hostPath, propagation }], () => mountTable(lines.join("\n")));

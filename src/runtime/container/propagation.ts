@@ -1,4 +1,4 @@
-// Whether mounts can pass between a container and its host, as its configuration asks.
+// Validates mount propagation.
 import { type Mounted, mountOf, mountTable } from "../../platform/linux/mount-table.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 
@@ -8,8 +8,8 @@ const needed = new Map<MountPropagation, { any: readonly Mounted["propagation"][
 ]);
 
 /**
- * Refuses propagation that the host's mount doesn't have, for a driver's volumes would silently stay in its container.
- * @param mounts with a host path without links
+ * Rejects a propagation mode that the host mount lacks, or a CSI driver's mounts would silently stay in its container.
+ * @param mounts with resolved host paths
  */
 export function checkPropagation(
   mounts: readonly { hostPath: string; propagation: MountPropagation }[],

@@ -1,4 +1,4 @@
-// What is kept of a container on disk.
+// The on-disk record of a container.
 import type { ProcessId } from "../../platform/process.ts";
 import { type ContainerConfig, ContainerConfigSchema, ContainerState } from "../../rpc/gen/cri/runtime_pb.ts";
 import { decodeConfig, encodeConfig, type StoredConfig } from "../model/stored-config.ts";
@@ -21,16 +21,16 @@ export interface ContainerRecord {
   createdAt: bigint;
   startedAt?: bigint;
   config: ContainerConfig;
-  /** Digest of the image's config, and the names it stands for in answers. */
+  /** The digest of the image's config, and the reference that CRI responses report. */
   imageId: string;
   imageRef: string;
   imageLayers: string[];
   user: ResolvedUser;
   cgroupPath: string;
   logPath?: string;
-  /** Signal that asks it to end: the image's or SIGTERM. */
+  /** The image's stop signal, or SIGTERM. */
   stopSignal: string;
-  /** That signal was sent: many programs take a second one for an order to end at once. */
+  /** Whether the stop signal was sent. Many programs exit immediately on a second one. */
   asked?: boolean;
   /** Its first process, once the OCI runtime has created it. */
   init?: ProcessId;

@@ -1,4 +1,4 @@
-// A container's root: the image's layers below, a layer of its own on top.
+// A container's root file system: an overlay of the image's layers and a writable layer.
 import { chownSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { detachMount, mountOverlay } from "../../platform/linux/mount.ts";
@@ -8,11 +8,11 @@ export const rootfsOf = (dir: string): string => join(dir, "rootfs");
 export const upperOf = (dir: string): string => join(dir, "upper");
 const workOf = (dir: string) => join(dir, "work");
 
-/** Users of a pod that are not the machine's. */
+/** A pod's user namespace. */
 export interface OwnUsers {
-  /** File of their namespace. */
+  /** The path of the namespace file. */
   namespace: string;
-  /** Who the pod's root is on the machine. */
+  /** The host UID of the pod's root user. */
   hostId: number;
 }
 
@@ -24,7 +24,7 @@ export function mountRootfs(dir: string, lower: readonly string[], users?: OwnUs
     return rootfs;
   }
   chownSync(upper, users.hostId, users.hostId);
-  // An overlay has mounts of its own of its layers, so these are needed for a moment only.
+  // overlayfs clones its lower mounts, so these ID-mapped mounts are temporary.
   const shown = lower.map((_, i) => join(dir, "lower", String(i)));
   try {
     for (const [i, path] of shown.entries()) {

@@ -1,4 +1,4 @@
-// What containers and pods use.
+// Resource usage of containers and pods.
 import { existsSync } from "node:fs";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type CgroupUsage, cgroupUsage } from "../../platform/linux/cgroup.ts";
@@ -15,7 +15,7 @@ type PodSandboxStats = MessageInitShape<typeof PodSandboxStatsSchema>;
 const now = () => BigInt(Date.now()) * 1_000_000n;
 const u = (value: bigint) => ({ value });
 
-/** Two looks at a CPU counter closer than this say nothing about its rate. Nanoseconds. */
+/** The minimum nanoseconds between CPU samples for a meaningful rate. */
 const MIN_INTERVAL = 1_000_000_000n;
 
 interface Sample {
@@ -24,7 +24,7 @@ interface Sample {
   rate: bigint;
 }
 
-/** Keeps the last looks at CPU counters, for rates. */
+/** Keeps the previous CPU samples to compute rates. */
 export class StatsCollector {
   readonly #samples = new Map<string, Sample>();
 

@@ -1,5 +1,4 @@
-// The volumes that an image declares (image-spec config.md, "Volumes"): a folder
-// each that the container can write, also where its root is read-only.
+// Volumes that an image declares (image-spec config.md, "Volumes"). Each is writable even with a read-only root.
 import { mkdirSync, statSync } from "node:fs";
 import { join, posix } from "node:path";
 import { mustRun } from "../../platform/process.ts";
@@ -7,10 +6,7 @@ import { type Mount, MountSchema } from "../../rpc/gen/cri/runtime_pb.ts";
 import { create } from "../../rpc/model/protobuf.ts";
 import { resolveInside } from "../images/layer.ts";
 
-/**
- * Makes a folder below `dir` for each path at which nothing else is mounted, with
- * what the image has there. Returns their mounts.
- */
+/** Creates a directory in `dir` for each path without a mount, and copies the image's content into it. Returns the mounts. */
 export async function imageVolumes(declared: readonly string[], mounts: readonly Mount[], rootfs: string, dir: string): Promise<Mount[]> {
   const paths = new Set(declared.map((path) => posix.resolve("/", path)));
   for (const { containerPath } of mounts) paths.delete(posix.resolve("/", containerPath));
@@ -18,7 +14,7 @@ export async function imageVolumes(declared: readonly string[], mounts: readonly
   for (const containerPath of paths) {
     const source = resolveInside(rootfs, containerPath);
     const stats = statSync(source, { throwIfNoEntry: false });
-    // No folder can be mounted on a file, nor on the whole root.
+    // No directory can be mounted on a file, nor on the whole root.
     if (source === rootfs || (stats !== undefined && !stats.isDirectory())) continue;
     const hostPath = join(dir, String(made.length));
     mkdirSync(hostPath, { recursive: true, mode: 0o755 });

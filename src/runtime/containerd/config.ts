@@ -1,4 +1,4 @@
-// Debian's containerd as a private one: nothing of it outside three folders.
+// The configuration of a private containerd, confined to its own directories.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ export interface ContainerdOptions extends ContainerdPaths {
   installedPlugins?: InstalledPluginsOptions;
 }
 
-/** Bytes of a path that leave room for three others and their layers in 4096. */
+/** The longest root path, in bytes, that leaves enough of the 4096 bytes of mount options for the layers. */
 const LONG = 512;
 
 /** Where `netns_mounts_under_state_dir` puts the network namespaces. */
@@ -36,14 +36,13 @@ export const PAUSE_IMAGE = "kubun.dev/pause:1";
 const quoted = (text: string) => JSON.stringify(text);
 
 /**
- * Where containerd is told that its root is. It writes paths below it into mount
- * options as they are, all on one page, so a link stands for what they can't
- * hold. The link is made anew with each start, since it may vanish with a boot.
+ * Returns the root path to configure. containerd puts paths into mount options unescaped and within one page, so an
+ * unsuitable root is replaced by a link. Each start recreates the link, which a reboot may remove.
  */
 export const rootFor = ({ root, state }: Pick<ContainerdPaths, "root" | "state">): string =>
   /[\\,:]/.test(root) || Buffer.byteLength(root) > LONG ? join(state, "root") : root;
 
-/** What this containerd is asked to leave out: it would write outside its folders, or wait for what isn't there. */
+/** These plugins would write outside the private directories or wait for missing services. */
 const disabled = [
   "io.containerd.internal.v1.opt",
   "io.containerd.internal.v1.restart",

@@ -1,6 +1,5 @@
-// containerd tells of processes that ended, on the CRI's socket but outside the
-// CRI: version 1.6 has none of the CRI's own events. The stream's end tells of
-// containerd's own.
+// Reads task exits from containerd's native events API, because version 1.6 lacks CRI events. The stream also ends when
+// containerd exits.
 import { type Channel, createClient } from "../../rpc/client.ts";
 import { Events } from "../../rpc/gen/containerd/events_pb.ts";
 import { TaskExitSchema } from "../../rpc/gen/containerd/task_pb.ts";

@@ -1,5 +1,4 @@
-// Images that containerd can't pull from anywhere, made here and put into its
-// stores: the layer as a blob, and unpacked as a snapshot of links.
+// Builds the images that no registry has, and stores them in containerd as a layer blob and a snapshot of hard links.
 
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
@@ -38,14 +37,14 @@ async function* tarOf(root: string, under = ""): AsyncGenerator<Uint8Array> {
   if (under === "") yield end;
 }
 
-/** Writes a folder as a layer; returns the layer's digest and its bytes. */
+/** Writes a directory as a layer; returns the layer's digest and its bytes. */
 async function writeLayer(root: string, file: string): Promise<{ digest: string; size: number }> {
   const hash = createHash("sha256");
   await pipeline(hashed(tarOf(root), hash), createWriteStream(file, { highWaterMark: CHUNK }));
   return { digest: `sha256:${hash.digest("hex")}`, size: lstatSync(file).size };
 }
 
-/** Writes what is in memory alone to the disk. */
+/** Syncs a file to disk. */
 async function flush(file: string): Promise<void> {
   const handle = await open(file);
   try {
@@ -56,9 +55,8 @@ async function flush(file: string): Promise<void> {
 }
 
 /**
- * Puts an image of one layer into containerd; `fill` writes its root and returns
- * how to run it. Resolves with what ends once the layer is on the disk: nothing
- * has to wait for that but what counts on it after a crash of the machine.
+ * Stores a single-layer image. `fill` writes its root and returns its process defaults. The image is usable
+ * immediately; `settled` resolves once it is durable.
  */
 async function putImage(
   paths: ContainerdPaths,
@@ -103,7 +101,7 @@ export interface MadeImage {
   name: string;
   /** Digest of its config, by which the CRI knows it. */
   id: string;
-  /** Ends once a crash of the machine can't lose it. */
+  /** Resolves once the image is durable. */
   settled: Promise<void>;
 }
 
@@ -118,7 +116,7 @@ export async function putPause(paths: ContainerdPaths, channel: Channel): Promis
 
 const bunMarker = (paths: ContainerdPaths) => join(paths.root, "kubun-bun-image");
 
-/** Whether the image that was put there is of this very Bun. */
+/** Whether the stored image matches the running Bun. */
 export const isBunCurrent = (paths: ContainerdPaths): boolean => readText(bunMarker(paths)) === bunFingerprint();
 
 /** kubun.dev/bun, with the Bun that runs this. */

@@ -1,5 +1,5 @@
-// A private containerd from Debian's package. It lives on without kubun: the
-// next start finds it, and `removeAll` ends it.
+// Manages a private containerd. It outlives kubun: the next start adopts it, and `removeAll` stops it. Start reading at
+// `Containerd`.
 
 import {
   chmodSync,
@@ -41,9 +41,9 @@ import { servePrograms } from "./programs.ts";
 
 export type { ContainerdOptions } from "./config.ts";
 
-/** Milliseconds that it may take until it answers. */
-const START_PATIENCE = 30_000;
-const STOP_PATIENCE = 10_000;
+/** Milliseconds to wait for containerd to respond. */
+const START_TIMEOUT = 30_000;
+const STOP_TIMEOUT = 10_000;
 /** Milliseconds between tries to start it again. */
 const RESTART_PERIOD = 1000;
 
@@ -104,17 +104,17 @@ function failure(o: ContainerdOptions): string {
 
 async function answers(o: ContainerdOptions, process: ProcessId): Promise<void> {
   const status = async (): Promise<void> => {
-    if (!existsSync(o.socket)) throw new Error(`containerd has no socket after ${START_PATIENCE / 1000} s (log: ${logFile(o)})`);
+    if (!existsSync(o.socket)) throw new Error(`containerd has no socket after ${START_TIMEOUT / 1000} s (log: ${logFile(o)})`);
     await withClients(o, ({ runtime }) => runtime.status({}, { timeout: 2000 })).catch((cause: unknown) => {
       throw new Error(`containerd is not responding: ${message(cause)} (log: ${logFile(o)})`, { cause });
     });
   };
-  await retry(status, { interval: 10, timeout: START_PATIENCE, isRetriable: () => alive(process) }).finally(() => {
+  await retry(status, { interval: 10, timeout: START_TIMEOUT, isRetriable: () => alive(process) }).finally(() => {
     if (!alive(process)) throw new Error(failure(o));
   });
 }
 
-/** Ends one that was started with another configuration, as that of an earlier version: it reads it only once. Its containers don't notice. */
+/** Stops a containerd with an outdated configuration, which it cannot reload. Containers keep running. */
 async function endOutdated(o: ContainerdOptions): Promise<void> {
   const found = running(o);
   if (found !== undefined && readText(configFile(o)) !== containerdConfig(o)) await end(found);
@@ -126,7 +126,7 @@ async function launch(o: ContainerdOptions): Promise<void> {
     try {
       return await answers(o, found);
     } catch (error) {
-      // It was ending just now.
+      // The old process may have been exiting.
       if (alive(found)) throw error;
     }
   }
@@ -143,7 +143,7 @@ export class Containerd implements Component {
   #plugins: HttpServer | undefined;
   #installed: InstalledPlugins | undefined;
 
-  /** `ended` is told of each container and sandbox whose first process ended, maybe before the CRI says so. */
+  /** `ended` is called when a container or sandbox exits, possibly before the CRI reports it. */
   constructor(options: ContainerdOptions, ended: (containerId: string) => void = () => {}) {
     this.#options = resolved(options);
     this.#ended = ended;
@@ -157,11 +157,11 @@ export class Containerd implements Component {
     return this.#problem ?? (running(this.#options) ? undefined : "containerd has exited");
   }
 
-  /** Adopts the one that runs or starts one, and gives it the images that no registry has. */
+  /** Adopts or starts containerd, and adds the built-in images. */
   async start(): Promise<void> {
     const o = this.#options;
     try {
-      // First, as containerd is told where they are.
+      // The plugins must exist before containerd starts.
       if (o.ownPlugins) this.#plugins = servePrograms(o.ownPlugins, o.cniBinDirs);
       this.#installed = o.installedPlugins && new InstalledPlugins(o.installedPlugins);
       this.#installed?.start();
@@ -178,7 +178,7 @@ export class Containerd implements Component {
           this.#settling.push(
             settled.catch((error) => log.error("Failed to persist a built-in image; it will be rebuilt on the next start", error)),
           );
-          // The CRI hears of new images by an event.
+          // The CRI plugin learns of new images asynchronously.
           while ((await idOf(name)) !== id) await delay(2);
         };
         await Promise.all([
@@ -187,15 +187,15 @@ export class Containerd implements Component {
         ]);
       });
       this.#problem = undefined;
-      void this.#keep();
+      void this.#supervise();
     } catch (error) {
       this.#problem = message(error);
       throw error;
     }
   }
 
-  /** Follows it, and starts it again whenever it ends; its containers don't notice. */
-  async #keep(): Promise<void> {
+  /** Follows containerd's events and restarts it when it exits. Containers keep running. */
+  async #supervise(): Promise<void> {
     const o = this.#options;
     const { signal } = this.#stop;
     while (!signal.aborted) {
@@ -208,7 +208,7 @@ export class Containerd implements Component {
       } finally {
         await channel.close();
       }
-      // One that ends at once every time isn't started in a busy loop.
+      // Avoid a busy loop if containerd exits immediately.
       const pause = performance.now() - since < RESTART_PERIOD ? RESTART_PERIOD : 0;
       await delay(pause, undefined, { signal }).catch(() => {});
       if (signal.aborted) return;
@@ -255,12 +255,12 @@ export class Containerd implements Component {
     await removeTree(o.state);
     rmSync(o.socket, { force: true });
     rmSync(`${o.socket}.ttrpc`, { force: true });
-    for (const dir of shimFolders) removeEmpty(dir);
+    for (const dir of shimDirs) removeEmpty(dir);
   }
 }
 
-/** Where shims have their sockets, whatever their containerd's configuration says. Others of the machine use them, too. */
-const shimFolders = ["/run/containerd/s", "/run/containerd"];
+/** Shim socket directories. They are not configurable, and other containerd instances share them. */
+const shimDirs = ["/run/containerd/s", "/run/containerd"];
 
 function removeEmpty(dir: string): void {
   try {
@@ -286,13 +286,13 @@ async function removePods(o: ContainerdOptions): Promise<void> {
       if (failed) throw failed.reason;
     };
     // A container that a killed kubelet was starting can be stopped only once it runs.
-    await retry(remove, { interval: 20, timeout: STOP_PATIENCE });
+    await retry(remove, { interval: 20, timeout: STOP_TIMEOUT });
   });
 }
 
 async function end(process: ProcessId): Promise<void> {
   signal(process, "SIGTERM");
-  await killAfter([process], STOP_PATIENCE);
+  await killAfter([process], STOP_TIMEOUT);
 }
 
 /** Shims name their containerd's socket on the command line. */

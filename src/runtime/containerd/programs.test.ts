@@ -8,7 +8,7 @@ import { programsDir, servePrograms } from "./programs.ts";
 
 const main = join(import.meta.dirname, "../../main.ts");
 
-test("a plugin of this process is called as a program, beside those of other folders", async () => {
+test("an in-process plugin is callable as an executable, beside the other plugins", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun plugins'"));
   const others = join(dir, "..", `${dir.split("/").at(-1)}-others`);
   await run(["mkdir", others]);

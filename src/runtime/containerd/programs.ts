@@ -1,5 +1,4 @@
-// CNI plugins of kubun's own process for containerd, which calls programs: each of
-// them is a small one that hands its call over on a socket.
+// Exposes in-process CNI plugins to containerd through small executables that forward each call over a socket.
 
 import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -9,19 +8,19 @@ import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts
 import { shellWord } from "../../platform/shell-word.ts";
 
 export interface ProgramsOptions {
-  /** A folder of their own, below which a socket fits. */
+  /** A private directory whose path is short enough for a Unix socket. */
   dir: string;
   programs: CniPrograms;
-  /** How one is started, with the socket that it hands its call to. */
+  /** Returns the command that forwards a call to the socket. */
   command(socket: string): readonly string[];
 }
 
 const socketIn = (dir: string) => join(dir, "socket");
 
-/** Where containerd finds them, beside all other plugins. */
+/** containerd's CNI plugin directory. */
 export const programsDir = (dir: string): string => join(dir, "bin");
 
-/** Writes the programs, with links to the plugins of other folders, and answers their calls until it is stopped. */
+/** Writes the programs, with links to the plugins of other directories, and answers their calls until it is stopped. */
 export function servePrograms({ dir, programs, command }: ProgramsOptions, binDirs: readonly string[]): HttpServer {
   const [bin, unix] = [programsDir(dir), socketIn(dir)];
   rmSync(dir, { recursive: true, force: true });

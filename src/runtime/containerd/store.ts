@@ -1,5 +1,4 @@
-// containerd's stores, over the same socket as the CRI: what `ctr` would do,
-// without a program to start, and resumed where a killed start left off.
+// A client for containerd's content, snapshot and image stores. It avoids starting `ctr`, and resumes interrupted writes.
 import { createReadStream, linkSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -19,7 +18,7 @@ export const NAMESPACE = "k8s.io";
 const SNAPSHOTTER = "overlayfs";
 /** Bytes of a file that are sent at once. */
 const PIECE = 1 << 18;
-/** How long a start that was killed keeps what it made from being collected. */
+/** Limits how long a killed process's lease blocks garbage collection. */
 const LEASE_HOURS = 1;
 
 type Labels = Record<string, string>;
@@ -38,7 +37,7 @@ export class ContainerdStore {
     this.#lease = lease;
   }
 
-  /** Calls back with a store of which nothing is collected as garbage meanwhile. */
+  /** Runs `use` under a lease that protects its writes from garbage collection. */
   static async leased(paths: ContainerdPaths, channel: Channel, use: (store: ContainerdStore) => Promise<void>): Promise<void> {
     const leases = createClient(Leases, channel);
     const headers = { "containerd-namespace": NAMESPACE };
@@ -65,15 +64,12 @@ export class ContainerdStore {
     return digest;
   }
 
-  /**
-   * Stores a file, which is moved. It is put where containerd keeps its blobs,
-   * so that containerd finds all of it there already; otherwise it is sent.
-   */
+  /** Moves a file directly into containerd's blob directory. The content is streamed only if containerd does not find it there. */
   async putFile(file: string, digest: string, size: number): Promise<void> {
     const blobs = join(this.#paths.root, "io.containerd.content.v1.content/blobs/sha256");
     const blob = join(blobs, hex(digest));
     mkdirSync(blobs, { recursive: true });
-    // A second name keeps the content within reach if containerd cleans up between the two.
+    // The hard link keeps the content available if containerd collects the blob before it is committed.
     const moving = `${file}.moving`;
     linkSync(file, moving);
     renameSync(moving, blob);
@@ -109,7 +105,7 @@ export class ContainerdStore {
     }
   }
 
-  /** A root file system that `fill` writes; `digest` of its layer is known afterwards, and names it. */
+  /** Creates a snapshot. `fill` writes its content and returns the layer digest, which becomes its name. */
   async putSnapshot(fill: (root: string) => Promise<string>): Promise<string> {
     const client = createClient(Snapshots, this.#channel);
     const key = `${this.#lease}-${crypto.randomUUID()}`;
@@ -126,7 +122,7 @@ export class ContainerdStore {
     return name;
   }
 
-  /** Gives an image its name, in place of another that has it. */
+  /** Creates or replaces a named image. */
   async putImage(name: string, mediaType: string, digest: string, size: number): Promise<void> {
     const client = createClient(Images, this.#channel);
     const image = { name, target: { mediaType, digest, size: BigInt(size) } };

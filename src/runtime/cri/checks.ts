@@ -1,4 +1,4 @@
-// What a sandbox or a container must not ask for, whoever calls.
+// Validates sandbox and container configs from any CRI client.
 import {
   type ContainerConfig,
   type IDMapping,
@@ -12,7 +12,7 @@ import { usersOf } from "../sandbox/users.ts";
 
 const refuse = (text: string) => new RpcError(Code.InvalidArgument, text);
 
-/** One range of ids, the same for users and groups, from root on. */
+/** Requires a single ID mapping that starts at root and is the same for UIDs and GIDs. */
 function checkUsers(options: NamespaceOption | undefined): void {
   const users = options?.usernsOptions;
   if (users === undefined || users.mode === NamespaceMode.NODE) return;
@@ -51,10 +51,7 @@ export function checkContainer(config: ContainerConfig, sandbox: PodSandboxConfi
   }
 }
 
-/**
- * Has a container see the processes that its sandbox sees, the machine's or
- * the pod's, unless it wants a view of its own or another container's.
- */
+/** Makes a container use its sandbox's PID namespace, unless its mode is CONTAINER or TARGET. */
 export function shareProcesses(config: ContainerConfig, sandbox: PodSandboxConfig): void {
   const options = config.linux?.securityContext?.namespaceOptions;
   const all = sandbox.linux?.securityContext?.namespaceOptions?.pid === NamespaceMode.NODE;

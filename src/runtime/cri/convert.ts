@@ -32,16 +32,16 @@ export function matchesSandbox(record: SandboxRecord, filter: PodSandboxFilter |
   );
 }
 
-type ContainerQuestion = Pick<ContainerFilter, "id" | "podSandboxId" | "labelSelector"> & { state?: ContainerFilter["state"] };
+type ContainerQuery = Pick<ContainerFilter, "id" | "podSandboxId" | "labelSelector"> & { state?: ContainerFilter["state"] };
 
-/** Tells whether a filter means a container, whatever state that is in. */
-export const isMeantBy = (filter: ContainerQuestion | undefined) => (record: ContainerRecord) =>
+/** Whether a container matches a filter, ignoring the state. */
+export const matchesContainer = (filter: ContainerQuery | undefined) => (record: ContainerRecord) =>
   filter === undefined ||
   (record.id.startsWith(filter.id) &&
     record.sandboxId.startsWith(filter.podSandboxId) &&
     labelsMatch(record.config.labels, filter.labelSelector));
 
-export const hasStateOf = (filter: ContainerQuestion | undefined) => (record: ContainerRecord) =>
+export const hasStateOf = (filter: ContainerQuery | undefined) => (record: ContainerRecord) =>
   filter?.state === undefined || filter.state.state === stateOf(record);
 
 export function sandboxItem(record: SandboxRecord): MessageInitShape<typeof PodSandboxSchema> {
@@ -139,6 +139,6 @@ export function imageItem(record: ImageRecord, config: ImageConfig): MessageInit
   };
 }
 
-/** The answer to a verbose question: one document of JSON. */
+/** The `info` field of a verbose response. */
 export const info = (verbose: boolean, name: string, content: () => unknown): Record<string, string> =>
   verbose ? { [name]: JSON.stringify(content()) } : {};

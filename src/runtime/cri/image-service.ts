@@ -17,7 +17,7 @@ export interface ImageServiceOptions extends layout.RuntimePaths {
   puller: () => Promise<Puller>;
 }
 
-/** Milliseconds that a look at the disk stays good. */
+/** Milliseconds to cache disk usage. */
 const USAGE_AGE = 10_000;
 
 export function imageService(o: ImageServiceOptions): Service {
@@ -65,7 +65,7 @@ export function imageService(o: ImageServiceOptions): Service {
     async pullImage({ image, auth }) {
       const name = image?.image ?? "";
       const known = images.find(name);
-      // Made here, on no registry anywhere.
+      // Built-in images are not in any registry.
       if (known?.pinned) return { imageRef: known.id };
       try {
         const puller = await o.puller();

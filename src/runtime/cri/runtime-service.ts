@@ -16,7 +16,16 @@ import { canHaveUsers } from "../sandbox/users.ts";
 import type { StreamingServer } from "../streaming/server.ts";
 import { inBatches } from "./batches.ts";
 import { checkContainer, checkSandbox, shareProcesses } from "./checks.ts";
-import { containerItem, containerStatus, hasStateOf, info, isMeantBy, matchesSandbox, sandboxItem, sandboxStatus } from "./convert.ts";
+import {
+  containerItem,
+  containerStatus,
+  hasStateOf,
+  info,
+  matchesContainer,
+  matchesSandbox,
+  sandboxItem,
+  sandboxStatus,
+} from "./convert.ts";
 import { metricDescriptors, podMetrics } from "./metrics.ts";
 
 export interface RuntimeServiceOptions {
@@ -82,12 +91,13 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       .filter((s) => matchesSandbox(s, filter))
       .map(sandboxItem);
 
-  const listContainers = (filter?: pb.ContainerFilter) => containers.list(isMeantBy(filter)).filter(hasStateOf(filter)).map(containerItem);
+  const listContainers = (filter?: pb.ContainerFilter) =>
+    containers.list(matchesContainer(filter)).filter(hasStateOf(filter)).map(containerItem);
 
   const listContainerStats = (filter?: pb.ContainerStatsFilter) =>
     Promise.all(
       containers
-        .list(isMeantBy(filter))
+        .list(matchesContainer(filter))
         .filter((c) => c.exit === undefined && c.startedAt !== undefined)
         .map((c) => o.stats.container(c, containers.dir(c))),
     );

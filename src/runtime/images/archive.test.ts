@@ -30,7 +30,7 @@ const manifest: Json = { schemaVersion: 2, config: blob("{}"), layers: [blob("la
 const index: Json = { schemaVersion: 2, manifests: [{ ...blob("{}"), annotations: { "org.opencontainers.image.ref.name": "a:b" } }] };
 const docker = [{ Config: "config.json", RepoTags: ["a:b"], Layers: ["layer.tar"] }];
 
-/** Every place in a value that has one of its own, as what it is in and its name there. */
+/** Lists every nested value as its parent and key. */
 function places(value: unknown): [within: Json, name: string][] {
   if (typeof value !== "object" || value === null) return [];
   return Object.entries(value).flatMap(([name, below]) => [[value as Json, name], ...places(below)]);
@@ -38,7 +38,7 @@ function places(value: unknown): [within: Json, name: string][] {
 
 const odd = [null, "", "x", "../../x", "sha256:x", 0, -1, true, {}, [], [null], [{}]];
 
-test("an archive in which something is wrong is read, or refused with what that is", async () => {
+test("a corrupt archive is either read or rejected with a reason", async () => {
   const random = seeded();
   const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)]!;
   let refused = 0;
@@ -50,7 +50,7 @@ test("an archive in which something is wrong is read, or refused with what that 
     const [within, name] = pick(places(harm));
     const wrong = pick(odd);
     within[name] = wrong;
-    // All that is not harmed fits together.
+    // Keep the unmodified parts consistent.
     const write = (file: string, value: unknown) => writeFileSync(join(dir, file), JSON.stringify(value));
     const refer = (to: unknown, value: unknown) => {
       if (typeof to === "object" && to !== null && "digest" in to && to !== harm) Object.assign(to, blob(JSON.stringify(value)));

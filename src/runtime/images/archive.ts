@@ -1,5 +1,5 @@
 // Imports image archives: an OCI layout or what `docker save` writes, as a
-// plain or compressed tar or, for a layout, as a folder.
+// plain or compressed tar or, for a layout, as a directory.
 import {
   closeSync,
   createReadStream,
@@ -86,7 +86,7 @@ class Archive {
     return bytes;
   }
 
-  /** Where a layer is on this machine; undefined if the archive hasn't got it. */
+  /** Returns a layer's host path, or undefined if the archive lacks it. */
   layer(name: string): string | undefined {
     return this.has(name) ? this.#path(name) : undefined;
   }
@@ -150,7 +150,7 @@ const namedIn = (archive: Archive) => manifestsIn(archive).filter((m) => nameOf(
 
 function ofLayout(archive: Archive, names: readonly string[]): ArchivedImage[] {
   const all = manifestsIn(archive);
-  // Beside those with names there may be what tells of them, such as attestations.
+  // Unnamed entries may be metadata, such as attestations.
   const named = namedIn(archive);
   // Entries of one name are the platforms of one image.
   const groups = named.length > 0 ? [...Map.groupBy(named, nameOf).values()] : [all];
@@ -198,14 +198,13 @@ async function importAll(store: ImageStore, images: readonly ArchivedImage[], ho
     using _tracked = store.transfers.track(() => ({ name: image.names[0]!, done: done(), total }));
     ready.push({ ...image, layers: await store.addLayers(image.config.rootfs.diff_ids, open, hold) });
   }
-  // Only now, so that an archive that is damaged further on gives no image.
+  // Add the images last, so that a corrupt archive imports nothing.
   return ready.map((image) => ({ ...store.add(image), tags: image.names.map(normalise) }));
 }
 
 /**
- * What images an archive has, which is unpacked into a folder unless it is one.
- * `names` replaces the names that it has.
- * @throws Error saying what about it is wrong.
+ * Lists the images of an archive, extracting it unless it is a directory. `names` overrides their names.
+ * @throws Error if the archive is invalid.
  */
 export async function readArchive(file: string, folder: string, names: readonly string[]): Promise<ArchivedImage[]> {
   if (statSync(file).isDirectory()) return describe(new Archive(file, new Map()), names);
@@ -213,9 +212,8 @@ export async function readArchive(file: string, folder: string, names: readonly 
 }
 
 /**
- * Imports all images of an archive, or none. `names` replaces the names that it has.
- * Returns them with the names that they got now.
- * @throws Error saying what about the file is wrong.
+ * Imports all images of an archive, or none, and returns their records. `names` overrides their names.
+ * @throws Error if the archive is invalid.
  */
 export async function importArchive(store: ImageStore, file: string, names: readonly string[] = []): Promise<ImageRecord[]> {
   if (lstatSync(file, { throwIfNoEntry: false }) === undefined) throw new Error(`${file}: no such file`);

@@ -13,7 +13,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-test("another Bun gets an image of its own in place of the one before, whose layer stays where a container stands on it", async () => {
+test("a new Bun replaces the image, and the old layer stays while a container uses it", async () => {
   const store = new ImageStore(dir);
   const old = Buffer.from("a layer of an earlier Bun");
   await store.buildLayer(digestOf(old), () => 0);

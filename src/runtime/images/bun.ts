@@ -24,7 +24,7 @@ export const BUN_REPOSITORY = "kubun.dev/bun";
 const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
 const BUN = "/usr/local/bin/bun";
 
-/** Shares a file's content where the file system lets us, else copies. Links point the way through, so it is the file that counts. */
+/** Hard-links a file, or copies it if that fails. Symbolic links are resolved first. */
 function share(source: string, target: string): number {
   mkdirSync(dirname(target), { recursive: true, mode: 0o755 });
   const real = realpathSync(source);
@@ -59,10 +59,10 @@ function fingerprint(list: readonly Part[]): string {
   return digestOf(JSON.stringify(["kubun.dev/bun", 1, bunVersion, bunRevision, bunProgram().isKubun, seen]));
 }
 
-/** Writes the root into a folder; returns the bytes of its files. */
+/** Writes the root into a directory; returns the bytes of its files. */
 function fill(root: string, list: readonly Part[]): number {
   let size = 0;
-  // As on Debian, so that both ways to a library lead to it.
+  // A merged /usr, as on Debian, so that both library paths work.
   for (const name of ["bin", "lib", "lib64", "sbin"]) {
     mkdirSync(join(root, "usr", name), { recursive: true, mode: 0o755 });
     symlinkSync(`usr/${name}`, join(root, name));
@@ -96,7 +96,7 @@ function config(layer: string): ImageConfig {
   };
 }
 
-/** Puts the image into a store, unless it is there for this very Bun. Of the one before, `inUse` keeps what containers stand on. */
+/** Adds the image for the running Bun unless it exists. Layers of the previous image are kept if they are in `inUse`. */
 export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<string>): Promise<ImageRecord> {
   const list = parts();
   const layer = fingerprint(list);
@@ -109,7 +109,7 @@ export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<strin
   return store.add({ config: config(layer), names: [name], pinned: true });
 }
 
-/** Stands for the image's content: another Bun, or other libraries, give another one. */
+/** Identifies the image's content. It changes with Bun or its libraries. */
 export const bunFingerprint = (): string => fingerprint(parts());
 
 /** Writes the root file system and its config elsewhere, for other runtimes. */

@@ -15,10 +15,8 @@ export const quoted = (name: string): string => JSON.stringify(bytesOf(name).toS
 const MAX_LINKS = 40;
 
 /**
- * Where a path leads for whoever has the root as "/": symbolic links, absolute
- * ones and "..", are followed without ever leaving it. Parts that don't exist
- * are taken as they are written. `linkAt` tells where a path's link points, and
- * undefined for what is no link. Paths begin with a slash, and the root is "".
+ * Resolves symbolic links and ".." as in a chroot, never leaving the root. Missing components are kept as written.
+ * `linkAt` returns a link's target, or undefined for other files. Paths begin with a slash, and the root is "".
  */
 export function follow(path: string, linkAt: (path: string) => string | undefined): string {
   let done = "";

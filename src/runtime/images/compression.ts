@@ -1,24 +1,24 @@
-// What a layer or an archive may be packed with, told by its first bytes.
+// Detects the compression of a layer or archive from its magic bytes.
 import type { Hash } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { Readable, type Transform } from "node:stream";
 import { constants, createGunzip, createZstdDecompress } from "node:zlib";
 
-/** Bytes that an unpacker hands on at once. */
+/** The decompressor's chunk size, in bytes. */
 const CHUNK = 256 << 10;
 
 /** Windows of up to 512 MiB (`zstd --long=29`), the limit of containerd's decoder. libzstd's default is 128 MiB. */
 const MAX_WINDOW_LOG = 29;
 
-interface Packing {
+interface Compression {
   name: string;
   /** Matches the first bytes, in hexadecimal. */
   magic: RegExp;
-  /** Absent where nothing here unpacks it. */
+  /** Absent for unsupported formats. */
   create?: () => Transform;
 }
 
-const packings: readonly Packing[] = [
+const compressions: readonly Compression[] = [
   { name: "gzip", magic: /^1f8b08/, create: () => createGunzip({ chunkSize: CHUNK }) },
   {
     name: "zstd",
@@ -34,9 +34,9 @@ const packings: readonly Packing[] = [
 /** Bytes of the longest magic. */
 const MAGIC_LENGTH = 10;
 
-const packingOf = (first: Buffer) => packings.find(({ magic }) => magic.test(first.toString("hex", 0, MAGIC_LENGTH)));
+const compressionOf = (first: Buffer) => compressions.find(({ magic }) => magic.test(first.toString("hex", 0, MAGIC_LENGTH)));
 
-/** Whether a file has to be unpacked before others can read it. */
+/** Whether a file is compressed. */
 export function isPacked(file: string): boolean {
   const first = Buffer.alloc(MAGIC_LENGTH);
   const fd = openSync(file, "r");
@@ -45,10 +45,10 @@ export function isPacked(file: string): boolean {
   } finally {
     closeSync(fd);
   }
-  return packingOf(first) !== undefined;
+  return compressionOf(first) !== undefined;
 }
 
-/** The plain content of a stream that may be packed. @throws Error naming a packing that can't be read. */
+/** Decompresses a stream if needed. @throws Error for an unsupported format. */
 export async function decompressed(source: Readable): Promise<Readable> {
   const head: Buffer[] = [];
   const rest = source[Symbol.asyncIterator]() as AsyncIterableIterator<Buffer>;
@@ -59,7 +59,7 @@ export async function decompressed(source: Readable): Promise<Readable> {
     length += value.length;
   }
   const first = Buffer.concat(head);
-  const packing = packingOf(first);
+  const packing = compressionOf(first);
   if (packing !== undefined && packing.create === undefined) {
     source.destroy();
     throw new Error(`${packing.name} compression is not supported: decompress the file, or compress it with gzip or zstd`);

@@ -36,7 +36,7 @@ async function registry(answer: Answer): Promise<{ name: string; host: string } 
   return { name: `${host}/a:1`, host, [Symbol.dispose]: () => void server.close() };
 }
 
-/** Sends at most so many bytes of the layer from `from` on, and breaks off then. */
+/** Sends part of the layer starting at `from`, then drops the connection. */
 function some(response: ServerResponse, from: number, count: number): void {
   response.writeHead(from === 0 ? 200 : 206, {
     "content-length": layer.length - from,
@@ -44,13 +44,13 @@ function some(response: ServerResponse, from: number, count: number): void {
   });
   const part = layer.subarray(from, from + count);
   if (from + count >= layer.length) response.end(part);
-  // Once it is on its way, since what is only in the socket's buffer would go with the connection.
+  // Wait for the write, because closing would discard buffered data.
   else response.write(part, () => setTimeout(() => response.destroy(), 20));
 }
 
 const first = (request: IncomingMessage): number => Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? "")?.[1] ?? 0);
 
-test.skipIf(lacks("root"))("a download that breaks off goes on where it was", async () => {
+test.skipIf(lacks("root"))("an interrupted download resumes", async () => {
   const asked: number[] = [];
   using server = await registry((request, response) => {
     asked.push(first(request));
@@ -64,7 +64,7 @@ test.skipIf(lacks("root"))("a download that breaks off goes on where it was", as
   expect(readdirSync(join(store.root, "tmp"))).toEqual([]);
 });
 
-test.skipIf(lacks("root"))("a registry that knows no ranges sends it again, and what is there already is left out", async () => {
+test.skipIf(lacks("root"))("bytes already received are skipped if the registry ignores ranges", async () => {
   let asked = 0;
   using server = await registry((_, response) => some(response, 0, asked++ === 0 ? 100_000 : layer.length));
   const store = new ImageStore(join(dir, "whole"));
@@ -72,7 +72,7 @@ test.skipIf(lacks("root"))("a registry that knows no ranges sends it again, and 
   expect(readFileSync(join(store.lowerDirs(image)[0]!, "big")).equals(content)).toBe(true);
 });
 
-test.skipIf(lacks("root"))("one that is given up says how far it came, and the next pull goes on from there", async () => {
+test.skipIf(lacks("root"))("a failed download reports its progress, and the next pull resumes it", async () => {
   let isUp = false;
   const asked: number[] = [];
   using server = await registry((request, response) => {

@@ -69,8 +69,8 @@ export function elfNeeds(path: string): ElfNeeds {
   }
 }
 
-/** Folders that the dynamic linker searches: its configuration, then its defaults (ld.so(8)). */
-export function libraryFolders(): string[] {
+/** Directories that the dynamic linker searches: its configuration, then its defaults (ld.so(8)). */
+export function libraryDirs(): string[] {
   const triplet = process.arch === "arm64" ? "aarch64-linux-gnu" : "x86_64-linux-gnu";
   const configured: string[] = [];
   for (const file of existsSync("/etc/ld.so.conf.d") ? readdirSync("/etc/ld.so.conf.d").sort() : []) {
@@ -85,7 +85,7 @@ export function libraryFolders(): string[] {
  * path on this machine. @throws Error naming a library that can't be found.
  */
 export function sharedObjects(program: string): string[] {
-  const folders = libraryFolders();
+  const folders = libraryDirs();
   const found = new Map<string, string>();
   const todo = [program];
   const interpreters = new Set<string>();

@@ -4,7 +4,7 @@ import { normalise } from "../../api/rules/image-reference.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { message } from "../model/errors.ts";
 
-/** A name that no registry, or not this one, has. */
+/** The registry does not have the image. */
 export class ImageNotFound extends Error {
   override name = "ImageNotFound";
 }

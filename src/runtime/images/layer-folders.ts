@@ -10,7 +10,7 @@ import { binary, bytesOf, follow } from "./bytes.ts";
 export const overlayAttributes: string = isInUserNamespace() ? "user.overlay." : "trusted.overlay.";
 export const opaqueAttribute: string = `${overlayAttributes}opaque`;
 
-/** What is at a path itself, links not followed; undefined if nothing is. */
+/** lstat that returns undefined for a missing file. */
 export function statOf(path: string): BigIntStats | undefined {
   try {
     return lstatSync(bytesOf(path), { bigint: true, throwIfNoEntry: false });
@@ -24,18 +24,18 @@ export function statOf(path: string): BigIntStats | undefined {
 export const linkTarget = (path: string): string | undefined =>
   statOf(path)?.isSymbolicLink() ? readlinkSync(bytesOf(path), { encoding: "latin1" as BufferEncoding }) : undefined;
 
-/** Whether a file stands for the absence of what is below it. */
+/** Whether a file is an overlayfs whiteout. */
 export const isWhiteout = (stats: BigIntStats): boolean => stats.isCharacterDevice() && stats.rdev === 0n;
 
 export interface Found {
-  /** Where it is on this machine. */
+  /** The host path. */
   path: string;
   stats: BigIntStats;
 }
 
 export class LayerFolders {
   readonly #folders: readonly string[];
-  /** Whether anybody looked for anything: what was made by that fits no other layers. */
+  /** Whether any lookup was made. If so, the layer being unpacked depends on these lower layers. */
   asked = false;
 
   /** Takes paths of this machine, the topmost layer first. */
@@ -43,7 +43,7 @@ export class LayerFolders {
     this.#folders = folders.map(binary);
   }
 
-  /** What is at a path such as "/usr/bin", whose links are not followed. */
+  /** Looks up a path such as "/usr/bin" without following symbolic links. */
   find(path: string): Found | undefined {
     this.asked = true;
     let found: Found | undefined;

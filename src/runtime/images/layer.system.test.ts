@@ -17,7 +17,7 @@ let n = 0;
 const file = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({ name, type: "file", content: Buffer.from(name), ...more });
 const folder = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({ name, type: "directory", mode: 0o755, ...more });
 
-/** Unpacks layers onto each other; returns their folders, topmost first. */
+/** Unpacks layers onto each other; returns their directories, topmost first. */
 async function unpacked(...layers: (RandomEntry[] | Buffer)[]): Promise<string[]> {
   const folders: string[] = [];
   for (const layer of layers) {
@@ -35,7 +35,7 @@ const ownership = (path: string) => {
 };
 
 describe.skipIf(lacks("root"))("a layer", () => {
-  test("takes folders that it has no entries for from the layers below", async () => {
+  test("takes directories that it has no entries for from the layers below", async () => {
     const below = [
       folder("tmp", { mode: 0o1777 }),
       folder("home/app", { mode: 0o700, uid: 1000, gid: 1001, mtime: 5_000_000_000n, xattrs: new Map([["user.of", Buffer.from("app")]]) }),
@@ -48,7 +48,7 @@ describe.skipIf(lacks("root"))("a layer", () => {
     expect(Buffer.from(getXattr(join(top!, "home/app"), "user.of")!).toString()).toBe("app");
   });
 
-  test("takes nothing from folders that a layer between has removed or replaced", async () => {
+  test("takes nothing from directories that a layer between has removed or replaced", async () => {
     const below = [folder("a", { mode: 0o700 }), folder("b/c", { mode: 0o700 }), folder("d/e", { mode: 0o700 })];
     const between = [file(".wh.a", { content: undefined }), folder("b"), file("b/.wh..wh..opq", { content: undefined }), file("d")];
     const [top] = await unpacked(below, between, [file("a/x"), file("b/c/x"), file("d/e/x")]);
@@ -70,19 +70,19 @@ describe.skipIf(lacks("root"))("a layer", () => {
       file("long/".repeat(40) + name),
     ]);
     expect(getXattr(join(top!, "prog"), "security.capability")).toEqual(capability);
-    // It would tell the kernel where to look, and not the container what it has.
+    // An overlayfs attribute would redirect the kernel's lookups.
     expect(getXattr(join(top!, "prog"), "trusted.overlay.opaque")).toBeUndefined();
     expect(lstatSync(bytesOf(`${binary(top!)}/${name}`)).isFile()).toBe(true);
     expect(readdirSync(join(top!, "long/".repeat(40)), { encoding: "latin1" })).toEqual([name]);
   });
 
-  test("has owners and times that a plain header has no room for", async () => {
+  test("keeps owners and times that overflow a ustar header", async () => {
     const [top] = await unpacked([file("f", { uid: 3_000_000, gid: 4_000_000_000, mtime: 1_600_000_000_123_456_789n })]);
     expect(ownership(join(top!, "f"))).toEqual(["644", 3_000_000, 4_000_000_000]);
     expect(lstatSync(join(top!, "f"), { bigint: true }).mtimeNs).toBe(1_600_000_000_123_456_789n);
   });
 
-  test("can remove a folder and make it anew, empty", async () => {
+  test("can remove a directory and recreate it empty", async () => {
     for (const entries of [
       [file(".wh.a", { content: undefined }), folder("a")],
       [folder("a"), file(".wh.a", { content: undefined })],
@@ -93,7 +93,7 @@ describe.skipIf(lacks("root"))("a layer", () => {
     }
   });
 
-  test("reaches nothing outside by a link in the place of a folder", async () => {
+  test("reaches nothing outside by a link in the place of a directory", async () => {
     const outside = join(dir, "outside");
     mkdirSync(join(outside, "sub"), { recursive: true });
     const before = lstatSync(join(outside, "sub")).mtimeMs;
@@ -122,7 +122,7 @@ describe.skipIf(lacks("root"))("a layer", () => {
     },
   );
 
-  test("that is torn, damaged or of an unknown kind is refused in words", async () => {
+  test("is rejected with a message if it is truncated, corrupt or of an unknown format", async () => {
     const whole = rawTar([file("a", { content: Buffer.alloc(2000, "x") }), file("b")]);
     const damaged = Buffer.from(whole);
     damaged[2570] = 1;

@@ -1,5 +1,5 @@
-// Unpacks a layer's tar into a folder for overlayfs: whiteouts become 0:0
-// character devices and opaque folders an attribute
+// Unpacks a layer's tar into a directory for overlayfs: whiteouts become 0:0
+// character devices and opaque directories an attribute
 // (image-spec layer.md; kernel Documentation/filesystems/overlayfs.rst).
 import {
   chmodSync,
@@ -25,17 +25,13 @@ import { type TarEntry, tarEntries } from "./tar-reader.ts";
 const WHITEOUT = ".wh.";
 const OPAQUE_MARK = ".wh..wh..opq";
 
-/**
- * Where a path lies below a root for whoever has that root as "/": symbolic
- * links, absolute ones and "..", are followed without ever leaving it. Parts
- * that don't exist are taken as they are written.
- */
+/** Resolves symbolic links and ".." as in a chroot, never leaving `root`. Missing components are kept as written. */
 export function resolveInside(root: string, path: string): string {
   const base = binary(root);
   return root + bytesOf(follow(binary(path), (at) => linkTarget(base + at))).toString();
 }
 
-/** Attributes are the layer's, but those of overlayfs itself would reach what is not the layer's. */
+/** Sets an extended attribute. Those of overlayfs are skipped, because they could expose files outside the layer. */
 function setAttribute(path: string, name: string, value: Uint8Array): void {
   if (name.startsWith("trusted.") || name.startsWith(overlayAttributes)) return;
   try {
@@ -49,11 +45,11 @@ function setAttribute(path: string, name: string, value: Uint8Array): void {
 
 class LayerWriter {
   readonly #root: string;
-  /** Absent where they aren't known. */
+  /** The lower layers, if known. */
   readonly #below: LayerFolders | undefined;
-  /** Folder as written in the tar → real folder below the root; cleared when something is replaced. */
+  /** Directory as written in the tar → real directory below the root; cleared when something is replaced. */
   readonly #folders = new Map<string, string>();
-  readonly #folderTimes = new Map<string, bigint>();
+  readonly #dirTimes = new Map<string, bigint>();
   /** Bytes of file content. */
   size = 0;
 
@@ -74,9 +70,9 @@ class LayerWriter {
     else await this.#make(`${this.#root}${folder}/${base}`, entry);
   }
 
-  /** Folder times are set last, since making what is inside changes them. */
+  /** Directory times are set last, since making what is inside changes them. */
   finish(): void {
-    for (const [path, time] of this.#folderTimes) if (statOf(path)?.isDirectory()) setTime(bytesOf(path), time);
+    for (const [path, time] of this.#dirTimes) if (statOf(path)?.isDirectory()) setTime(bytesOf(path), time);
   }
 
   #folder(written: string): string {
@@ -90,7 +86,7 @@ class LayerWriter {
     return real;
   }
 
-  /** Makes a folder that the layer has no entry for: as it is in the layers below. */
+  /** Creates an implicit directory with the metadata from the lower layers. */
   #imply(folder: string): void {
     const path = this.#root + folder;
     const before = folder === "" ? undefined : statOf(path);
@@ -108,7 +104,7 @@ class LayerWriter {
     lchownSync(bytesOf(path), Number(stats.uid), Number(stats.gid));
     if (!stats.isSymbolicLink()) chmodSync(bytesOf(path), Number(stats.mode) & 0o7777);
     for (const name of listXattrs(bytesOf(from))) setAttribute(path, binary(name), getXattr(bytesOf(from), name) ?? Buffer.alloc(0));
-    if (stats.isDirectory()) this.#folderTimes.set(path, stats.mtimeNs);
+    if (stats.isDirectory()) this.#dirTimes.set(path, stats.mtimeNs);
     else setTime(bytesOf(path), stats.mtimeNs);
   }
 
@@ -117,10 +113,10 @@ class LayerWriter {
     if (name === "" || name === "." || name === ".." || name.startsWith(WHITEOUT)) return;
     const path = `${this.#root}${folder}/${name}`;
     const before = statOf(path);
-    // In a folder that is in no other layer, the kernel would list the device.
+    // In a directory that is in no other layer, the kernel would list the device.
     const isNeeded = this.#below === undefined || this.#below.find(`${folder}/${name}`) !== undefined;
     if (before === undefined && isNeeded) mknod(bytesOf(path), "char", 0, 0, 0);
-    // What the layer itself has there stays; only what is below it goes.
+    // A whiteout affects only the lower layers.
     else if (before?.isDirectory()) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
   }
 
@@ -129,8 +125,8 @@ class LayerWriter {
     if (before && !(before.isDirectory() && entry.type === "directory")) {
       rmSync(bytesOf(path), { recursive: true, force: true });
       this.#folders.clear();
-      // A link in its place would lead their times elsewhere, also out of the root.
-      for (const folder of this.#folderTimes.keys()) if (`${folder}/`.startsWith(`${path}/`)) this.#folderTimes.delete(folder);
+      // A symbolic link in the directory's place could redirect the time updates outside the root.
+      for (const folder of this.#dirTimes.keys()) if (`${folder}/`.startsWith(`${path}/`)) this.#dirTimes.delete(folder);
     }
     switch (entry.type) {
       case "directory":
@@ -148,7 +144,7 @@ class LayerWriter {
         break;
       case "character-device":
       case "block-device":
-        // The kernel allows none there. Containers get a /dev of their own anyway.
+        // A user namespace cannot create device nodes. Containers get a separate /dev anyway.
         if (isInUserNamespace()) return;
         mknod(bytesOf(path), entry.type === "character-device" ? "char" : "block", entry.mode, entry.devmajor, entry.devminor);
         break;
@@ -182,7 +178,7 @@ class LayerWriter {
     linkSync(bytesOf(this.#root + real), bytesOf(path));
   }
 
-  /** A file of the layers below that this one links to has to be in this one too. */
+  /** Copies a hard link's target up from a lower layer. */
   #copyUp(target: string): void {
     const found = this.#below?.find(`${this.#below.resolve(posix.dirname(target))}/${posix.basename(target)}`);
     if (!found?.stats.isFile()) return;
@@ -204,13 +200,13 @@ class LayerWriter {
     for (const [name, value] of entry.xattrs) setAttribute(path, name, value);
     // As in containerd, a time before the epoch or beyond 64 bits of nanoseconds becomes the epoch.
     const time = entry.mtime < 0n || entry.mtime >= 2n ** 63n ? 0n : entry.mtime;
-    if (entry.type === "directory") this.#folderTimes.set(path, time);
+    if (entry.type === "directory") this.#dirTimes.set(path, time);
     else setTime(bytesOf(path), time);
   }
 }
 
 /**
- * Unpacks an uncompressed tar stream. Folders that it has no entries for are made
+ * Unpacks an uncompressed tar stream. Directories that it has no entries for are made
  * as they are in the layers below. Returns the bytes of content. Rejects at the
  * first entry that can't be made.
  */

@@ -56,7 +56,7 @@ export interface ProcessDefaults {
   WorkingDir?: string;
   Labels?: Record<string, string> | null;
   StopSignal?: string;
-  /** What runs commands that are no lists. Docker's own addition. */
+  /** The shell for shell-form commands. A Docker extension. */
   Shell?: string[];
   /** Instructions for builds on this image. Docker's own addition. */
   OnBuild?: string[] | null;
@@ -90,7 +90,7 @@ export function isManifest(value: unknown): value is Manifest {
   return isDescriptor(config) && areDescriptors(layers);
 }
 
-/** What a field of a configuration has to be, where it is there. */
+/** The expected types of optional config fields. */
 const defaults: readonly [what: string, holds: (value: unknown) => boolean, fields: readonly (keyof ProcessDefaults)[]][] = [
   ["a list of strings", areStrings, ["Env", "Entrypoint", "Cmd", "Shell"]],
   ["a string", (value) => typeof value === "string", ["User", "WorkingDir", "StopSignal"]],

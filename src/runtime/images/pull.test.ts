@@ -68,7 +68,7 @@ const denial = (code: number, message: string, headers: HeadersInit = {}) =>
 const manifestOf = (tag: string) => JSON.parse(registry.content.get(tag)!.toString()) as Manifest;
 const linux = { os: "linux", architecture };
 
-describe("what is already there", () => {
+describe("cached content", () => {
   test("costs one HEAD, also after a restart and a garbage collection", async () => {
     await registry.putIndex({ other: { os: "linux", architecture: "s390x" }, mine: linux }, "v2");
     const name = `${registry.host}/team/app:v2`;
@@ -299,7 +299,7 @@ describe("a failed request", () => {
     expect(new Set(delays)).toEqual(new Set([delay]));
   });
 
-  test("is given up after five attempts", async () => {
+  test("is abandoned after five attempts", async () => {
     registry.intercept = ({ method }) => (method === "GET" ? denial(429, "pull rate limit reached") : undefined);
     await expect(pull()).rejects.toThrow("429 Too Many Requests: denied: pull rate limit reached");
     expect(delays).toEqual([100, 200, 400, 800]);

@@ -24,7 +24,7 @@ function write(name: string, text: string): void {
 const hosts = (domain: string) => hostsOf(domain, [join(dir, "none"), dir]);
 const apis = (domain: string) => hosts(domain).map(({ api }) => api);
 
-test("a registry without settings is asked itself", () => {
+test("a registry without settings is contacted directly", () => {
   const rows = [
     ["docker.io", "https://registry-1.docker.io/v2"],
     ["example.com:5000", "https://example.com:5000/v2"],
@@ -62,7 +62,7 @@ test("mirrors come in the file's order, and the registry after them", () => {
   ]);
 });
 
-test("a registry with a port has folders of two names, and all others share one", () => {
+test("a registry with a port has directories of two names, and all others share one", () => {
   write("_default/hosts.toml", `server = "mirror.example"`);
   expect(apis("example.com:5000")).toEqual(["https://mirror.example/v2"]);
   write("example.com:5000/hosts.toml", `server = "http://example.com:5000"`);
@@ -91,7 +91,7 @@ test("settings are read as leniently as by containerd", () => {
   ]);
 });
 
-test("a file that can't be followed is named", () => {
+test("the error for an invalid file names it", () => {
   for (const [text, says] of [
     [`server = `, /hosts\.toml: /],
     [`capabilities = ["push", "fetch"]`, /hosts\.toml: unknown capability fetch/],
@@ -104,7 +104,7 @@ test("a file that can't be followed is named", () => {
 });
 
 describe.skipIf(lacks("root"))("a pull", () => {
-  test("goes to the next host where one has nothing, fails, or may not say what a tag means", async () => {
+  test("tries the next host if one lacks the image, fails or may not resolve tags", async () => {
     const parts = ociParts([await tarOf([{ name: "hello", content: "world" }])]);
     const blobs = new Map([parts.config, parts.manifest, ...parts.layers].map((b) => [digestOf(b), b]));
     const serve = (answer: (name: string) => Uint8Array | undefined) => {

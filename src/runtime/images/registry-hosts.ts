@@ -1,6 +1,5 @@
-// Where the images of a registry come from, as administrators tell containerd in
-// hosts.toml: mirrors, registries over plain HTTP, and certificates. Files are read
-// for each pull, so that a change counts at once.
+// Reads containerd's hosts.toml: mirrors, plain HTTP registries and certificates. Each pull rereads the files, so
+// changes apply immediately.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseDuration } from "../../api/codec/time.ts";
@@ -11,13 +10,13 @@ import { readTextFile } from "../../platform/text-file.ts";
 export interface RegistryHost {
   /** URL of its API, without a slash at the end: "https://mirror.example/v2". */
   readonly api: string;
-  /** The registry that it stands in for, which it is told; undefined for the registry itself. */
+  /** The mirrored registry, sent as the `ns` parameter; undefined for the registry itself. */
   readonly mirrorOf?: string;
-  /** May it say which image a tag means? */
+  /** Whether the host may resolve tags. */
   readonly resolves: boolean;
   readonly pulls: boolean;
   readonly headers: Readonly<Record<string, string>>;
-  /** Milliseconds within which it has to take a connection, or the next one is asked. */
+  /** The connection timeout in milliseconds, after which the next host is tried. */
   readonly dialTimeout?: number;
   readonly tls?: OutsideTls;
 }
@@ -29,13 +28,13 @@ const knownCapabilities = ["pull", "resolve", "push", "referrers"];
 
 type Table = Readonly<Record<string, unknown>>;
 
-/** Where a registry answers: Docker's is not at its name, and one on this machine speaks plain HTTP. */
+/** Returns a registry's default URL. Docker Hub has a different host, and loopback registries use plain HTTP. */
 function addressOf(domain: string): string {
   if (domain === "docker.io") return "https://registry-1.docker.io";
   return `${LOCAL.test(domain) ? "http" : "https"}://${domain}`;
 }
 
-/** Folders that a registry's settings may be in, the first that exists counts: "example.com_5000_", "example.com:5000", "_default". */
+/** Directories that a registry's settings may be in, the first that exists counts: "example.com_5000_", "example.com:5000", "_default". */
 const namesOf = (domain: string): string[] => [domain.replace(/^(.+):(\d+)$/, "$1_$2_"), domain, "_default"];
 
 const isText = (value: unknown): value is string => typeof value === "string";
@@ -51,7 +50,7 @@ function tlsOf(settings: Table, folder: string): RegistryHost["tls"] {
     return readFileSync(resolve(folder, file), "utf8");
   };
   const ca = listOf(settings.ca).map(read);
-  // A path of a file with both, or a pair of paths. Servers are shown the first one alone.
+  // Each entry is a combined PEM file or a certificate and key pair. Only the first is used.
   const [client] = listOf(settings.client).map((entry) => listOf(entry).filter(Boolean));
   return {
     ...(ca.length > 0 && { ca }),
@@ -79,7 +78,7 @@ function hostOf(domain: string, url: string | undefined, settings: Table, folder
   };
 }
 
-/** Docker's pattern, where there is no hosts.toml: authorities in *.crt, a client's certificate in *.cert and *.key. */
+/** Reads Docker's layout if there is no hosts.toml: CAs in *.crt, client certificates in *.cert and *.key. */
 function byDockersFiles(folder: string): Table {
   const files = readdirSync(folder, { withFileTypes: true })
     .flatMap((entry) => (entry.isDirectory() ? [] : [entry.name]))

@@ -39,7 +39,7 @@ async function push(base: string, repository: string, tag: string, parts: OciPar
 }
 
 describe.skipIf(lacks("root", "docker-registry"))("Debian's docker-registry", () => {
-  test("an image is pulled by tag and by digest, and one that isn't there is told in containerd's words", async () => {
+  test("an image is pulled by tag and by digest, and a missing one gives containerd's error", async () => {
     const port = freePort();
     const config = join(dir, "registry.yml");
     writeFileSync(
@@ -141,7 +141,7 @@ describe.skipIf(lacks("root"))("a registry", () => {
     expect(denied).toContain("failed to authorize");
   });
 
-  test("may be slow with one layer: what came before it stays, whatever is removed meanwhile", async () => {
+  test("may be slow with one layer without earlier layers being garbage collected", async () => {
     const parts = ociParts([await tarOf([{ name: "a", content: "1" }]), await tarOf([{ name: "b", content: "2" }])]);
     const blobs = new Map([parts.config, parts.manifest, ...parts.layers].map((b) => [digestOf(b), b]));
     const last = Promise.withResolvers<void>();
@@ -172,7 +172,7 @@ describe.skipIf(lacks("root"))("a registry", () => {
     expect((await pull).layers.filter((layer) => !store.hasLayer(layer))).toEqual([]);
   });
 
-  test("that nobody runs is told with the address", async () => {
+  test("that is down gives an error with its address", async () => {
     const name = `127.0.0.1:${freePort()}/a:1`;
     const error = wrapPullError(
       name,

@@ -58,7 +58,7 @@ function resolveError(name: string, error: unknown): Error {
   return new Kind(`failed to resolve reference ${JSON.stringify(name)}: ${reason}`, { cause: error });
 }
 
-/** Milliseconds that the beginning of a blob is kept for the next pull. */
+/** Milliseconds to keep a partial download for the next pull. */
 const KEEP_PARTS = 3_600_000;
 
 export class Puller {
@@ -67,7 +67,7 @@ export class Puller {
   readonly #clock: Clock;
   /** Pulls under way, by reference and credentials: asking twice fetches once. */
   readonly #running = new Map<string, Promise<ImageRecord>>();
-  /** Folders with what has come of blobs whose download broke off, by digest. */
+  /** Directories of partial downloads, by digest. */
   readonly #parts = new Map<string, string>();
 
   /** @param hostsOf where a registry's images come from */
@@ -148,7 +148,7 @@ export class Puller {
     );
   }
 
-  /** Unpacks layers from the lowest on, while those above come. Returns their names. */
+  /** Unpacks layers from the lowest up while later ones download. Returns their names. */
   async #layers(name: string, session: Session, ids: readonly string[], layers: readonly Descriptor[], hold: Hold): Promise<string[]> {
     const failed = new AbortController();
     const todo = this.#store.missing(ids);
@@ -174,13 +174,13 @@ export class Puller {
       failed.abort(error);
       throw error;
     } finally {
-      // Those that nobody opened, because another layer failed or the same one came by another pull.
+      // Remove downloads that went unused, because a layer failed or another pull provided it.
       for (const folder of await Promise.allSettled(coming.values()))
         if (folder.status === "fulfilled") await rm(folder.value, { recursive: true, force: true });
     }
   }
 
-  /** Downloads a blob whole, so that a stalled connection leaves nothing half unpacked. Returns the folder that it is in. */
+  /** Downloads a blob whole, so that a stalled connection leaves nothing half unpacked. Returns the directory that it is in. */
   async #blob(session: Session, layer: Descriptor, signal: AbortSignal, received: (bytes: number) => void): Promise<string> {
     const folder = this.#parts.get(layer.digest) ?? this.#store.temporary();
     this.#parts.delete(layer.digest);
@@ -207,14 +207,14 @@ export class Puller {
   }
 }
 
-/** Removes a folder beside other work; what can't be removed now is when the store is opened next. */
+/** Removes a directory in the background. Leftovers are removed when the store is next opened. */
 function discard(folder: string): void {
   rm(folder, { recursive: true, force: true }).catch((error: unknown) =>
     logger("cri-runtime").warn("Failed to remove a partial download", { directory: folder, err: error }),
   );
 }
 
-/** Reads a blob once, and takes its folder away then. */
+/** Opens a blob, and removes its directory when the stream closes. */
 function opened(folder: string): Readable {
   const stream = createReadStream(join(folder, "blob"));
   return stream.on("close", () => discard(folder));

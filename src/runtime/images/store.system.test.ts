@@ -42,7 +42,7 @@ describe.skipIf(lacks("root"))("layers", () => {
     expect(size).toBe(6);
   });
 
-  test("whiteouts and opaque folders hide what is below them in an overlay", async () => {
+  test("whiteouts and opaque directories hide what is below them in an overlay", async () => {
     const lower = (
       await unpack([
         { name: "a/one", content: "1" },
@@ -101,7 +101,7 @@ describe.skipIf(lacks("root"))("layers", () => {
   });
 });
 
-test("a circle of links is given up", () => {
+test("a symbolic link loop is rejected", () => {
   const at = fresh();
   symlinkSync("b", join(at, "a"));
   symlinkSync("a", join(at, "b"));
@@ -213,7 +213,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     expect(new ImageStore(at).config(image).rootfs.diff_ids).toEqual([digestOf(three)]);
   });
 
-  test("a layer is shared by images, and has its folders as each of them has them", async () => {
+  test("a layer is shared, but its implicit directories match each image's lower layers", async () => {
     const store = new ImageStore(fresh());
     const shared = await tarOf([{ name: "tmp/x", content: "1" }]);
     const whole = await tarOf([
@@ -253,7 +253,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     const store = new ImageStore(at);
     for (const tar of tars) await store.addLayer(digestOf(tar), () => Readable.from([tar]));
     const older = store.add({ config: configOf(tars), names: ["a:1"] });
-    // As they left it: unpacked without a look at what is below, and without a word about it.
+    // Earlier versions ignored the lower layers and wrote no "fits" file.
     for (const layer of older.layers) rmSync(join(at, "layers", layer.slice(7), "fits"));
 
     const opened = new ImageStore(at);
@@ -265,7 +265,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     expect([mode(opened.lowerDirs(newer!)), mode(store.lowerDirs(older))]).toEqual([0o1777, 0o755]);
   });
 
-  test("an image that the disk may not have got before the power went is pulled again", async () => {
+  test("an image that was not synced before a power loss is pulled again", async () => {
     const at = fresh();
     const tars = await layers();
     const file = join(dir, `archive-${n++}`);
@@ -331,7 +331,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     expect([...readdirSync(join(at, "layers")), ...readdirSync(join(at, "tmp"))]).toEqual([]);
   });
 
-  test("a file that is no archive is told so", async () => {
+  test("a file that is not an archive is rejected", async () => {
     const store = new ImageStore(fresh());
     const file = join(dir, "odd.tar");
     writeFileSync(file, await tarOf([{ name: "readme", content: "hello" }]));

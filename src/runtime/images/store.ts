@@ -1,11 +1,11 @@
 // Images on disk. Manifests and configs are blobs under their digest. A layer is
 // unpacked once, under the digest of its tar, and shared by all images; one whose
-// folders are as the layers below have them is shared by those with the same
+// directories are as the layers below have them is shared by those with the same
 // layers below, under a name made of all of them:
 //
 //   images.json            names, and what they stand for
 //   blobs/sha256/<hex>     manifests and configs
-//   layers/<hex>/diff      a layer's files, as an overlayfs lower folder
+//   layers/<hex>/diff      a layer's files, as an overlayfs lower directory
 //   layers/<hex>/fits      "any" layers below it, or the "same". Earlier versions
 //                          unpacked without a look below and wrote no such file:
 //                          their images keep their layers, and new ones get others
@@ -77,7 +77,7 @@ export interface Hold extends Disposable {
   readonly made: string[];
 }
 
-/** A layer's name where it fits only these layers below. */
+/** The name of a layer whose unpacked content depends on its lower layers. */
 const nameOn = (below: readonly string[], diffId: string): string => digestOf([...below, diffId].join(" "));
 
 const absent = (diffId: string) => () => {
@@ -104,7 +104,7 @@ export class ImageStore {
     if (table !== undefined && table.version !== 1)
       throw new Error(`${root}/images.json was written by a newer version (${table.version})`);
     this.#unsynced = new Unsynced(root);
-    this.#doubtLayers();
+    this.#invalidateUnsyncedLayers();
     for (const image of table?.images ?? []) {
       if (image.layers.every((layer) => this.hasLayer(layer))) this.#images.set(image.id, image);
       else
@@ -114,8 +114,8 @@ export class ImageStore {
     }
   }
 
-  /** Those that the disk may not have got before the machine went down are not whole. */
-  #doubtLayers(): void {
+  /** Invalidates layers that were not synced to disk before a reboot. */
+  #invalidateUnsyncedLayers(): void {
     for (const entry of readdirSync(join(this.root, "layers"))) {
       const mark = join(this.root, "layers", entry, "unsynced");
       const boot = readText(mark);
@@ -124,7 +124,7 @@ export class ImageStore {
     }
   }
 
-  /** Waits until the disk has all that was unpacked. */
+  /** Waits until all unpacked layers are synced to disk. */
   settled(): Promise<void> {
     return this.#unsynced.settled();
   }
@@ -133,7 +133,7 @@ export class ImageStore {
     return [...this.#images.values()];
   }
 
-  /** Finds by name, by name with digest, by ID or by a unique beginning of the ID. */
+  /** Finds an image by tag, digest, ID or unique ID prefix. */
   find(name: string): ImageRecord | undefined {
     const bare = name.replace(/^sha256:/, "");
     if (/^[0-9a-f]{4,64}$/.test(bare)) {
@@ -167,9 +167,9 @@ export class ImageStore {
     return digestOf(bytes) === digest ? bytes : undefined;
   }
 
-  /** Lower folders for overlayfs, topmost first. */
+  /** Lower directories for overlayfs, topmost first. */
   lowerDirs(image: Pick<ImageRecord, "layers">): string[] {
-    // The kernel refuses a folder that comes twice; all that the lower one has is in the upper one too.
+    // overlayfs rejects duplicate directories. Keeping only the upper occurrence is equivalent.
     return [...new Set(image.layers.map((layer) => join(this.#layer(layer), "diff")).reverse())];
   }
 
@@ -177,7 +177,7 @@ export class ImageStore {
     return existsSync(join(this.#layer(layer), "size"));
   }
 
-  /** The name of a layer as it has to be on those below it; undefined if it isn't there. */
+  /** Returns the name of a stored layer that is valid on these lower layers, if any. */
   findLayer(diffId: string, below: readonly string[]): string | undefined {
     const fits = this.hasLayer(diffId) ? readText(join(this.#layer(diffId), "fits")) : undefined;
     if (fits === "any" || (fits === "same" && below.length === 0)) return diffId;
@@ -185,7 +185,7 @@ export class ImageStore {
     return this.hasLayer(name) ? name : undefined;
   }
 
-  /** Places of an image's layers that have to be unpacked. Those above the first one may turn out to be there. */
+  /** Returns the indexes of the layers to unpack. Any but the first may turn out to exist. */
   missing(diffIds: readonly string[]): number[] {
     const names: string[] = [];
     return diffIds.flatMap((diffId, i) => {
@@ -202,16 +202,15 @@ export class ImageStore {
     return hold;
   }
 
-  /** A folder for work in progress, on the store's file system. */
+  /** A directory for work in progress, on the store's file system. */
   temporary(): string {
     return mkdtempSync(join(this.root, "tmp", "w-"));
   }
 
   /**
-   * Unpacks an image's layers, lowest first, unless they are there already, and
-   * returns their names. Those that nobody can open come first, and are taken
-   * from an image that has the same ones.
-   * @throws Error if there is none, or a layer is not what its digest promises.
+   * Unpacks an image's missing layers, lowest first, and returns all layer names. Leading layers without an opener are
+   * taken from an existing image.
+   * @throws Error if no image has them, or a digest does not match.
    */
   async addLayers(diffIds: readonly string[], open: readonly (OpenLayer | undefined)[], hold: Hold): Promise<string[]> {
     const given = diffIds.findIndex((_, i) => open[i] !== undefined);
@@ -270,7 +269,7 @@ export class ImageStore {
     );
   }
 
-  /** Adds a layer whose files `fill` puts into the folder it is given; it returns their bytes. */
+  /** Adds a layer whose files `fill` puts into the directory it is given; it returns their bytes. */
   async buildLayer(layer: string, fill: (diff: string) => Promise<number> | number): Promise<void> {
     await this.#make(fill, () => ({ fits: "any", names: [layer] }));
   }
@@ -285,7 +284,7 @@ export class ImageStore {
       writeAtomic(join(work, "fits"), fits);
       writeAtomic(join(work, "unsynced"), bootId());
       writeAtomic(join(work, "size"), String(size));
-      // Layers with these names may be in use, be they of another version or made meanwhile.
+      // Never replace an existing layer, which may be in use.
       const name = names.find((n) => !this.hasLayer(n));
       if (name === undefined) return names.at(-1)!;
       rmSync(this.#layer(name), { recursive: true, force: true });
@@ -297,7 +296,7 @@ export class ImageStore {
     }
   }
 
-  /** Takes back what was unpacked under a hold, where nobody else has come to need it. */
+  /** Removes the layers unpacked under a hold, unless they are now used elsewhere. */
   async drop(hold: Hold): Promise<void> {
     hold[Symbol.dispose]();
     for (const layer of hold.made) await this.#removeLayer(hex(layer), new Set());
@@ -341,10 +340,7 @@ export class ImageStore {
     return record;
   }
 
-  /**
-   * Removes an image, or only the name if it has others. Layers that no other
-   * image uses go with it; `inUse` keeps those that containers stand on.
-   */
+  /** Removes an image and its unused layers, or only untags it if it has other names. Layers in `inUse` are kept. */
   async remove(name: string, inUse: ReadonlySet<string> = new Set()): Promise<boolean> {
     const image = this.find(name);
     if (image === undefined) return false;
@@ -372,7 +368,7 @@ export class ImageStore {
   }
 
   async #removeLayer(entry: string, inUse: ReadonlySet<string>): Promise<void> {
-    // Asked anew for each: images come while the one before is removed.
+    // Recomputed per layer, because images may be added between removals.
     const used = [...inUse, ...this.list().flatMap((i) => i.layers), ...[...this.#holds].flatMap((h) => h.layers)];
     const layer = join(this.root, "layers", entry);
     if (used.some((l) => hex(l) === entry) || !existsSync(layer)) return;

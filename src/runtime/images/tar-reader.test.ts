@@ -1,4 +1,4 @@
-// Archives that somebody has damaged, or made to keep a reader busy.
+// Tests with corrupt and pathological archives.
 import { expect, test } from "bun:test";
 import { rounds, seeded } from "../../testing/seed.ts";
 import { randomLayers, rawTar } from "../testing/random-layers.ts";
@@ -10,7 +10,7 @@ async function* inParts(bytes: Uint8Array, size: number): AsyncGenerator<Uint8Ar
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
 }
 
-/** Reads all of it; tells how many bytes of content there were. */
+/** Reads a whole archive and returns the size of its content. */
 async function read(archive: Uint8Array, size = 4096): Promise<number> {
   let content = 0;
   for await (const entry of tarEntries(inParts(archive, size))) for await (const { bytes } of entry.content()) content += bytes.length;
@@ -78,13 +78,13 @@ test("a damaged archive is read, or refused as one", async () => {
   expect(refused).toBeGreaterThan(tries / 10);
 });
 
-test("a sparse file's map is read in a time that grows with its length, and refused past the limit", async () => {
+test("a sparse map is read in linear time, and rejected past the limit", async () => {
   const map = (extents: number) => padded(`${extents}\n${Array.from({ length: extents }, (_, i) => `${2 * i}\n1\n`).join("")}`);
   const data = Buffer.alloc(20_000, "x");
   expect(await read(sparse(Buffer.concat([map(20_000), data])))).toBe(20_000);
   const endless = Buffer.from(`${"9".repeat(15)}\n${`${"1".padStart(99, "0")}\n`.repeat(50_000)}`);
   const started = performance.now();
   await expect(read(sparse(padded(endless)))).rejects.toThrow("its map is too long");
-  // Some 100 ms; a minute where each block has all before it read again.
+  // This takes about 100 ms. A quadratic reader would take a minute.
   expect(performance.now() - started).toBeLessThan(10_000);
 });

@@ -1,11 +1,9 @@
-// Reads tar archives as those who write them mean them: ustar, GNU and pax
-// headers, numbers in base 256, and sparse files (POSIX pax(1); GNU tar manual,
-// "Basic Tar Format" and "Storing Sparse Files"). Names and attributes stay the
-// bytes that they are, as in bytes.ts.
+// A tar reader for ustar, GNU and pax headers, base-256 numbers and sparse files (POSIX pax(1); GNU tar manual, "Basic
+// Tar Format" and "Storing Sparse Files"). Names and attributes stay raw bytes, as in bytes.ts.
 import { binary, bytesOf, quoted } from "./bytes.ts";
 
 const BLOCK = 512;
-/** Bytes of a header that comes before another one: names, attributes, maps of sparse files. */
+/** The size limit of extended headers and sparse maps, in bytes. */
 const MAX_EXTENDED = 4 << 20;
 
 export type EntryType = "file" | "link" | "symlink" | "character-device" | "block-device" | "directory" | "fifo";
@@ -26,7 +24,7 @@ export interface TarEntry {
   /** Bytes of a file, holes included. */
   size: number;
   xattrs: ReadonlyMap<string, Uint8Array>;
-  /** A file's bytes with their place in it; what no piece covers are zeros. What isn't read is skipped. */
+  /** Yields the file's data with offsets. Gaps are zeros, and unread data is skipped. */
   content(): AsyncGenerator<Piece>;
 }
 
@@ -48,7 +46,7 @@ const types: Readonly<Record<string, EntryType>> = {
   "6": "fifo",
 };
 
-/** An archive that is damaged, or none. */
+/** The input is corrupt or is not a tar archive. */
 export class TarError extends Error {
   override name = "TarError";
 }
@@ -99,7 +97,7 @@ class Input {
     return true;
   }
 
-  /** Reads what is left, so that whoever counts or hashes the source has seen all of it. */
+  /** Consumes the remaining input, so that a hash of the source is complete. */
   async drain(): Promise<void> {
     while ((await this.some(Number.MAX_SAFE_INTEGER)) !== undefined);
   }
@@ -140,7 +138,7 @@ function checkSum(block: Buffer): void {
     // The sum is made as if its own field were spaces.
     const byte = i >= 148 && i < 156 ? 32 : block[i]!;
     sum += byte;
-    // Some old writers took characters for signed.
+    // Some old writers summed signed bytes.
     signed += byte < 128 ? byte : byte - 256;
   }
   const stored = Number.parseInt(octal(block, 148, 8), 8);
@@ -223,7 +221,7 @@ class Reader {
       if (flag === "L") name = text(await this.#extended(), 0, MAX_EXTENDED);
       else if (flag === "K") linkname = text(await this.#extended(), 0, MAX_EXTENDED);
       else if (flag === "x" || flag === "X") pax = paxRecords(await this.#extended());
-      // Of all entries that follow; what writers put there, such as git's commit, is no file's.
+      // Global pax headers, such as git's commit ID, are ignored.
       else if (flag !== "g") return await this.#entry(block, flag, name, linkname, pax);
     }
   }
@@ -316,7 +314,7 @@ class Reader {
     return { size, map: extents(listed.map(integer), size) };
   }
 
-  /** The map stands in the header, and in blocks after it while their flag says so. */
+  /** Reads an old GNU sparse map from the header and its extension blocks. */
   async #oldSparse(header: Buffer): Promise<{ size: number; map: Extent[] }> {
     const numbers: number[] = [];
     const read = (block: Buffer, at: number, count: number) => {
@@ -334,7 +332,7 @@ class Reader {
     return { size, map: extents(numbers, size) };
   }
 
-  /** The map stands before the data: lines with the count, then each number; filled up to a whole block. */
+  /** Reads a sparse map that precedes the data: a count and one number per line, padded to a block. */
   async #mapInData(): Promise<number[]> {
     const numbers: number[] = [];
     let rest = "";

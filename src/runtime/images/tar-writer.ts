@@ -1,5 +1,4 @@
-// Headers of tar archives: ustar, and a pax header before it for what ustar has
-// no room for (POSIX pax(1)). Names are as in bytes.ts.
+// Encodes ustar headers, with a pax header for values that do not fit (POSIX pax(1)). Names are as in bytes.ts.
 import { bytesOf } from "./bytes.ts";
 import type { EntryType, TarEntry } from "./tar-reader.ts";
 
@@ -51,7 +50,7 @@ function ustar(
 export function tarHeader(entry: TarHeader): Buffer {
   const { name, type, linkname = "", mtime = 0n } = entry;
   const records: Buffer[] = [];
-  /** A number that has so many digits at most, or else a record. */
+  /** A number that overflows its field goes into a pax record. */
   const fitting = (key: string, at: number, digits: number, value: number) => {
     const fits = value >= 0 && value < 8 ** digits;
     if (!fits) records.push(record(key, Buffer.from(String(value))));

@@ -1,4 +1,4 @@
-// The pulls and imports that are under way, for those who show their progress.
+// Tracks running pulls and imports for progress reporting.
 
 export interface Transfer {
   /** The image's name. */

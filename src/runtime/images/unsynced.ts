@@ -1,15 +1,13 @@
-// Layers are used as soon as they are unpacked; the disk gets them later, with
-// all else that the machine has to write. Until then each has a file that names
-// the boot of the machine that wrote it: found by another boot, the layer may
-// have lost files when the power went.
+// Layers are used before they are synced to disk. Until the sync, each has a marker file with the boot ID. A marker
+// from another boot means that the layer may be incomplete.
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { logger } from "../../platform/log.ts";
 import { mustRun } from "../../platform/process.ts";
 import { message } from "../model/errors.ts";
 
-/** Milliseconds in which further layers come to share the work. */
-const GATHERING = 5000;
+/** Milliseconds to batch layers into one sync. */
+const SYNC_DELAY = 5000;
 
 export class Unsynced {
   readonly #root: string;
@@ -17,18 +15,18 @@ export class Unsynced {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #work: Promise<void> = Promise.resolve();
 
-  /** @param root A folder on the file system that has the layers. */
+  /** @param root A directory on the file system that has the layers. */
   constructor(root: string) {
     this.#root = root;
   }
 
-  /** Has the disk get the layer with this mark, and then removes the mark. */
+  /** Schedules a sync, after which the marker is removed. */
   add(mark: string): void {
     this.#marks.add(mark);
-    this.#timer ??= setTimeout(() => void this.settled(), GATHERING).unref();
+    this.#timer ??= setTimeout(() => void this.settled(), SYNC_DELAY).unref();
   }
 
-  /** Waits until the disk has all layers. Logs where it can't, and leaves their marks. */
+  /** Syncs all layers. On failure, logs the error and keeps the markers. */
   settled(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -41,7 +39,7 @@ export class Unsynced {
     this.#marks.clear();
     if (marks.length === 0 || !existsSync(this.#root)) return;
     try {
-      // A program, because the call blocks for as long as the disk takes.
+      // Use a subprocess, because syncfs(2) blocks.
       await mustRun(["sync", "-f", this.#root]);
       await Promise.all(marks.map((mark) => rm(mark, { force: true })));
     } catch (error) {

@@ -1,4 +1,4 @@
-// What happens to containers, to everyone who listens.
+// Broadcasts container events to subscribers.
 import type { ContainerEventType } from "../../rpc/gen/cri/runtime_pb.ts";
 
 export interface ContainerEvent {

@@ -1,4 +1,4 @@
-// Where the runtime keeps things.
+// The runtime's directory layout.
 import { join } from "node:path";
 
 export interface RuntimePaths {
@@ -21,9 +21,9 @@ export const namespaceDir = (p: RuntimePaths, sandbox: string): string => join(p
 export const netnsDir = (p: Pick<RuntimePaths, "runDir">): string => join(p.runDir, "netns");
 export const netnsFile = (p: RuntimePaths, sandbox: string): string => join(netnsDir(p), `cni-${sandbox}`);
 export const shmDir = (p: RuntimePaths, sandbox: string): string => join(p.runDir, "shm", sandbox);
-/** What holds the data of pods and images. Other users can learn the IDs below them from the process list. */
+/** Directories with pod and image data. They must be private, because the process list reveals the IDs in them. */
 export const privateDirs = (p: RuntimePaths): string[] => [images(p), sandboxes(p), containers(p), join(p.runDir, "shm")];
-/** What `removeAll` has to know when no runtime runs. */
+/** The settings that `removeAll` needs when the runtime is down. */
 export const settingsFile = (p: RuntimePaths): string => join(p.root, "runtime.json");
 /** Held by the process that has the runtime open. */
 export const lockFile = (p: RuntimePaths): string => join(p.root, "lock");

@@ -1,5 +1,4 @@
-// What AppArmor keeps a container to, where the machine has it: the profile that the
-// container names, or one that keeps it from setting the machine.
+// Selects a container's AppArmor profile, and provides a default that protects host settings.
 import { existsSync, writeFileSync } from "node:fs";
 import { readText } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -7,17 +6,16 @@ import { mustRun } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { type SecurityProfile, SecurityProfile_ProfileType as Type } from "../../rpc/gen/cri/runtime_pb.ts";
 
-const FOLDER = "/sys/kernel/security/apparmor";
+const APPARMOR_FS = "/sys/kernel/security/apparmor";
 
-/** Patterns for all below a folder but what begins with some text: AppArmor has no other way to say that. */
+/** Patterns that match everything in a directory except a prefix. AppArmor has no negation. */
 export const allBut = (folder: string, text: string): string[] =>
   [...text].map((letter, i) => `${folder}${text.slice(0, i)}[^${letter}]**`);
 
 /**
- * A profile that allows what root in a container needs, as apparmor_parser reads it.
- * @param name that it gets
- * @param daemon whose signals a container takes: the profile of whoever started it
- * @param abi the features that its rules were written for, where the machine has that file
+ * Returns the default profile in apparmor_parser's syntax.
+ * @param daemon the runtime's profile, which may signal containers
+ * @param abi the policy ABI file, if the machine has it
  */
 export function defaultProfile(name: string, daemon = "unconfined", abi?: string): string {
   const refused = [
@@ -46,8 +44,9 @@ export function defaultProfile(name: string, daemon = "unconfined", abi?: string
 
 const parser = () => which("apparmor_parser", "/usr/sbin", "/sbin");
 
-/** Whether the kernel holds programs to profiles, and there is what loads them. */
-const isEnabled = () => readText("/sys/module/apparmor/parameters/enabled")?.trim() === "Y" && existsSync(FOLDER) && parser() !== undefined;
+/** Whether AppArmor is enabled and apparmor_parser is installed. */
+const isEnabled = () =>
+  readText("/sys/module/apparmor/parameters/enabled")?.trim() === "Y" && existsSync(APPARMOR_FS) && parser() !== undefined;
 
 /** What a cluster's default profile is called. */
 export const profileName = (clusterId: string): string => `kubun-${clusterId}`;
@@ -55,7 +54,7 @@ export const profileName = (clusterId: string): string => `kubun-${clusterId}`;
 export class AppArmor {
   readonly #name: string;
   readonly #log: Logger;
-  /** Once for this process: whoever loads another one of that name means it. */
+  /** Loaded once per process, so that an administrator can replace the profile. */
   #loading: Promise<void> | undefined;
   #isWarned = false;
 
@@ -71,10 +70,7 @@ export class AppArmor {
     await mustRun([parser()!, "--skip-cache", "--replace"], { input: text });
   }
 
-  /**
-   * The loaded profile that a container runs under; undefined for none. Rejects in
-   * containerd's words where it can't have the one that it asks for.
-   */
+  /** Returns the loaded profile for a container, if any. Rejects with containerd's message if the requested profile is unavailable. */
   async profile(asked: SecurityProfile | undefined, privileged: boolean): Promise<string | undefined> {
     if (asked?.profileType === Type.Unconfined) return undefined;
     if (!isEnabled()) {
@@ -83,7 +79,7 @@ export class AppArmor {
     }
     if (asked?.profileType === Type.Localhost) {
       const name = asked.localhostRef.replace(/^localhost\//, "");
-      const loaded = readText(`${FOLDER}/profiles`);
+      const loaded = readText(`${APPARMOR_FS}/profiles`);
       if (loaded !== undefined && !loaded.split("\n").some((line) => line.startsWith(`${name} (`)))
         throw new Error(`apparmor profile not found ${name}`);
       return name;
@@ -94,7 +90,7 @@ export class AppArmor {
       await this.#loading;
       return this.#name;
     } catch (error) {
-      // Within a container of somebody else's, the kernel may take no profiles.
+      // Inside another container, the kernel may not allow loading profiles.
       if (asked) throw error;
       if (!this.#isWarned)
         this.#log.warn("Failed to load the default AppArmor profile; containers run without it", { err: (error as Error).message });
@@ -104,12 +100,12 @@ export class AppArmor {
   }
 }
 
-/** Takes a profile out of the kernel; fine if it is not there. Nobody may run under it any more. */
+/** Unloads a profile if it is loaded. No process may still use it. */
 export function removeProfile(name: string): void {
   if (
-    readText(`${FOLDER}/profiles`)
+    readText(`${APPARMOR_FS}/profiles`)
       ?.split("\n")
       .some((line) => line.startsWith(`${name} (`))
   )
-    writeFileSync(`${FOLDER}/.remove`, name);
+    writeFileSync(`${APPARMOR_FS}/.remove`, name);
 }

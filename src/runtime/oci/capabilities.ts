@@ -17,7 +17,7 @@ const defaults = "CHOWN DAC_OVERRIDE FSETID FOWNER MKNOD NET_RAW SETGID SETUID S
 
 let held: ReadonlySet<string> | undefined;
 
-/** The capabilities of this process: nobody can hand on what he hasn't got. */
+/** Returns this process's capabilities, which bound those of containers. */
 export function ownCapabilities(): ReadonlySet<string> {
   if (held) return held;
   const mask = BigInt(`0x${/^CapEff:\s*([0-9a-f]+)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0"}`);

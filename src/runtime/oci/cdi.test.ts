@@ -39,7 +39,7 @@ devices:
       additionalGids: [44]
 `;
 
-test("a container gets what the files of vendors say of its devices", async () => {
+test("a container gets the edits from its devices' CDI specs", async () => {
   write(0, "gpu.yaml", CARD);
   const s = spec();
   await injectDevices(s, ["vendor.com/gpu=0"], folders);
@@ -51,7 +51,7 @@ test("a container gets what the files of vendors say of its devices", async () =
   expect(s.hooks).toEqual({ createContainer: [{ path: "/bin/true" }] });
 });
 
-test("the second folder counts more, and what two files of one folder describe is nobody's", async () => {
+test("later directories take precedence, and conflicting devices in one directory are unavailable", async () => {
   const env = (value: string) =>
     JSON.stringify({ cdiVersion: "0.6.0", kind: "v.com/d", devices: [{ name: "x", containerEdits: { env: [`FROM=${value}`] } }] });
   write(0, "a.json", env("low"));
@@ -69,7 +69,7 @@ test("a device that no file describes is named, with what is wrong with the file
   const failed = injectDevices(spec(), ["vendor.com/gpu=0", "vendor.com/gpu=1"], folders);
   await expect(failed).rejects.toThrow("CDI device injection failed: unresolvable CDI devices vendor.com/gpu=0, vendor.com/gpu=1: ");
   await expect(failed).rejects.toThrow(`${join(folders[0]!, "unkind.yaml")} is not a valid CDI spec: its kind must be "vendor.com/class"`);
-  // Nobody else is bothered.
+  // Other devices still work.
   await injectDevices(spec(), [], folders);
 });
 

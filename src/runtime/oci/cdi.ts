@@ -1,6 +1,5 @@
-// Devices by the Container Device Interface: files of vendors say what a container
-// with the device "vendor.com/class=name" gets (cncf-tags/container-device-interface,
-// SPEC.md).
+// The Container Device Interface (cncf-tags/container-device-interface, SPEC.md). Vendor spec files define the
+// container edits for each "vendor.com/class=name".
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { conform, type Shape } from "../../api/config/shape.ts";
@@ -8,7 +7,7 @@ import { readTextFile } from "../../platform/text-file.ts";
 import { describeDevice } from "./devices.ts";
 import type { OciDevice, OciDeviceRule, OciHook, OciSpec } from "./types.ts";
 
-/** What the second one has counts more. */
+/** Later directories take precedence. */
 export const cdiFolders = ["/etc/cdi", "/var/run/cdi"];
 
 const hookNames: ReadonlySet<string> = new Set(["prestart", "createRuntime", "createContainer", "startContainer", "poststart", "poststop"]);
@@ -53,7 +52,7 @@ const fileShape: Shape = { kind: "string", containerEdits: editsShape, devices: 
 interface Found {
   path: string;
   edits: Edits;
-  /** What the file has for all of its devices. */
+  /** The spec file, whose edits apply to all its devices. */
   file: CdiFile;
   folder: number;
 }
@@ -69,7 +68,7 @@ async function read(path: string): Promise<CdiFile> {
   }
 }
 
-/** All devices that the files describe. One that cannot be read matters only to whom it is wanted by. */
+/** Reads all spec files. An invalid file affects only the containers that need its devices. */
 async function devices(folders: readonly string[]): Promise<{ found: Map<string, Found>; errors: Error[] }> {
   const found = new Map<string, Found>();
   const conflicts = new Set<string>();
@@ -159,7 +158,7 @@ function apply(spec: OciSpec, edits: Edits): void {
   if (intelRdt) linux.intelRdt = intelRdt;
 }
 
-/** What the file does not say of a device is as on the host; it belongs to the container's user. */
+/** Unspecified fields come from the host device. The owner defaults to the container's user. */
 function addNode(spec: OciSpec, { hostPath, permissions, ...node }: DeviceNode): void {
   const { user } = spec.process;
   const at = hostPath ?? node.path;

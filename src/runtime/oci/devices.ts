@@ -10,7 +10,7 @@ const skipped = new Set(["/dev/pts", "/dev/shm", "/dev/mqueue", "/dev/fd", "/dev
 const major = (rdev: number) => (Math.floor(rdev / 2 ** 8) & 0xfff) + Math.floor(rdev / 2 ** 44) * 4096;
 const minor = (rdev: number) => (rdev & 0xff) + (Math.floor(rdev / 2 ** 20) & 0xfff) * 256;
 
-/** Undefined for what is no device. Throws where nothing is. */
+/** Returns undefined if the file is not a device. Throws if it does not exist. */
 export function describeDevice(hostPath: string, path: string): OciDevice | undefined {
   const s = statSync(hostPath);
   const type = s.isCharacterDevice() ? "c" : s.isBlockDevice() ? "b" : undefined;
@@ -32,7 +32,7 @@ function* walk(dir: string): Generator<OciDevice> {
   }
 }
 
-/** A device, or all devices in a folder, under another path. @throws Error if there is none. */
+/** A device, or all devices in a directory, under another path. @throws Error if there is none. */
 export function devicesAt(hostPath: string, containerPath: string): OciDevice[] {
   const real = realpathSync(hostPath);
   if (statSync(real).isDirectory()) {
@@ -48,7 +48,7 @@ interface Asking {
   linux?: { securityContext?: { privileged: boolean } };
 }
 
-/** What a container asks for, such as its block volumes; a privileged one has all devices of the host besides. */
+/** Returns the requested devices, plus all host devices for a privileged container. */
 export function containerDevices({ devices, linux }: Asking): OciDevice[] {
   const all = linux?.securityContext?.privileged ? [...walk("/dev")] : [];
   const asked = devices.flatMap((d) => devicesAt(d.hostPath, d.containerPath));

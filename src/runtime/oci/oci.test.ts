@@ -76,7 +76,7 @@ test("the container's environment goes over the image's, and both over the defau
 
 describe("the configuration", () => {
   const destinations = (i: SpecInput) => containerSpec(i).mounts.map((m) => m.destination);
-  test("a mount of one's own takes the place of the sandbox's, and parents come before children", () => {
+  test("a container's mount replaces the sandbox's, and parents come before children", () => {
     const mounts = ["/a/b/c", "/etc/hosts", "/a", "/dev/shm"].map((containerPath) => ({ containerPath, hostPath: "/h" }));
     const found = destinations(input({ mounts }));
     for (const path of ["/etc/hosts", "/dev/shm"]) expect(found.filter((d) => d === path).length).toBe(1);
@@ -119,7 +119,7 @@ describe("the configuration", () => {
     expect(containerSpec(input({ linux }, { oomScoreFloor: 0 })).process.oomScoreAdj).toBe(0);
   });
 
-  test("resources that aren't set stay away", () => {
+  test("unset resources are omitted", () => {
     expect(containerSpec(input({ linux: { resources: {} } })).linux.resources).toEqual({ devices: [{ allow: false, access: "rwm" }] });
     const some = { memoryLimitInBytes: 5n, cpuShares: 2n, cpuQuota: -1n, cpusetCpus: "0-1", unified: { "memory.high": "1" } };
     expect(containerSpec(input({ linux: { resources: some } })).linux.resources).toMatchObject({
@@ -171,7 +171,7 @@ describe("the configuration", () => {
     expect(spec.mounts.find((m) => m.destination === "/sys")).toMatchObject({ type: "bind", source: "/sys" });
   });
 
-  test("what sets the whole machine is read-only, whoever asks, but not for privileged containers", () => {
+  test("host-wide /proc paths are read-only except in privileged containers", () => {
     const paths = (securityContext: object) => containerSpec(input({ linux: { securityContext } })).linux.readonlyPaths;
     expect(paths({})).toContain("/proc/sys");
     expect(paths({ readonlyPaths: ["/tmp", "/proc/sys"] })!.filter((p) => p === "/tmp" || p === "/proc/sys")).toEqual([
@@ -257,7 +257,7 @@ describe("users", () => {
   ])("%j is %j", (request, expected) => {
     expect(resolveUser(request, passwd, group)).toEqual(expected);
   });
-  test("names that aren't there are told", () => {
+  test("unknown names are errors", () => {
     expect(() => resolveUser({ ...ask, imageUser: "who" }, passwd, group)).toThrow(
       "unable to find user who: no matching entries in passwd file",
     );

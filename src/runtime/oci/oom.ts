@@ -1,5 +1,4 @@
-// Without CAP_SYS_RESOURCE nobody may lower an oom_score_adj below the lowest
-// that he was ever given (proc(5)).
+// Without CAP_SYS_RESOURCE, a process cannot lower oom_score_adj below its inherited minimum (proc(5)).
 
 import { readFileSync } from "node:fs";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";

@@ -1,5 +1,5 @@
-// Roots and volumes of containers with users of their own. The OCI runtime opens them as the pod's
-// root user, who may not pass the folders above a cluster's data, which may well be somebody's home.
+// Exposes the root and volumes of a user-namespaced container. The OCI runtime opens them as the pod's root user, who
+// may be unable to traverse the data directory's parents, such as a home directory.
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bindMount, detachAllUnder, mountsUnder } from "../../platform/linux/mount.ts";
@@ -29,7 +29,7 @@ export function openRoot(spec: OciSpec, id: string, owner: number): void {
   for (const [i, mount] of spec.mounts.entries()) if (mount.type === "bind") mount.source = show(mount.source!, String(i));
 }
 
-/** Fine if it was never opened. */
+/** Undoes `openRoot`. Idempotent. */
 export function closeRoot(id: string): void {
   const dir = join(DIR, id);
   if (!existsSync(dir)) return;
@@ -38,6 +38,6 @@ export function closeRoot(id: string): void {
   if (mountsUnder(dir).length > 0) throw new Error(`failed to unmount everything below ${dir}`);
   for (const entry of readdirSync(dir, { withFileTypes: true })) (entry.isDirectory() ? removeEmpty : unlinkSync)(join(dir, entry.name));
   removeEmpty(dir);
-  // Others may have theirs there.
+  // Other containers may still use the directory.
   removeEmpty(DIR);
 }

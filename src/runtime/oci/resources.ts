@@ -4,7 +4,7 @@ import type { OciResources } from "./types.ts";
 
 const positive = (n: bigint | undefined) => (n !== undefined && n > 0n ? Number(n) : undefined);
 
-/** CRI resources as the OCI runtime takes them; what isn't set stays away. */
+/** Converts CRI resources to OCI resources, omitting unset values. */
 export function resources(r: LinuxContainerResources | undefined): OciResources {
   const out: OciResources = {};
   if (r === undefined) return out;
@@ -25,8 +25,8 @@ export function resources(r: LinuxContainerResources | undefined): OciResources 
 }
 
 /**
- * Leaves out what no controller of the machine could hold, for which the OCI runtime would refuse the
- * container. Upstream's kubelet sends a limit for each size of huge pages, also for those that no pod asks for.
+ * Drops limits whose cgroup controller is missing, which the OCI runtime would reject. Upstream's kubelet sends a limit
+ * for every huge page size, even if unused.
  */
 export function supported(resources: OciResources, hasController: (name: string) => boolean): OciResources {
   const { memory, pids, hugepageLimits, cpu: { cpus, mems, ...time } = {}, unified = {}, ...rest } = resources;

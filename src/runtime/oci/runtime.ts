@@ -21,7 +21,7 @@ export function findOciRuntime(): string {
   throw new Error(`no OCI runtime found: install ${wanted.join(" or ")}`);
 }
 
-/** What the runtime wrote last to its log, which is what it means to say. */
+/** Extracts the last message from the runtime's log. */
 export function lastMessage(output: string): string {
   const lines = output.trim().split("\n");
   for (const line of lines.reverse()) {
@@ -75,7 +75,7 @@ export class OciRuntime {
     try {
       const byte = Buffer.alloc(1);
       for (;;) {
-        // Asked before the read: a program that ends at once has left its byte by then.
+        // Check before the read: a process that exits immediately has written its byte by then.
         const ended = !alive(init);
         let n = 0;
         try {
@@ -94,12 +94,11 @@ export class OciRuntime {
     }
   }
 
-  /** Whether a container's process has been let run. */
   isStarted(id: string): boolean {
     return existsSync(join(this.root, id)) && !existsSync(join(this.root, id, "exec.fifo"));
   }
 
-  /** Removes what the runtime keeps of a container, killing what runs. Fine if there is nothing. */
+  /** Kills a container and deletes its OCI state. Idempotent. */
   async delete(id: string): Promise<void> {
     if (!existsSync(join(this.root, id))) return;
     const { code, stdout, stderr } = await run(this.command("delete", "--force", id), { timeout: TIMEOUT });

@@ -14,11 +14,11 @@ export interface SandboxView {
   hostname: string;
   /** Pinned namespaces; absent ones are the host's. */
   namespaces: { net?: string; ipc?: string; uts?: string; user?: string };
-  /** Which of the machine's users the pod has, where it has its own. */
+  /** The host ID range of the pod's user namespace, if any. */
   users?: { hostId: number; length: number } | undefined;
   /** The process whose PID namespace the pod shares. */
   pidHolder?: number;
-  /** A folder that all containers of the pod see as /dev/shm. */
+  /** A directory that all containers of the pod see as /dev/shm. */
   shm?: string;
   resolvConf: string;
   hostsFile: string;
@@ -44,7 +44,7 @@ export interface SpecInput {
   devices: readonly OciDevice[];
   /** The content of a Localhost profile. */
   seccompProfile?: OciSeccomp;
-  /** Of AppArmor, one that is loaded. */
+  /** The name of a loaded profile. */
   apparmorProfile?: string;
   annotations: Record<string, string>;
 }
@@ -150,9 +150,8 @@ function mounts(input: SpecInput, privileged: boolean): OciMount[] {
 }
 
 /**
- * Files of /proc that set the whole machine, whichever namespace they are seen
- * from. The kubelet names them too, but other callers of the CRI may not. Root of
- * a user namespace cannot write them, and nested runtimes need them uncovered.
+ * Paths in /proc that affect the whole host from any namespace. The kubelet lists them too, but other CRI clients may
+ * not. Root in a user namespace cannot write them, and nested runtimes need them unmasked.
  */
 const machineWide = ["acpi", "bus", "fs", "irq", "latency_stats", "scsi", "sys", "sysrq-trigger", "timer_stats"].map(
   (name) => `/proc/${name}`,

@@ -6,7 +6,7 @@ interface UserSpec {
   mappings: { uidMappings?: OciIdMapping[]; gidMappings?: OciIdMapping[] };
 }
 
-/** The runtime joins the namespace at `path`, and wants to be told what that maps all the same. */
+/** The OCI runtime requires the mappings even when it joins an existing namespace. */
 export function userSpec(path: string | undefined, range: { hostId: number; length: number } | undefined): UserSpec {
   if (path === undefined || range === undefined) return { namespaces: [], mappings: {} };
   const mapping = [{ containerID: 0, hostID: range.hostId, size: range.length }];

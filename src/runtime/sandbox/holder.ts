@@ -25,7 +25,7 @@ const OOM_SCORE_ADJ = -998;
 
 const bundle = (dir: string) => join(dir, "holder");
 
-/** Starts it; its name is the sandbox's ID. */
+/** Starts the pause container, named by the sandbox ID. */
 export async function startHolder(
   runtime: OciRuntime,
   sandbox: SandboxRecord,
@@ -77,7 +77,7 @@ export async function startHolder(
   return holder;
 }
 
-/** The exit code. The container keeps the standard error of what creates it, so that is a file: a pipe would never end. */
+/** Returns the exit code. stderr is a file, because the container inherits it and would keep a pipe open. */
 function created(command: string[], log: string): Promise<number> {
   const stderr = openSync(log, "w");
   try {

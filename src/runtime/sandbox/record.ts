@@ -1,5 +1,4 @@
-// What is kept of a sandbox on disk, from before its first namespace is made
-// until its last trace is gone.
+// The on-disk record of a sandbox. It is written before the first namespace is created, and removed last.
 import type { ProcessId } from "../../platform/process.ts";
 import { type PodSandboxConfig, PodSandboxConfigSchema } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { CniConfig } from "../cni/config.ts";
@@ -18,7 +17,7 @@ export interface SandboxRecord {
   namespaces: { net?: string; ipc?: string; uts?: string; user?: string };
   shm?: string;
   ips: string[];
-  /** The network as it was when the pod joined it, for the way out. */
+  /** The CNI configuration and result of ADD, kept for DEL. */
   network?: { config: CniConfig; result?: CniResult };
   /** First process of the PID namespace that the pod's containers share. */
   holder?: ProcessId;

@@ -17,7 +17,7 @@ describe.skipIf(lacks(...containers))("sandboxes", () => {
     await host?.[Symbol.asyncDispose]();
   });
 
-  test("a network that fails while the holder of the PID namespace starts is told to the caller alone", async () => {
+  test("a CNI failure while the pause container starts is reported only to the caller", async () => {
     const unhandled: unknown[] = [];
     const note = (error: unknown) => void unhandled.push(error);
     process.on("unhandledRejection", note);

@@ -1,5 +1,5 @@
-// Pod sandboxes: pinned namespaces with a network, no process needed. They
-// stand on disk and in the kernel, so they outlive the runtime.
+// Pod sandboxes are pinned namespaces with a network, and need no process. Their state is on disk and in the kernel, so
+// they outlive the runtime.
 
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -54,7 +54,7 @@ import { usersOf } from "./users.ts";
 export interface SandboxOptions extends layout.RuntimePaths, PluginSources {
   clusterId: string;
   cniConfDir: string;
-  /** Where groups go whose parent the kubelet doesn't name. */
+  /** The default parent cgroup. */
   cgroupParent: string;
   oci: OciRuntime;
   events: EventStream;
@@ -89,7 +89,7 @@ export class Sandboxes implements AttachmentSource {
     this.#options = options;
   }
 
-  /** Takes over what earlier runtimes left. */
+  /** Adopts the sandboxes of earlier runs. */
   async adopt(): Promise<void> {
     mkdirSync(layout.sandboxes(this.#options), { recursive: true, mode: 0o700 });
     for (const id of readdirSync(layout.sandboxes(this.#options))) {
@@ -97,7 +97,7 @@ export class Sandboxes implements AttachmentSource {
         const stored = readJson<unknown>(join(layout.sandboxDir(this.#options, id), "state.json"));
         if (stored === undefined) throw new Error("no state.json");
         const record = decodeSandbox(stored);
-        // A boot takes the namespaces with it; the addresses are still to be given back.
+        // A reboot destroys the namespaces, but the IPs must still be released.
         const gone = record.bootId !== bootId() || (record.namespaces.net !== undefined && !existsSync(record.namespaces.net));
         if (gone) record.ready = false;
         this.#all.set(id, record);
@@ -136,7 +136,7 @@ export class Sandboxes implements AttachmentSource {
     return record;
   }
 
-  /** By ID or a unique beginning of it. */
+  /** Finds a sandbox by ID or unique ID prefix. */
   find(id: string): SandboxRecord | undefined {
     const exact = this.#all.get(id);
     if (exact !== undefined || id === "") return exact;
@@ -202,7 +202,7 @@ export class Sandboxes implements AttachmentSource {
       this.#save(record);
       await this.#makeNamespaces(record);
       const joined = hostNetwork ? undefined : this.#joinNetwork(record);
-      // It may fail before anybody waits for it below.
+      // Avoid an unhandled rejection before it is awaited below.
       joined?.catch(() => {});
       try {
         writeSandboxFiles(dir, config, users?.hostId);
@@ -233,7 +233,7 @@ export class Sandboxes implements AttachmentSource {
     return record;
   }
 
-  /** From now on it takes no containers, and nobody takes the end of those that it has for their own. */
+  /** Marks the sandbox not ready, so that it accepts no containers and their exits are not mistaken for crashes. */
   close(record: SandboxRecord): void {
     if (!record.ready) return;
     record.ready = false;
@@ -241,7 +241,7 @@ export class Sandboxes implements AttachmentSource {
     this.#emit(record, ContainerEventType.CONTAINER_STOPPED_EVENT);
   }
 
-  /** Takes it off the network and its namespaces away. Its containers have to be stopped before. */
+  /** Tears down the sandbox's network and namespaces. Its containers must be stopped first. */
   async stop(record: SandboxRecord): Promise<void> {
     const running = this.#stopping.get(record.id);
     if (running !== undefined) return await running;
@@ -399,7 +399,7 @@ function attachmentOf({ id, ips, network, config }: SandboxRecord): Attachment {
   return { sandboxId: id, addresses: ips, links: endsOf(network!.result).links, ownsLinks: name === NETWORK_NAME, hostPorts };
 }
 
-/** Lets go of the namespaces and the shared memory of a sandbox; fine if they are gone. */
+/** Releases a sandbox's namespaces and shared memory. Idempotent. */
 export async function releaseKernelState(paths: layout.RuntimePaths, id: string): Promise<void> {
   const namespaces = layout.namespaceDir(paths, id);
   removeNamespace(layout.netnsFile(paths, id));

@@ -10,7 +10,7 @@ import { connectAttach, resizeTerminal, STDERR } from "../container/conmon.ts";
 import { message } from "../model/errors.ts";
 
 export interface AttachRequest {
-  /** Folder of the container. */
+  /** Directory of the container. */
   bundle: string;
   tty: boolean;
   /** Whether the container's own input ends with the client's. */
@@ -25,8 +25,8 @@ const CONNECT_TIMEOUT = 30_000;
 const isBacklogFull = (error: unknown): boolean => error instanceof SystemError && error.errno === Errno.EAGAIN;
 
 /**
- * Lasts until the container ends or the client leaves. One whose input ends also leaves, unless that ends the
- * container's: then it stays for what comes of it (kubectl relies on both, as containerd has them). Never rejects.
+ * Runs until the container exits or the client disconnects. As in containerd, EOF on stdin also detaches, except with
+ * stdinOnce, where output continues. kubectl relies on both. Never rejects.
  */
 export async function serveAttach(client: ExecSession, request: AttachRequest): Promise<void> {
   try {
@@ -57,7 +57,7 @@ async function pumpInput(client: ExecSession, socket: net.Socket, stays: boolean
   if (client.stdin === undefined) return;
   for await (const chunk of client.stdin) {
     for (let at = 0; at < chunk.length && !socket.destroyed; at += MAX_PACKET) {
-      // Waiting for each keeps the socket from joining two in its buffer.
+      // Await each write, so that the socket does not merge packets.
       await new Promise<void>((resolve) => {
         socket.write(chunk.subarray(at, at + MAX_PACKET), () => resolve());
       });

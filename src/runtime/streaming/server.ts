@@ -1,5 +1,5 @@
-// The server that exec, attach and port-forward are streamed through: on
-// loopback, at addresses with a token that works once and for a short time.
+// The CRI streaming server for exec, attach and port-forward. It listens on loopback, and each URL has a short-lived,
+// single-use token.
 
 import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type Server } from "node:http";
@@ -45,7 +45,7 @@ export class StreamingServer {
       response.writeHead(400, { "content-type": "text/plain" }).end("Upgrade request required\n");
     });
     server.on("upgrade", (request, socket, head) => {
-      // Until somebody else listens, and after: a client that goes is no error of ours.
+      // A client disconnect is not a server error.
       socket.on("error", () => socket.destroy());
       this.#upgrade(request, socket, head).catch((error: unknown) => {
         this.#log.error("Streaming session failed", error);
@@ -110,7 +110,7 @@ export class StreamingServer {
     }
     if (this.#runningExecs >= MAX_EXECS) return refuse(upgrade, 429, `the node already runs ${MAX_EXECS} exec sessions`);
     this.#runningExecs++;
-    // A command can outlive its client, and must then not keep others out.
+    // A command that outlives its client must not count toward the limit.
     try {
       const client = await accept();
       if (client) await unlessAborted((await import("./exec.ts")).serveExec(client, what.request), client.signal).catch(() => undefined);

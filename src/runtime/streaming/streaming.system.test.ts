@@ -61,7 +61,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     expect(exitCode(await command.status)).toBe(0);
   });
 
-  test("a terminal is one, has the client's size, and takes input", async () => {
+  test("exec with a TTY has the client's size and takes input", async () => {
     const command = await exec(["sh"], streams("io", true));
     command.resize({ width: 123, height: 45 });
     let text = "";
@@ -99,7 +99,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     await until(async () => !(await running()) || undefined);
   });
 
-  test("a command that isn't there is told on the error stream", async () => {
+  test("a missing command is reported on the error stream", async () => {
     const command = await exec(["/absent"], streams("oe"));
     const { message } = await command.status;
     expect(message).toContain('exec: "/absent"');
@@ -155,7 +155,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     await ended(host, id);
   });
 
-  test("a terminal that can't be told its size goes on", async () => {
+  test("a failed terminal resize does not end the session", async () => {
     const id = await startContainer(host, pod, 'read x; echo "<$x>"', { stdin: true, tty: true } as never);
     const wanted = streams("io", true);
     const { url } = await host.runtime.attach({ containerId: id, ...wanted });
@@ -200,7 +200,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     await host.runtime.stopContainer({ containerId: id, timeout: 0n });
   });
 
-  test("an address works once", async () => {
+  test("a streaming URL works only once", async () => {
     const wanted = streams("o");
     const { url } = await host.runtime.exec({ containerId, cmd: ["echo"], ...wanted });
     await (await dialExec({ url }, wanted)).status;

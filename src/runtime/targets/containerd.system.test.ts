@@ -1,4 +1,4 @@
-// Images in Debian's containerd: the same layers, made from a seed, unpacked here and there, and what is imported there.
+// Compares layer unpacking with Debian's containerd on seeded random layers, and tests imports into it.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -61,7 +61,7 @@ describe.skipIf(lacks("root", "containerd"))("containerd", () => {
       for (const folder of [theirs, ours, upper, work]) mkdirSync(folder);
       expect(await ctr("images", "mount", name, theirs)).toMatchObject({ code: 0 });
       mountOverlay(ours, store.lowerDirs(image!), upper, work);
-      // It gives folders that a layer only implies the time of the unpacking.
+      // It gives directories that a layer only implies the time of the unpacking.
       const untimed = impliedFolders(layers);
       expect({ seed, files: listing(ours, untimed) }).toEqual({ seed, files: listing(theirs, untimed) });
     }

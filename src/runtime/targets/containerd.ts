@@ -1,5 +1,4 @@
-// Images of a containerd, where its CRI has no call for it: imports, and what an
-// image is built on.
+// containerd image operations that the CRI lacks: import, export and reading base images.
 
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,7 +18,7 @@ import { message } from "../model/errors.ts";
 import { ctrNames } from "../settings.ts";
 import type { ImageTarget } from "./target.ts";
 
-/** What `ctr` does for the images of a containerd, behind its socket. */
+/** Implements them with `ctr`. */
 export function containerdImages(socket: string): Pick<ImageTarget, "import" | "base" | "export" | "transfers"> {
   const ctr = (...args: string[]) =>
     mustRun([ctrNames.find((name) => which(name)) ?? "ctr", "--address", socket, "--namespace", "k8s.io", "images", ...args]);
@@ -40,7 +39,7 @@ export function containerdImages(socket: string): Pick<ImageTarget, "import" | "
       const scratch = mkdtempSync(join(tmpdir(), "kubun-import-"));
       try {
         const images = await readArchive(file, scratch, names);
-        // containerd takes plain tars only, and gives those without a name in its list one of its own.
+        // containerd imports only uncompressed tars, and generates names for unnamed images.
         const isPlain = names.length === 0 && !statSync(file).isDirectory() && !isPacked(file);
         const isListed = images.every(({ image }) => image.manifestBytes !== undefined) || !existsSync(join(scratch, "index.json"));
         await ctr("import", isPlain && isListed ? file : rewriteArchive(join(scratch, "plain.tar"), images));

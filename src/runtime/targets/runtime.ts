@@ -82,7 +82,7 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
             const done = await images.import({ path: file, names: [...names] }, { timeout: TIMEOUT });
             return done.images.flatMap((i) => i.names);
           } catch (error) {
-            // The server's words are meant for the user; the status around them isn't.
+            // Show the server's message without the gRPC status.
             throw error instanceof RpcError && error.code === Code.InvalidArgument ? new Error(error.message, { cause: error }) : error;
           }
         },
@@ -130,7 +130,7 @@ export async function localTarget(root: string): Promise<ImageTarget> {
   const [{ ImageStore }, { importArchive }] = await Promise.all([import("../images/store.ts"), import("../images/archive.ts")]);
   const store = new ImageStore(layout.images({ root, runDir: "" }));
   const remove = async (name: string) => {
-    // Containers of a runtime that is down may stand on its layers, so only a running one removes them.
+    // Containers of a stopped runtime may still use the image's layers.
     if (existsSync(layout.containers({ root, runDir: "" })))
       throw new Error("images can be removed only while the cluster runs, or after it was stopped cleanly");
     return await store.remove(name);

@@ -15,7 +15,7 @@ export interface FoundImage {
 }
 
 export interface ExportOptions {
-  /** Gets the files of the layers. */
+  /** The output directory for layers. */
   dir: string;
   /** Remembers the layers that are in `dir`, so that a later export need not write them again. */
   cache?: Map<string, LayerFile>;
@@ -33,7 +33,7 @@ export interface NodeImages extends AsyncDisposable {
   unused(): Promise<string[]>;
   /** Removes those of them that have no tag. Returns their IDs. */
   prune(): Promise<string[]>;
-  /** Pulls an image unless it is there. @throws Error saying why that can't be. */
+  /** Pulls an image unless it is present. */
   pull(name: string): Promise<void>;
   /** The pulls and imports under way, where the runtime reports them. */
   transfers(): Promise<Transfer[]>;
@@ -41,7 +41,7 @@ export interface NodeImages extends AsyncDisposable {
 
 /** The images of a node on this machine, in whichever runtime it uses. */
 export interface ImageTarget extends NodeImages {
-  /** What FROM needs of an image. `scratch` is a folder for files. */
+  /** Returns an image as a base for FROM. `scratch` is a temporary directory. */
   base(name: string, scratch: string): Promise<Base>;
   export(name: string, options: ExportOptions): Promise<ExportedImage>;
 }

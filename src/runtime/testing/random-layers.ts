@@ -1,5 +1,4 @@
-// Layers as tools write them and as they may be, made from a seed: entries of
-// every type, folders that are only implied, whiteouts, names that are no UTF-8.
+// Generates seeded random layers with every entry type, implicit directories, whiteouts and non-UTF-8 names.
 import { createHash } from "node:crypto";
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { getXattr, listXattrs } from "../../platform/ffi.ts";
@@ -24,7 +23,7 @@ export function rawTar(entries: readonly RandomEntry[]): Buffer {
 const allNames = ["a", "b", "bin", "x y", "\xff\xfe", binary("ä"), "n".repeat(120)];
 const types: readonly EntryType[] = ["directory", "directory", "file", "file", "file", "symlink", "link", "fifo", "character-device"];
 
-/** The folders that a path goes through. */
+/** Returns a path's parent directories. */
 const above = (name: string): string[] =>
   name
     .split("/")
@@ -52,8 +51,8 @@ export function randomLayers(random: () => number): RandomEntry[][] {
     const hidden = new Set<string>();
     for (let i = 0; i < 12; i++) {
       const name = path();
-      // What no tool writes, and containerd refuses: a file that is a folder, or both there and removed. Where a link
-      // of a layer below was, containerd gives a folder what was there before the link.
+      // Skip entries that containerd rejects: a path that is both file and directory, or both added and whited out.
+      // Also skip paths below a lower layer's link, where containerd uses older metadata.
       if (
         above(name).some((p) => links.has(p)) ||
         above(name).some((p) => hidden.has(p) || (made.has(p) && made.get(p)!.type !== "directory")) ||
@@ -66,9 +65,9 @@ export function randomLayers(random: () => number): RandomEntry[][] {
         entries.push({ name: name.replace(/[^/]+$/, (base) => `.wh.${base}`), type: "file" });
         continue;
       }
-      // containerd gives a file that took a folder's place the folder's time.
+      // containerd gives a file that took a directory's place the directory's time.
       const type = implied || made.get(name)?.type === "directory" ? "directory" : pick(types);
-      // containerd takes the capabilities away from a file that has a second name.
+      // containerd drops the capabilities of hard-linked files.
       const files = [...made.values()].filter((e) => e.type === "file" && e.name !== name && e.xattrs === undefined);
       if (type === "link" && files.length === 0) continue;
       const target = type === "link" ? pick(files) : undefined;
@@ -91,7 +90,7 @@ export function randomLayers(random: () => number): RandomEntry[][] {
       made.set(name, entry);
       entries.push(entry);
       if (type === "symlink") links.add(name);
-      // containerd still looks into folders that this hides.
+      // containerd still looks into directories that this hides.
       const hides = known.some((folder) => folder.startsWith(`${name}/`));
       if (type === "directory" && !hides && random() < 0.3) entries.push({ name: `${name}/.wh..wh..opq`, type: "file" });
     }
@@ -100,7 +99,7 @@ export function randomLayers(random: () => number): RandomEntry[][] {
   });
 }
 
-/** Folders that some layer has files in, and no entry for. */
+/** Directories that some layer has files in, and no entry for. */
 export function impliedFolders(layers: readonly RandomEntry[][]): Set<string> {
   const implied = layers.flatMap((entries) => {
     const names = new Set(entries.map((e) => e.name));
@@ -109,7 +108,7 @@ export function impliedFolders(layers: readonly RandomEntry[][]): Set<string> {
   return new Set(implied);
 }
 
-/** All that is in a folder, by path: what it is, whose, its time unless it is in `untimed`, attributes and content. */
+/** Describes each file by type, owner, time (unless in `untimed`), attributes and content. */
 export function listing(root: string, untimed: ReadonlySet<string>): Record<string, string> {
   const found: Record<string, string> = {};
   const inodes = new Map<bigint, string>();
@@ -118,7 +117,7 @@ export function listing(root: string, untimed: ReadonlySet<string>): Record<stri
       const path = `${at}/${name}`;
       const real = bytesOf(binary(root) + path);
       const s = lstatSync(real, { bigint: true, throwIfNoEntry: false });
-      // The kernel lists a removed file where its folder is in one layer only.
+      // The kernel lists a removed file where its directory is in one layer only.
       if (s === undefined) continue;
       const first = inodes.get(s.ino) ?? path;
       inodes.set(s.ino, first);

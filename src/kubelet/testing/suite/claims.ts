@@ -8,7 +8,7 @@ import type { Subject } from "./subject.ts";
 const CDI_FILE = `/var/run/cdi/${DRIVER}.json`;
 
 export function claimTests(subject: () => Subject): void {
-  test("a container starts with the devices of its claim, which the driver gets back at its end", async () => {
+  test("a container starts with its claim's devices, which are unprepared after it terminates", async () => {
     const { node } = subject();
     mkdirSync("/var/run/cdi", { recursive: true });
     const containerEdits = { env: ["CARD=first"], deviceNodes: [{ path: "/dev/card", hostPath: "/dev/zero" }] };

@@ -1,4 +1,4 @@
-// What a container is given, and how containers of a pod go together.
+// Tests of container configuration and start order.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";

@@ -1,4 +1,4 @@
-// What pods get without asking for it, as from upstream's kubelet on containerd 2.
+// Tests that pod defaults match upstream's kubelet on containerd 2.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";

@@ -8,7 +8,7 @@ import { container, eventually } from "../node.ts";
 import { FOREVER, type Subject } from "./subject.ts";
 
 export function lifecycleTests(subject: () => Subject): void {
-  test("restarts what ended, then backs off, and keeps the log of the one before", async () => {
+  test("restarts an exited container with backoff, and keeps the previous log", async () => {
     const { node } = subject();
     await node.run("crash", "echo run; echo oh no > /dev/termination-log; exit 3");
     const pod = await node.until("crash", "backs off", (p) => container(p)?.state?.waiting?.reason === "CrashLoopBackOff");
@@ -22,7 +22,7 @@ export function lifecycleTests(subject: () => Subject): void {
     await node.gone("crash");
   });
 
-  test("ends a pod with its preStop hook, then its stop signal, then takes it out of the API", async () => {
+  test("runs the preStop hook, sends the stop signal, then deletes the pod", async () => {
     const { node } = subject();
     await node.configMap("hook", {});
     await node.run(
@@ -102,7 +102,7 @@ export function lifecycleTests(subject: () => Subject): void {
     expect(Date.now() - began).toBeLessThan(25_000);
   });
 
-  test("ends a pod at its deadline, and tells when nothing of it runs any more", async () => {
+  test("terminates a pod at its deadline, and reports that only after its containers exit", async () => {
     const { node } = subject();
     const slow = "trap 'sleep 1; exit 0' TERM; while :; do sleep 0.1; done";
     await node.run("late", slow, {}, { activeDeadlineSeconds: 1, terminationGracePeriodSeconds: 10 });

@@ -1,4 +1,4 @@
-// What outlives the kubelet, and what it cleans up.
+// Tests of kubelet restarts and cleanup.
 
 import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { container, eventually, IMAGE } from "../node.ts";
 import { FOREVER, type Subject } from "./subject.ts";
 
 export function recoveryTests(subject: () => Subject): void {
-  test("leaves containers alone when it is started again, and takes them up", async () => {
+  test("adopts running containers after a restart", async () => {
     const { node } = subject();
     await node.run("adopted", FOREVER, { readinessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 20 } });
     const before = container(await node.ready("adopted"));
@@ -58,7 +58,7 @@ export function recoveryTests(subject: () => Subject): void {
     await node.delete("phoenix");
   });
 
-  test("removes what nobody wants any more, in the time that it was promised", async () => {
+  test("removes an orphaned pod with its grace period", async () => {
     const { node, runtime } = subject();
     const saved = join(runtime.dir, "saved");
     mkdirSync(saved);
@@ -82,7 +82,7 @@ export function recoveryTests(subject: () => Subject): void {
     expect(cgroupDirs(podCgroup(runtime, pod)).filter(existsSync)).toEqual([]);
   });
 
-  test("takes logs and cgroup away of a pod that never came to a sandbox, and leaves another kubelet's logs alone", async () => {
+  test("removes the logs and cgroup of a pod that never had a sandbox, but not another kubelet's logs", async () => {
     const { node, runtime } = subject();
     const [folder, logs, others] = ["pods/lost", "logs/default_early_lost", "logs/default_early_foreign"].map((p) => join(node.rootDir, p));
     const cgroup = `${podsCgroup(runtime)}/podlost`;
@@ -94,7 +94,7 @@ export function recoveryTests(subject: () => Subject): void {
     expect([logs!, others!, ...cgroupDirs(cgroup)].filter(existsSync)).toEqual([others!]);
   });
 
-  test("ends all programs in the time that they were promised, but waits for none that would not notice", async () => {
+  test("stops all containers gracefully, without waiting for those that ignore the stop signal", async () => {
     const { node, runtime } = subject();
     const saved = join(runtime.dir, "ended");
     mkdirSync(saved);
@@ -111,7 +111,7 @@ export function recoveryTests(subject: () => Subject): void {
     await endPods({ rootDir: node.rootDir, runtimeEndpoint: runtime.socket });
     expect(performance.now() - began).toBeLessThan(30_000);
     expect(readFileSync(join(saved, "order"), "utf8")).toBe("hook\nmain\nside\n");
-    // A pod is none the worse for it: the next kubelet starts it again.
+    // The next kubelet restarts the pods.
     await node.restart();
     await node.until("heeds", "runs again", (p) => container(p)?.restartCount === 1 && container(p).ready);
     await Promise.all(["heeds", "deaf"].map((n) => node.api.delete({ ...pods, namespace: "default", name: n }, { gracePeriodSeconds: 1 })));
@@ -138,7 +138,7 @@ export function recoveryTests(subject: () => Subject): void {
     await node.gone("static-n1");
   });
 
-  test("leaves nothing behind: no sandbox, no mount, no folder", async () => {
+  test("leaves no sandbox, mount or directory behind", async () => {
     const { node, runtime } = subject();
     await node.run(
       "left",

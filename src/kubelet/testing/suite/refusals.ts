@@ -1,4 +1,4 @@
-// Pods that can't be started, and what they are told.
+// Tests of pods that are rejected or fail to start.
 
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
@@ -18,7 +18,7 @@ export function refusalTests(subject: () => Subject): void {
     await node.delete("dongles");
   });
 
-  test("says why an image can't be had", async () => {
+  test("reports image pull failures", async () => {
     const { node } = subject();
     await node.run("noimage", FOREVER, { image: "127.0.0.1:1/none:1" });
     await node.until("noimage", "shows the failure", (p) => container(p)?.state?.waiting?.reason === "ErrImagePull");
@@ -34,7 +34,7 @@ export function refusalTests(subject: () => Subject): void {
     await node.gone("noimage");
   });
 
-  test("refuses to start what its spec can't give, in upstream's words", async () => {
+  test("reports container config errors with upstream's messages", async () => {
     const { node } = subject();
     await node.configMap("keyless", {});
     await node.run("badenv", FOREVER, { env: [{ name: "X", valueFrom: { configMapKeyRef: { name: "keyless", key: "none" } } }] });
@@ -46,7 +46,7 @@ export function refusalTests(subject: () => Subject): void {
     await Promise.all(["badenv", "badroot"].map((n) => node.delete(n)));
   });
 
-  test("refuses a pod that it has no room for, and starts none of it", async () => {
+  test("rejects a pod that does not fit, without starting it", async () => {
     const { node } = subject();
     await node.run("huge", FOREVER, { resources: { requests: { cpu: "1000" } } });
     const pod = await node.ended("huge");
@@ -58,7 +58,7 @@ export function refusalTests(subject: () => Subject): void {
     await node.gone("huge");
   });
 
-  test("gives a pod more when it asks for it, unless the node has not that much", async () => {
+  test("resizes a pod only if the new resources fit", async () => {
     const { node } = subject();
     const resources = (cpu: string): coreV1.ResourceRequirements => ({ requests: { cpu }, limits: { cpu } });
     await node.run("grows", FOREVER, { resources: resources("50m") });
@@ -80,7 +80,7 @@ export function refusalTests(subject: () => Subject): void {
     await node.delete("grows");
   });
 
-  test("lets a pod set the kernel for itself, never for the machine", async () => {
+  test("allows namespaced sysctls and rejects node-level ones", async () => {
     const { node } = subject();
     const sysctls = (name: string, value: string) => ({ securityContext: { sysctls: [{ name, value }] }, restartPolicy: "Never" as const });
     await node.run("tuned", "cat /proc/sys/net/ipv4/ip_local_port_range", {}, sysctls("net/ipv4/ip_local_port_range", "40000 40100"));
@@ -93,7 +93,7 @@ export function refusalTests(subject: () => Subject): void {
     await Promise.all(["tuned", "tuner"].map((n) => node.delete(n)));
   });
 
-  test("gives a pod users of its own, or says that the runtime can't", async () => {
+  test("gives a pod a user namespace, or reports that the runtime lacks support", async () => {
     const { node } = subject();
     await node.configMap("mapped", { file: "content" });
     const volumes = [

@@ -1,4 +1,4 @@
-// The kubelet's own server.
+// Tests of the kubelet API.
 import { expect, test } from "bun:test";
 import { dialExec, exitCode, type UpgradeRefused } from "../../../rpc/remotecommand/mod.ts";
 import { eventually } from "../node.ts";
@@ -34,7 +34,7 @@ export function serverTests(subject: () => Subject): void {
     command.close();
   });
 
-  test("says of an exec where nothing runs what client-go reads", async () => {
+  test("fails an exec in an exited container with an error that client-go can parse", async () => {
     const { node } = subject();
     await node.run("over", "exit 3", {}, { restartPolicy: "Never" });
     await node.ended("over");
@@ -53,7 +53,7 @@ export function serverTests(subject: () => Subject): void {
     await node.delete("over");
   });
 
-  test("refuses its API to those without the right, and tells what is not there", async () => {
+  test("rejects unauthorized clients, and reports missing resources", async () => {
     const { node } = subject();
     expect((await fetch(node.url("/pods"), { tls: { rejectUnauthorized: false } })).status).toBe(401);
     expect((await node.get("/pods", "developers")).status).toBe(403);
@@ -62,7 +62,7 @@ export function serverTests(subject: () => Subject): void {
     expect(await (await node.get("/healthz")).text()).toBe("ok");
   });
 
-  test("tells what its pods use", async () => {
+  test("reports pod resource usage", async () => {
     const { node } = subject();
     const stats = await (await node.get("/stats/summary")).json();
     const shell = stats.pods.find((p: { podRef: { name: string } }) => p.podRef.name === "shell");
@@ -81,7 +81,7 @@ export function serverTests(subject: () => Subject): void {
     await node.delete("shell");
   });
 
-  test("tells of containers and probes by the names that Prometheus' dashboards ask for", async () => {
+  test("serves container and probe metrics with upstream's names", async () => {
     const { node } = subject();
     await node.run("busy", "while :; do :; done", {
       resources: { limits: { cpu: "50m", memory: "32Mi" } },
@@ -109,7 +109,7 @@ export function serverTests(subject: () => Subject): void {
     expect(await failed()).toBeNaN();
   });
 
-  test("attaches from the beginning to a container that takes input once, also when it has ended", async () => {
+  test("attaches to a stdinOnce container from the start of its output, even after it exited", async () => {
     const { node } = subject();
     const streams = { stdin: true, stdout: true, stderr: true, tty: false };
     const attach = async (name: string) =>
@@ -133,7 +133,7 @@ export function serverTests(subject: () => Subject): void {
     expect(exitCode(await live.status)).toBe(0);
     await node.ended("once");
     const after = await attach("once");
-    // From the log alone some runtimes leave open whether the last line has an end.
+    // Some runtimes' logs do not record whether the last line had a newline.
     const [out, err] = await Promise.all([read(after.stdout!), read(after.stderr!)]);
     expect([out.replace(/late\n$/, "late"), err]).toEqual(["early\ntyped\nlate", "err\n"]);
     expect(exitCode(await after.status)).toBe(0);

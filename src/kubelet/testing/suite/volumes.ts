@@ -1,4 +1,4 @@
-// Volumes, and what changes in them.
+// Tests of volume setup and updates.
 import { expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { configMaps, persistentVolumeClaims, persistentVolumes } from "../../../client/resources.ts";
@@ -56,7 +56,7 @@ export function volumeTests(subject: () => Subject): void {
     await node.delete("waits");
   });
 
-  test("evicts a pod that keeps more in a volume than that may hold", async () => {
+  test("evicts a pod that exceeds an emptyDir's sizeLimit", async () => {
     const { node } = subject();
     const volumes = [{ name: "v", emptyDir: { sizeLimit: "1Mi" } }];
     await node.run(
@@ -101,7 +101,7 @@ export function volumeTests(subject: () => Subject): void {
     await node.delete("block");
   });
 
-  test("gives volumes to the group of the pod", async () => {
+  test("applies the pod's fsGroup to volumes", async () => {
     const { node } = subject();
     await node.configMap("group", { k: "v" });
     await node.run(

@@ -1,5 +1,5 @@
-// Addresses of pods as the plugin host-local keeps them, so that either goes on
-// where the other stopped: a file for each that is taken, with the container's ID.
+// IPAM with the on-disk format of the host-local plugin, so that the two are interchangeable: one file per allocated
+// IP, containing the container ID.
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Address, formatAddress, formatNetwork, type Network, nthAddress, parseAddress, sizeOf } from "../../../api/rules/ip.ts";
@@ -7,8 +7,8 @@ import { tryLock } from "../../../platform/ffi.ts";
 import { readText } from "../../../platform/files.ts";
 import { pollUntil } from "../../../platform/wait.ts";
 
-/** Milliseconds that somebody else may take for an address. */
-const LOCK_PATIENCE = 10_000;
+/** Milliseconds to wait for the lock. */
+const LOCK_TIMEOUT = 10_000;
 
 const ownerOf = (container: string, ifName: string) => `${container}\r\n${ifName}`;
 
@@ -17,7 +17,7 @@ export const gatewayOf = (subnet: Network): Address => nthAddress(subnet, 1);
 
 export class LocalAddresses {
   readonly #dir: string;
-  /** @param dir the folder of a network's addresses */
+  /** @param dir the directory of a network's addresses */
   constructor(dir: string) {
     this.#dir = dir;
   }
@@ -26,7 +26,7 @@ export class LocalAddresses {
     mkdirSync(this.#dir, { recursive: true, mode: 0o755 });
     const fd = openSync(join(this.#dir, "lock"), "a", 0o600);
     try {
-      if (!(await pollUntil(() => tryLock(fd), { interval: 1, timeout: LOCK_PATIENCE })))
+      if (!(await pollUntil(() => tryLock(fd), { interval: 1, timeout: LOCK_TIMEOUT })))
         throw new Error(`another process holds the lock on ${this.#dir}`);
       return work();
     } finally {
@@ -34,7 +34,7 @@ export class LocalAddresses {
     }
   }
 
-  /** One of each network, the next after that given last. Throws where there is none left. */
+  /** Allocates the next free IP in each subnet, round-robin. Throws if a subnet is exhausted. */
   async take(subnets: readonly Network[], container: string, ifName: string): Promise<Address[]> {
     return this.#locked(() => {
       const taken: Address[] = [];
@@ -73,7 +73,7 @@ export class LocalAddresses {
     rmSync(join(this.#dir, name), { force: true });
   }
 
-  /** @param known what it was given, if that is known: otherwise all are looked through */
+  /** @param known the container's IPs, if known; otherwise all allocations are searched */
   async release(container: string, ifName: string, known: readonly string[] = []): Promise<void> {
     const owner = ownerOf(container, ifName);
     const isIts = (name: string) => readText(join(this.#dir, name))?.trim() === owner;

@@ -1,4 +1,4 @@
-// What the kernel is told of a pod's link, as rtnetlink(7) has it. A core.
+// Encodes the rtnetlink(7) messages that set up a pod's network. Pure.
 import { type Address, bytesOf, type Family, type Network, widthOf } from "../../../api/rules/ip.ts";
 import { attribute, type Request } from "../../../platform/linux/netlink.ts";
 
@@ -20,7 +20,7 @@ const InfoAttribute = { kind: 1, data: 2 } as const;
 const VETH_INFO_PEER = 1;
 const BRPORT_HAIRPIN = 4;
 const Ifa = { address: 1, local: 2, broadcast: 4, flags: 8 } as const;
-/** Nobody else has a pod's address, so nobody is asked before it is used. */
+/** Skips duplicate address detection, because IPAM guarantees uniqueness. */
 const IFA_F_NODAD = 2;
 const Rta = { dst: 1, oif: 4, gateway: 5 } as const;
 const RT_TABLE_MAIN = 254;
@@ -75,7 +75,7 @@ export function decodeLink(body: Buffer): Link {
   };
 }
 
-/** With a MAC of its own, which doesn't change with the links that it gets. */
+/** An explicit MAC keeps the bridge's address stable as ports are added. */
 export const addBridge = (name: string, mac: Uint8Array, mtu?: number): Request => ({
   type: RTM_NEWLINK,
   flags: NEW,

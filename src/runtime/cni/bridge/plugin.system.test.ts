@@ -20,7 +20,7 @@ const config = {
   },
 };
 
-test("what only the programs know is left to them", () => {
+test("unsupported configurations fall back to the executables", () => {
   expect(ownBridge(config)).toBeDefined();
   const { ipam } = config;
   for (const other of [
@@ -38,7 +38,7 @@ test("what only the programs know is left to them", () => {
 
 const PLUGINS = "/usr/lib/cni";
 
-/** Runs on a network of its own, and tells of each pod what it has. */
+/** Runs in a separate network namespace and reports each pod's configuration. */
 const script = `
   import { addNetwork, delNetwork } from ${JSON.stringify(join(import.meta.dirname, "../invoke.ts"))};
   import { createNamespaces, linkUp } from ${JSON.stringify(join(import.meta.dirname, "../../../platform/linux/netns.ts"))};

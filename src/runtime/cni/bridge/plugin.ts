@@ -1,6 +1,5 @@
-// The plugins bridge and host-local for what pod networks mostly ask of them, in
-// this process: as programs they take more of a pod's start than its link does.
-// A configuration that has anything else goes to the programs.
+// In-process versions of the bridge and host-local CNI plugins, whose executables take longer to start than the setup
+// itself. Configurations with other options fall back to the executables.
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Address, bytesOf, formatAddress, type Network, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
@@ -19,7 +18,7 @@ interface Settings {
   mtu: number | undefined;
   subnets: readonly Network[];
   routes: readonly Network[];
-  /** Folder of this network's addresses. */
+  /** Directory of this network's addresses. */
   addresses: string;
 }
 
@@ -27,10 +26,10 @@ const HOST_LOCAL = "/var/lib/cni/networks";
 const ours = new Set(["type", "name", "cniVersion", "prevResult", "bridge", "isGateway", "hairpinMode", "mtu", "ipam"]);
 const oursOfIpam = new Set(["type", "dataDir", "ranges", "routes"]);
 
-/** Whether an object has nothing but these, or what is off. */
+/** Whether all enabled fields of an object are among `names`. */
 const hasOnly = (value: object, names: ReadonlySet<string>) => Object.entries(value).every(([k, v]) => !v || names.has(k));
 
-/** Undefined for what only the programs know. */
+/** Returns undefined if the configuration needs the executables. */
 function settingsOf(config: CniCall["config"]): Settings | undefined {
   const { type, name, bridge, ipam, mtu } = config;
   if (type !== "bridge" || ipam?.type !== "host-local" || typeof bridge !== "string" || !name) return undefined;
@@ -50,12 +49,12 @@ function settingsOf(config: CniCall["config"]): Settings | undefined {
       addresses: join(ipam.dataDir ?? HOST_LOCAL, name),
     };
   } catch {
-    // What is wrong with it, the programs say.
+    // Let the executables report the error.
     return undefined;
   }
 }
 
-/** The plugin for a configuration that it can carry out whole. */
+/** Returns the in-process plugin if it supports the whole configuration. */
 export function ownBridge(config: CniCall["config"]): CniProgram | undefined {
   const settings = settingsOf(config);
   if (!settings) return undefined;
@@ -66,7 +65,7 @@ export function ownBridge(config: CniCall["config"]): CniProgram | undefined {
   };
 }
 
-/** Carries out changes that need each other. Throws for the first that fails, but for what is there already if that is `fine`. */
+/** Applies netlink requests in order. Throws for the first error other than the errno `fine`. */
 function must(netlink: Netlink, what: string, requests: readonly Request[], fine?: number): void {
   for (const [, why] of netlink.change(requests)) if (why !== fine) throw new SystemError(what, why);
 }
@@ -78,7 +77,7 @@ function find(netlink: Netlink, name: string): messages.Link | undefined {
 
 const randomBytes = (length: number) => crypto.getRandomValues(new Uint8Array(length));
 
-/** Where the machine has no IPv6, it is not there. */
+/** Sets a sysctl if it exists. The IPv6 ones may not. */
 function set(path: string, value: string): void {
   const file = `/proc/sys/net/${path}`;
   if (existsSync(file) && readFileSync(file, "utf8").trim() !== value) writeFileSync(file, value);
@@ -87,7 +86,7 @@ function set(path: string, value: string): void {
 function ensureBridge(netlink: Netlink, { bridge, mtu, isGateway, subnets }: Settings): messages.Link {
   let link = find(netlink, bridge);
   if (!link) {
-    // A local address of a single host.
+    // A locally administered unicast MAC.
     const mac = randomBytes(6).map((byte, i) => (i === 0 ? (byte & 0xfc) | 2 : byte));
     must(netlink, `creating bridge ${bridge}`, [messages.addBridge(bridge, mac, mtu)], Errno.EEXIST);
     set(`ipv6/conf/${bridge}/accept_ra`, "0");
@@ -101,7 +100,7 @@ function ensureBridge(netlink: Netlink, { bridge, mtu, isGateway, subnets }: Set
   return link;
 }
 
-/** An address has the same MAC whoever's it is, so that nobody remembers a wrong one. */
+/** Derives the MAC from the IP, so that neighbor caches stay valid when the IP is reused. */
 const macOf = (address: Address): Uint8Array => Uint8Array.of(0x0a, 0x58, ...bytesOf(address).slice(-4));
 
 async function add(settings: Settings, { containerId, ifName, netns, config }: CniCall): Promise<CniResult> {
@@ -150,7 +149,7 @@ function inside(ifName: string, addresses: readonly Address[], subnets: readonly
   using netlink = new Netlink();
   const link = find(netlink, ifName)!;
   if (addresses.some(({ family }) => family === "IPv6")) for (const name of ["lo", ifName]) set(`ipv6/conf/${name}/disable_ipv6`, "0");
-  // By a hairpin it hears its own question whether somebody has the address.
+  // In hairpin mode, the pod would receive its own DAD probe.
   set(`ipv6/conf/${ifName}/accept_dad`, "0");
   // Neighbors may have cached the address for a pod that the bridge program gave another MAC.
   set(`ipv4/conf/${ifName}/arp_notify`, "1");
@@ -158,7 +157,7 @@ function inside(ifName: string, addresses: readonly Address[], subnets: readonly
   must(netlink, `setting up ${ifName}`, [
     ...addresses.map((address, i) => messages.addAddress(link.index, address, subnets[i]!)),
     messages.linkUp(link.index),
-    // One of a family that the pod has no address of leads nowhere.
+    // Skip routes of an IP family that the pod does not have.
     ...routes.flatMap((to) => (gateway(to) ? [messages.addRoute(link.index, to, gatewayOf(gateway(to)!))] : [])),
   ]);
   return link;
@@ -166,7 +165,7 @@ function inside(ifName: string, addresses: readonly Address[], subnets: readonly
 
 async function remove(settings: Settings, { containerId, ifName, netns, config }: CniCall): Promise<void> {
   const known = (config.prevResult?.ips ?? []).map(({ address }) => address.split("/")[0]!).filter((text) => parseAddress(text));
-  // By a program: the kernel takes its time for it, and this process has other things to do.
+  // Use a subprocess, because deleting a link would block the event loop.
   if (netns !== "" && existsSync(netns)) await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", [`link del ${ifName}`]);
   // Last, or a new pod could get an address that this link still has.
   await new LocalAddresses(settings.addresses).release(containerId, ifName, known);

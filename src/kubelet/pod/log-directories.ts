@@ -1,4 +1,4 @@
-// The folders of pods' logs, which are called NAMESPACE_NAME_UID. Other kubelets may have theirs beside them.
+// Pod log directories, named NAMESPACE_NAME_UID. Other kubelets may share the parent directory.
 import { join } from "node:path";
 import { namesIn } from "../../platform/files.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
