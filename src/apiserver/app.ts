@@ -1,5 +1,4 @@
-// The chain of a request: who sends it, as whom, how many at once, may they,
-// and then the path's own handler. Hono routes.
+// The handler chain: authentication, impersonation, flow control, authorization and routing (with Hono).
 
 import type { Duplex } from "node:stream";
 import { Hono } from "hono";
@@ -16,11 +15,9 @@ import type { Audit, AuditRecord } from "./audit/mod.ts";
 import type { Authenticator } from "./auth/authenticator.ts";
 import { allows, Impersonation } from "./auth/impersonation.ts";
 import type { NodeRevocation } from "./auth/node-revocation.ts";
-import type { Fairness, Leave } from "./fairness/fairness.ts";
+import type { Fairness, ReleaseSeats } from "./fairness/fairness.ts";
 import { oneSeat, workOf } from "./fairness/work.ts";
 import type { FaultInjector } from "./faults/injector.ts";
-import { type Asked, ask, attributesOf, dryRunOf, isRead, labelsOf, wantsMessages } from "./http/asked.ts";
-import { askedTimeout, inTime } from "./http/asked-timeout.ts";
 import type { Documents } from "./http/documents.ts";
 import { Failure } from "./http/failure.ts";
 import { injectFaults } from "./http/faults.ts";
@@ -32,6 +29,8 @@ import type { InFlight } from "./http/inflight.ts";
 import { ApiMetrics } from "./http/metrics.ts";
 import { documentPath, isOldWatch, type ResourcePath } from "./http/path.ts";
 import { json, Reply, Switch } from "./http/reply.ts";
+import { requestedTimeout, withRequestDeadline } from "./http/request-deadline.ts";
+import { attributesOf, dryRunOf, isRead, labelsOf, parseRequestInfo, type RequestInfo, wantsMessages } from "./http/request-info.ts";
 import { handleResource } from "./http/resources.ts";
 import type { StallMonitor } from "./http/stalls.ts";
 import { Warnings } from "./http/warnings.ts";
@@ -51,7 +50,7 @@ export interface AppOptions {
   /** Requests without credentials are served as system:anonymous. */
   anonymous: (path: string) => boolean;
   inflight: InFlight;
-  /** Whose turn it is; without it only `inflight` limits requests. */
+  /** API Priority and Fairness. Without it, only `inflight` limits requests. */
   fairness: Fairness | undefined;
   health: HealthChecks;
   documents: Documents;
@@ -63,12 +62,12 @@ export interface AppOptions {
   aggregation: AggregationProxy;
   /** The optional parts that have metrics of their own. */
   configured: readonly ({ metrics(): string } | undefined)[];
-  /** Absent: no request is told of. */
+  /** Undefined if auditing is off. */
   audit: Audit | undefined;
   described: Described;
 }
 
-interface Routed extends Asked {
+interface Routed extends RequestInfo {
   incoming: Incoming;
   user: UserInfo;
 }
@@ -96,9 +95,9 @@ export class App {
     });
   }
 
-  /** Answers a request of somebody who is known already. */
+  /** Handles a request of an already authenticated user. */
   async fetchAs(user: UserInfo, incoming: Incoming): Promise<Response> {
-    return this.#dispatch(incoming, user, ask(incoming), false);
+    return this.#dispatch(incoming, user, parseRequestInfo(incoming), false);
   }
 
   /** Answers a request; never rejects. */
@@ -131,7 +130,7 @@ export class App {
   /** Authenticates, authorizes and audits a request without serving it. Rejects with a StatusError unless the authorizer allows it. */
   async authorize(incoming: Incoming): Promise<Grant> {
     const { api } = this.#options;
-    const asked = ask(incoming);
+    const asked = parseRequestInfo(incoming);
     let code = 200;
     try {
       const known = await this.#identify(incoming, asked);
@@ -156,18 +155,18 @@ export class App {
   async #serve(incoming: Incoming, isUpgrade: boolean): Promise<Response> {
     const started = performance.now();
     const { inflight, connect, aggregation, stalls } = this.#options;
-    let asked: Asked | undefined;
+    let asked: RequestInfo | undefined;
     let leave: (() => void) | undefined;
     let reply: Response;
     try {
-      asked = ask(incoming);
+      asked = parseRequestInfo(incoming);
       const { target, watch } = asked;
       incoming.unhurried = isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.takesLong(asked);
       const known = await this.#identify(incoming, asked);
       const user = await this.#impersonate(incoming, asked, known);
       if (this.#options.faults) await injectFaults(this.#options.faults, incoming, asked, user);
       if (!incoming.unhurried) leave = inflight.enter(!isRead(incoming.method));
-      const turn = this.#options.fairness && this.#turn(this.#options.fairness, incoming, asked, user);
+      const turn = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, asked, user);
       if (turn) {
         const uncount = leave;
         const done = turn instanceof Promise ? await incoming.waits.during(turn) : turn;
@@ -176,11 +175,11 @@ export class App {
           done();
         };
       }
-      const limit = incoming.unhurried ? undefined : askedTimeout(asked.query);
+      const limit = incoming.unhurried ? undefined : requestedTimeout(asked.query);
       const cause = () => ({ labels: labelsOf(incoming, this.#served(asked)), path: asked!.path, user: user.name });
       incoming.resumed = () => stalls.mark(cause);
       incoming.resumed();
-      reply = await inTime(limit, this.#dispatch(incoming, user, asked, isUpgrade));
+      reply = await withRequestDeadline(limit, this.#dispatch(incoming, user, asked, isUpgrade));
     } catch (error) {
       reply = failure(error, incoming);
       // Handlers answer with their own errors, so these are the chain's: load shedding and timeouts.
@@ -191,7 +190,7 @@ export class App {
     // A webhook's Status may not fit the types of protobuf.
     if (plain instanceof Failure && asked && !isUpgrade) reply = await plain.negotiated(incoming, asked).catch(() => plain);
     stalls.mark(undefined);
-    // What lasts has its place only while it begins: then it mostly waits.
+    // A long-running request holds its seats only during initialization.
     if (incoming.unhurried) leave?.();
     const code = reply instanceof Reply ? reply.code : reply.status;
     const { audit } = incoming;
@@ -210,8 +209,13 @@ export class App {
     return reply;
   }
 
-  /** A place among those that are worked on, once it is the request's turn. Of those that last only watches take one. */
-  #turn(fairness: Fairness, incoming: Incoming, asked: Asked, user: UserInfo): Leave | Promise<Leave> | undefined {
+  /** Waits for flow control. Long-running requests other than watches are exempt. */
+  #acquireSeats(
+    fairness: Fairness,
+    incoming: Incoming,
+    asked: RequestInfo,
+    user: UserInfo,
+  ): ReleaseSeats | Promise<ReleaseSeats> | undefined {
     if (incoming.unhurried && !asked.watch) return undefined;
     const attributes = attributesOf(asked, incoming.method, user);
     const flow = fairness.classify(attributes);
@@ -222,37 +226,37 @@ export class App {
     return fairness.enter(flow, attributes, seats, after);
   }
 
-  /** Authorizes a path that is no resource, and routes. Resources are authorized by their verbs, which in-process clients call too. */
-  async #dispatch(incoming: Incoming, user: UserInfo, asked: Asked, isUpgrade: boolean): Promise<Response> {
+  /** Authorizes non-resource URLs, and routes. Resources are authorized in the verbs, which in-process clients call too. */
+  async #dispatch(incoming: Incoming, user: UserInfo, asked: RequestInfo, isUpgrade: boolean): Promise<Response> {
     if (!asked.target) await this.#options.api.check({ user, verb: incoming.method.toLowerCase(), path: asked.path }, incoming.audit);
     return isUpgrade ? this.#routeUpgrade(incoming, user, asked) : this.#route(incoming, user, asked);
   }
 
-  /** The answer to a request that takes longer than it may. */
+  /** The response to a request that timed out. */
   late(incoming: Incoming): Response {
     const reply = failure(timeout("request did not complete within the allotted timeout"), incoming);
-    this.metrics.terminated(labelsOf(incoming, this.#served(ask(incoming))), reply.code);
+    this.metrics.terminated(labelsOf(incoming, this.#served(parseRequestInfo(incoming))), reply.code);
     return incoming.audit ? told(incoming.audit, false, reply.code, reply) : reply;
   }
 
-  #route(incoming: Incoming, user: UserInfo, asked: Asked): Response | Promise<Response> {
+  #route(incoming: Incoming, user: UserInfo, asked: RequestInfo): Response | Promise<Response> {
     const { aggregation } = this.#options;
     const server = aggregation.serverOf(asked.path);
     if (server) return aggregation.handle(server, { incoming, user, ...asked });
     const peer = aggregation.peerOf(incoming, asked);
     if (peer) return aggregation.handleAtPeer(peer, { incoming, user, ...asked });
     if (asked.target) return this.#resource(asked.target, { incoming, user, ...asked });
-    // Hono would make a Response without a body, and without what stands beside it, of the answer to HEAD.
+    // For HEAD, Hono would replace the Reply with a plain Response and lose its fields.
     const request = incoming.method === "HEAD" ? { method: "GET", url: incoming.url } : incoming;
     return this.#hono.fetch(request as Request, { incoming, user, ...asked });
   }
 
-  /** What is asked for, where it is something that is served. */
-  #served(asked: Asked | undefined): Asked | undefined {
+  /** The request info, or undefined if its resource is not served. */
+  #served(asked: RequestInfo | undefined): RequestInfo | undefined {
     return asked?.target && !this.#options.api.serves(asked.target) ? undefined : asked;
   }
 
-  async #routeUpgrade(incoming: Incoming, user: UserInfo, asked: Asked): Promise<Response> {
+  async #routeUpgrade(incoming: Incoming, user: UserInfo, asked: RequestInfo): Promise<Response> {
     const { aggregation, connect } = this.#options;
     const { target, query } = asked;
     const server = aggregation.serverOf(asked.path);
@@ -269,10 +273,10 @@ export class App {
     return connect.upgrade({ incoming, context: { user, audit: incoming.audit }, target, query });
   }
 
-  async #identify(incoming: Incoming, asked: Asked): Promise<UserInfo> {
+  async #identify(incoming: Incoming, asked: RequestInfo): Promise<UserInfo> {
     const { audit } = this.#options;
     const known = await this.#authenticated(incoming, asked).catch((error: unknown) => {
-      // There is nothing more to tell of it than this.
+      // Audit the failed authentication.
       if (audit) incoming.audit = this.#received(audit, incoming, asked, undefined);
       throw error;
     });
@@ -284,7 +288,7 @@ export class App {
     return known;
   }
 
-  async #impersonate(incoming: Incoming, asked: Asked, known: UserInfo): Promise<UserInfo> {
+  async #impersonate(incoming: Incoming, asked: RequestInfo, known: UserInfo): Promise<UserInfo> {
     const wanted = wantedUser(incoming);
     if (!wanted) return known;
     const { user, constraint } = await this.#impersonation.authorize(attributesOf(asked, incoming.method, known), wanted);
@@ -293,7 +297,7 @@ export class App {
     return user;
   }
 
-  async #authenticated(incoming: Incoming, { path, target }: Asked): Promise<UserInfo> {
+  async #authenticated(incoming: Incoming, { path, target }: RequestInfo): Promise<UserInfo> {
     const vouched = this.#options.frontProxy?.take(incoming);
     if (vouched) return vouched;
     const known = await this.#options.authenticator.authenticate({
@@ -310,7 +314,7 @@ export class App {
     return known;
   }
 
-  #received(audit: Audit, incoming: Incoming, asked: Asked, user: UserInfo | undefined): AuditRecord | undefined {
+  #received(audit: Audit, incoming: Incoming, asked: RequestInfo, user: UserInfo | undefined): AuditRecord | undefined {
     return audit.begin({
       id: incoming.header("audit-id") || crypto.randomUUID(),
       attributes: attributesOf(asked, incoming.method, user ?? nobody),
@@ -323,7 +327,7 @@ export class App {
 
   #routes(): Hono<Env> {
     const { documents } = this.#options;
-    const app = new Hono<Env>({ getPath: (_, bound) => documentPath((bound!.env as Asked).path) });
+    const app = new Hono<Env>({ getPath: (_, bound) => documentPath((bound!.env as RequestInfo).path) });
     const found = (reply: Reply | undefined): Reply => {
       if (!reply) throw unknownPath();
       return reply;
@@ -369,12 +373,12 @@ export class App {
     return app;
   }
 
-  /** What most requests are for; the router has the rest. */
+  /** The fast path for resource requests, which bypasses the router. */
   async #resource(target: ResourcePath, { incoming, user, query, path }: Routed): Promise<Response> {
     const { api, connect } = this.#options;
     const warnings = new Warnings();
     try {
-      // Another server may have said already that it is there.
+      // Another API server may already have reported the CRD as established.
       if (!api.kind(target)) await api.arrival(target);
       if (connect.handles(target)) return await connect.handle({ incoming, context: { user, audit: incoming.audit }, target, query });
       return await handleResource(api, { incoming, user, target, query, oldWatch: isOldWatch(path) }, warnings);
@@ -427,7 +431,7 @@ export class App {
 const prometheus = { "content-type": METRICS_CONTENT_TYPE };
 const nobody: UserInfo = { name: "", groups: [] };
 
-/** Tells the audit log of an answer that is about to go. One that lasts has its end told when that comes. */
+/** Audits a response that is about to be sent. A long-running request is audited again when it ends. */
 function told(audit: AuditRecord, lasts: boolean, code: number, reply: Response): Response {
   audit.responded(code);
   if (lasts || audit.isUnknown) audit.reach("ResponseStarted");
@@ -439,12 +443,12 @@ function told(audit: AuditRecord, lasts: boolean, code: number, reply: Response)
   return new Response(reply.body, { status: reply.status, headers });
 }
 
-/** The Status of an error, as an answer. */
+/** Converts an error to a Status response. */
 function failure(error: unknown, incoming: Incoming, warnings?: Warnings): Reply {
   let status: StatusError;
   if (error instanceof StatusError) status = error;
   else {
-    // Nobody is left to hear of what a client has broken off.
+    // Errors after a client disconnect are not logged.
     if (!incoming.rest.gone) log.error("Failed to handle request", error, { path: incoming.target });
     status = internalError(error instanceof Error ? error.message : String(error));
   }

@@ -1,4 +1,4 @@
-// What a new cluster's store has to hold before anybody asks.
+// Creates the objects that a cluster needs before it serves requests.
 
 import { deepFreeze } from "../api/equal.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
@@ -27,7 +27,7 @@ const priorityClasses: [name: string, value: number, description: string][] = [
   ["system-node-critical", SYSTEM_NODE_CRITICAL, "Used for system critical pods that must not be moved from their current node."],
 ];
 
-/** Made again while the server runs, where somebody deleted them; the others are at its next start. */
+/** Objects that are recreated at run time if deleted. The others are recreated at the next start. */
 const kept = (creationTimestamp: string): KubeObject[] => [
   ...namespaces.map((name) => ({ kind: "Namespace", apiVersion: "v1", metadata: { name } })),
   ...fairnessObjects(creationTimestamp),
@@ -52,7 +52,7 @@ function resourceFor({ apiVersion = "", kind = "" }: KubeObject, resources: Reso
   return resources.need(group, version, plural);
 }
 
-/** Creates what is missing, all in one transaction, and adds to roles what they lack. The cache is loaded. */
+/** Creates missing objects in bulk, and reconciles the roles. The cache must be loaded. */
 export async function bootstrap(resources: Resources, now: number, gates: FeatureGates): Promise<void> {
   const all = [...kept(timestamp(now)), ...objects(gates), ...builtinServices(now, resources.off)];
   const { bucket: roles } = resources.need("rbac.authorization.k8s.io", "v1", "clusterroles");
@@ -61,7 +61,7 @@ export async function bootstrap(resources: Resources, now: number, gates: Featur
   await makeAll(resources, all, now, gates);
 }
 
-/** What the server keeps in the cluster at all times: namespaces, and how requests share it. */
+/** Ensures that the system namespaces and the flow control configuration exist. */
 export const keepSystemObjects = (resources: Resources, now: number, gates: FeatureGates): Promise<void> =>
   makeAll(resources, kept(timestamp(now)), now, gates);
 
@@ -81,7 +81,7 @@ async function makeAll(resources: Resources, all: readonly KubeObject[], now: nu
   for (const [storage, part] of Map.groupBy(missing, (o) => o.storage)) await storage.createAll(part);
 }
 
-/** What to store instead of an object of before; undefined where that may stay. */
+/** The reconciled object, or undefined if it needs no update. */
 function renewed(live: KubeObject, wanted: KubeObject): KubeObject | undefined {
   if (wanted.kind === "FlowSchema" || wanted.kind === "PriorityLevelConfiguration") return upToDate(live as never, wanted as never);
   return reconciled(live, wanted, wanted.kind === "ClusterRole" ? withdrawn[wanted.metadata.name!] : undefined);

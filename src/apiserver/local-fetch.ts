@@ -5,10 +5,10 @@ import { Incoming } from "./http/incoming.ts";
 import { responseOf } from "./http/response.ts";
 import type { UserInfo } from "./model/request.ts";
 
-/** Stands before paths, as fetch takes whole URLs. */
+/** A placeholder, because fetch needs absolute URLs. */
 const ORIGIN = "http://apiserver";
 
-/** Asks as this user. Rejects with the Status of a refusal of our own. */
+/** Sends requests as this user. Rejects with a StatusError if this server refuses one. */
 export const localFetch =
   (app: App, user: UserInfo) =>
   async (url: string, { method = "GET", headers, body, signal }: RequestInit): Promise<Response> => {

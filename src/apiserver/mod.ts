@@ -1,3 +1,4 @@
+// The Kubernetes API server. Start with server.ts, then follow a request through app.ts, verbs/api.ts, registry/ and storage/.
 import { createPublicKey } from "node:crypto";
 import { formatNetwork, parseNetwork, sizeOf } from "../api/rules/ip.ts";
 
@@ -8,7 +9,7 @@ export type { Explainers } from "./model/explainers.ts";
 export type { ApiServerOptions } from "./options.ts";
 export { ApiServer } from "./server.ts";
 
-/** What is wrong with the networks of Services, "10.96.0.0/16" or one of each family; undefined where they are fine. */
+/** Validates the Service CIDRs, at most one per IP family. Returns the error message, if any. */
 export function checkNetworks(text: string): string | undefined {
   try {
     const networks = text.split(",").map(parseNetwork);

@@ -1,4 +1,4 @@
-// The watch cache as the Node authorizer asks it.
+// Adapts the watch cache for the Node authorizer.
 import type * as certificatesV1 from "../api/gen/certificates/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as resourceV1 from "../api/gen/resource/v1.ts";

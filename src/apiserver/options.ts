@@ -2,7 +2,7 @@ import type { FlagValues } from "../api/options/settings.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
 import type { PluginConfigurations } from "./admission/model/configuration.ts";
-import type { ProxyClient } from "./aggregation/reach.ts";
+import type { ProxyClient } from "./aggregation/service-resolver.ts";
 import type { AuditOptions } from "./audit/mod.ts";
 import type { StaticToken } from "./auth/authenticator.ts";
 import type { Authentication } from "./auth/tokens/mod.ts";
@@ -16,20 +16,20 @@ import type { ApiServerSettings } from "./model/settings.ts";
 import type { Signer } from "./model/signer.ts";
 import type { StorageMediaType } from "./storage/codec.ts";
 
-/** What an apiserver needs to be told; the other settings have upstream's defaults. */
+/** The API server's options. Omitted settings have upstream's defaults. */
 export interface ApiServerOptions extends Partial<ApiServerSettings> {
   store: StoreClient;
-  /** Stores of resources that lie elsewhere, by "group/resource"; not of Services and their addresses. */
+  /** Separate stores by "group/resource". Not supported for Services and IPAddresses. */
   storeOverrides?: ReadonlyMap<string, StoreClient>;
-  /** Where objects begin in the store; "/registry". */
+  /** The key prefix in etcd. Defaults to "/registry". */
   storePrefix?: string;
-  /** How new objects are stored; JSON, which the start is fastest with. */
+  /** The encoding of new objects. Defaults to JSON, which starts fastest. */
   storageMediaType?: StorageMediaType;
   /** Port 0 takes a free one. */
   listen: { host: string; port: number }[];
   /** PEM. */
   tls: { cert: string; key: string; clientCa: string };
-  /** Where other machines reach it: an endpoint of the service "kubernetes". */
+  /** The address to publish as an endpoint of the Service "kubernetes". */
   advertiseAddress?: string;
   serviceAccount: {
     issuer: string;
@@ -44,43 +44,43 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   };
   serviceCidr: string;
   tokens?: StaticToken[];
-  /** The apiserver's certificate and what it trusts, towards kubelets. */
+  /** The client certificate and CA for connections to kubelets. */
   kubeletClient?: TlsClientOptions;
-  /** The certificate that API servers behind this one know it by. */
+  /** The client certificate for aggregated API servers. */
   proxyClient?: ProxyClient;
   /** With UnknownVersionInteroperabilityProxy: how the API servers of a cluster reach each other. */
   peers?: {
     /** PEM; verifies their serving certificates. Without it this server forwards nothing. */
     ca?: string | undefined;
-    /** Where they reach this one; `advertiseAddress` and the port that it listens on. */
+    /** The address for peers. Defaults to `advertiseAddress` and the listening port. */
     ip?: string | undefined;
     port?: number | undefined;
   };
-  /** How proxies say who asks: those in front of this server, and this one to those behind it. */
+  /** Request header authentication, for front proxies and aggregated API servers. */
   requestHeaders?: RequestHeaders;
-  /** Whether a proxy may lead to an address of a pod; to those that are global unicast, as upstream's. */
+  /** Whether the proxy may connect to a pod IP. By default, as upstream, only global unicast addresses are allowed. */
   mayReach?: (ip: string) => boolean;
   /** Whether requests without credentials are anonymous rather than refused; true. */
   anonymous?: boolean;
-  /** Issuers of tokens and a webhook that know more users, and where anonymous requests are served. Ends with the server. */
+  /** JWT issuers, the token webhook and the anonymous paths. Closed with the server. */
   authentication?: Authentication | undefined;
-  /** Who decides what users may do, where a webhook does too; in place of `authorizationModes`. Ends with the server. */
+  /** An authorizer chain that replaces `authorizationModes` and can have webhooks. Closed with the server. */
   authorization?: Authorization | undefined;
-  /** Whether tokens of Secrets in kube-system, by which nodes join, are taken; false. */
+  /** Whether bootstrap tokens are accepted. Defaults to false. */
   bootstrapTokens?: boolean;
   /** Names of admission plugins to have beside those that are on by default. */
   enabledAdmission?: readonly string[];
   /** Names of admission plugins to leave out. */
   disabledAdmission?: readonly string[];
-  /** What admission plugins are told, by their names. */
+  /** The configuration of admission plugins, by name. */
   configuredAdmission?: PluginConfigurations;
-  /** Who tells why pods are where they are, and who may reach whom; nobody. */
+  /** Explains scheduling and network policy decisions. */
   explainers?: Explainers;
   /** Serves /console; without it that path is not found. */
   console?: ConsoleHandler;
-  /** Which requests that come over a socket the audit log keeps, and where; none. */
+  /** The audit policy and backends. In-process requests are not audited. */
   audit?: AuditOptions | undefined;
-  /** Encrypts what lies in the store; values lie there as they are without it. Ends with the server. */
+  /** Encryption at rest. Closed with the server. */
   encryption?: Encryption | undefined;
   /** Lets clients inject faults and advance the clock. Only for a cluster that was started for testing. */
   testing?: TestControls | undefined;

@@ -1,4 +1,4 @@
-// What the apiserver keeps in the cluster while it runs, and how soon it sees that it is gone.
+// The objects that the API server maintains while it runs, and their sync intervals.
 
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
@@ -14,14 +14,14 @@ import type { RequestHeaders } from "./model/request-headers.ts";
 import type { Registry } from "./registry/registry.ts";
 import { ensure, ensureKubernetesService, service } from "./services/kubernetes.ts";
 import { objectKey } from "./storage/keys.ts";
+import { BootstrapController, type Task } from "./upkeep/bootstrap-controller.ts";
 import { Identity, identityOf } from "./upkeep/identity.ts";
-import { type Task, Upkeep } from "./upkeep/upkeep.ts";
 
 /** Upstream's intervals. */
-const SERVICE = 10_000;
+const SERVICE_INTERVAL = 10_000;
 const MINUTE = 60_000;
-/** Milliseconds that giving the lease back may take: without a quorum it runs out. */
-const RELEASE = 1000;
+/** Milliseconds to release the lease. Without a quorum, it expires instead. */
+const RELEASE_TIMEOUT = 1000;
 const log = logger("kube-apiserver");
 
 export interface OwnObjectsOptions {
@@ -30,14 +30,14 @@ export interface OwnObjectsOptions {
   readonly address: string;
   /** Where other API servers reach this one, if they forward requests. */
   readonly peerAddress: PeerAddress | undefined;
-  /** Whose certificates the server believes by now. */
+  /** The currently trusted CAs. */
   trusted(): readonly [clientCa: string, requestHeaders: RequestHeaders | undefined];
 }
 
 export class OwnObjects {
   readonly #identity: Identity | undefined;
   readonly #peerLease: PeerLease | undefined;
-  readonly #upkeep: Upkeep;
+  readonly #upkeep: BootstrapController;
   readonly #authentication: Task;
 
   constructor({ registry, networks, address, peerAddress, trusted }: OwnObjectsOptions) {
@@ -56,10 +56,10 @@ export class OwnObjects {
       };
     };
     this.#authentication = configMap((stored) => authenticationConfig(...trusted(), stored?.data, registry.now()), ["data"]);
-    this.#upkeep = new Upkeep([
+    this.#upkeep = new BootstrapController([
       {
         name: "service kubernetes",
-        every: SERVICE,
+        every: SERVICE_INTERVAL,
         objects: [{ bucket: resources.need("", "v1", "services").bucket, key: objectKey(service.namespace, service.name) }],
         run: () => ensureKubernetesService(registry, networks, port),
       },
@@ -81,7 +81,7 @@ export class OwnObjects {
     return this.#upkeep.start();
   }
 
-  /** Tells the API servers behind this one of other authorities. */
+  /** Publishes changed CAs to aggregated API servers. */
   trustChanged(): void {
     this.#upkeep.hasten(this.#authentication);
   }
@@ -94,6 +94,6 @@ export class OwnObjects {
     const left = leave().catch((error: unknown) =>
       log.warn("Failed to release the API server identity lease; it will expire", { err: error as Error }),
     );
-    await waitAtMost(left, RELEASE);
+    await waitAtMost(left, RELEASE_TIMEOUT);
   }
 }

@@ -8,7 +8,7 @@ import type { TlsClientOptions } from "../rpc/model/types.ts";
 import { Admission } from "./admission/mod.ts";
 import { AvailabilityController } from "./aggregation/controller.ts";
 import { Peers } from "./aggregation/peers.ts";
-import type { ProxyClient } from "./aggregation/reach.ts";
+import type { ProxyClient } from "./aggregation/service-resolver.ts";
 import { Authenticator } from "./auth/authenticator.ts";
 import { nodeRules } from "./auth/bootstrap-roles.ts";
 import type { EscalationOptions } from "./auth/escalation.ts";

@@ -10,8 +10,8 @@ import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { waitAtMost } from "../platform/wait.ts";
 import { PolicyStatus } from "./admission/policies/status.ts";
 import { type PeerAddress, peerLeases } from "./aggregation/peer-lease.ts";
-import { remoteServiceOf } from "./aggregation/reach.ts";
 import { Registration } from "./aggregation/registration.ts";
+import { remoteServiceOf } from "./aggregation/service-resolver.ts";
 import { bootstrap } from "./bootstrap.ts";
 import { healthChecks } from "./health-checks.ts";
 import { loopback, type UserInfo } from "./model/request.ts";
@@ -38,7 +38,7 @@ export class ApiServer implements Component {
   readonly #options: CompleteOptions;
   readonly #parts: Parts;
   readonly #serving: Serving;
-  /** What requests depend on. It stops after the last of them. */
+  /** Components that requests depend on. They stop after the last request. */
   readonly #base = new ComponentGroup<Member>();
   /** The loops that write through the API. They stop first. */
   readonly #writers = new ComponentGroup<Member>();
@@ -64,7 +64,7 @@ export class ApiServer implements Component {
     opened?.catch(() => undefined);
     await this.#options.encryption?.waitForStart();
     await this.#base.start(loop("watch cache", storages));
-    // Whoever gets through has to find the roles: without them everybody would be refused.
+    // The RBAC roles must exist before the first request, or it would be denied.
     await bootstrap(registry.resources, registry.now(), registry.gates);
     if (this.#options.history) await this.#startHistory(this.#options.history);
     await this.#base.start(loop("custom resources", customResources));
@@ -127,7 +127,7 @@ export class ApiServer implements Component {
     return this.#serving.listen({ host, port: 0 });
   }
 
-  /** Shows new connections another certificate. Throws where it does not listen yet, or the key is not that one's. */
+  /** Replaces the serving certificate for new connections. Throws if the server is not listening or the key does not match. */
   async useCertificate(pair: KeyPair): Promise<void> {
     for (const listener of this.#serving.listeners) await listener.useCertificate(pair);
     Object.assign(this.#serving.renewedTls, pair);
@@ -138,7 +138,7 @@ export class ApiServer implements Component {
     Object.assign(this.#parts.clientTls[to], { cert, key });
   }
 
-  /** Believes the certificates of other authorities to be users'. Throws where it does not listen yet. */
+  /** Replaces the client CAs. Throws if the server is not listening. */
   async useClientCa(clientCa: string): Promise<void> {
     for (const listener of this.#serving.listeners) await listener.useClientCa(clientCa);
     this.#serving.renewedTls.clientCa = clientCa;
@@ -146,7 +146,7 @@ export class ApiServer implements Component {
     this.#own?.trustChanged();
   }
 
-  /** The same for the certificates of proxies in front. */
+  /** Replaces the front proxy CAs. */
   useProxyCa(clientCa: string): void {
     this.#serving.requestHeaders &&= { ...this.#serving.requestHeaders, clientCa };
     this.#own?.trustChanged();
@@ -185,9 +185,9 @@ export class ApiServer implements Component {
   }
 
   /**
-   * Answers a request of this user that came over no socket.
+   * Handles an in-process request as this user.
    * @param url begins with http://apiserver
-   * @throws StatusError what it refuses by itself
+   * @throws StatusError if this server rejects the request
    */
   async fetchAs(user: UserInfo, url: string, init: RequestInit): Promise<Response> {
     const [app, { localFetch }] = await Promise.all([this.#serving.app(), import("./sockets.ts")]);
@@ -203,7 +203,7 @@ export class ApiServer implements Component {
       const [app, { Incoming, contentOf }] = await Promise.all([this.#serving.app(), import("./sockets.ts")]);
       return contentOf(await app.fetchAs(user, Incoming.local(path)));
     };
-    // Other servers are asked as they are for a client that comes over a socket.
+    // Requests for aggregated APIs go through the HTTP handlers.
     let others: ApiTransport | undefined;
     const toOthers = () => {
       others ??= new HttpTransport({ server: "http://apiserver" }, { fetch: (url, init) => this.fetchAs(user, url, init) });
@@ -214,16 +214,16 @@ export class ApiServer implements Component {
     );
   }
 
-  /** As upstream: /readyz first, clients with time to notice, watches, requests under way, and only then what they stand on. */
+  /** Shuts down in upstream's order: fail /readyz, wait for the delay, end watches, drain requests, then stop storage. */
   async stop(): Promise<void> {
     const { shutdownDelay, requestTimeout, encryption, authentication, authorization } = this.#options;
     const { isListening } = this.#serving;
     this.#problem = "process is shutting down";
     await this.#writers.stop();
     if (shutdownDelay > 0 && isListening) await delay(shutdownDelay);
-    // Requests that wait for a store that has gone would hold everybody up, and come to nothing.
-    const stored = !isListening || (await this.#parts.storages.main.check(STORE_ANSWERS)) === undefined;
-    await this.#serving.close(stored ? requestTimeout : CUT_OFF);
+    // If etcd is down, in-flight requests cannot succeed and would only delay the shutdown.
+    const stored = !isListening || (await this.#parts.storages.main.check(STORE_CHECK_TIMEOUT)) === undefined;
+    await this.#serving.close(stored ? requestTimeout : SHORT_GRACE_PERIOD);
     for (const opened of [encryption, authentication, authorization]) opened?.close();
     await this.#base.stop();
   }
@@ -237,7 +237,7 @@ const hasWebhooks = (resources: Resources): boolean =>
     (plural) => resources.need("admissionregistration.k8s.io", "v1", plural).bucket.size > 0,
   );
 
-/** Milliseconds in which a store that works answers a server that ends. */
-const STORE_ANSWERS = 1000;
-/** Milliseconds that requests have where it does not. */
-const CUT_OFF = 200;
+/** Milliseconds for the etcd health check at shutdown. */
+const STORE_CHECK_TIMEOUT = 1000;
+/** Milliseconds that in-flight requests get if that check fails. */
+const SHORT_GRACE_PERIOD = 200;

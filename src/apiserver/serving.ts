@@ -33,7 +33,7 @@ export class Serving {
   readonly #loopback: () => ApiTransport;
   readonly #stalls = new StallMonitor();
   readonly #listeners: Listener[] = [];
-  /** What has replaced the options since the start, for listeners that are added later. */
+  /** Renewed certificates, for listeners that are added later. */
   readonly renewedTls: { cert?: string; key?: string; clientCa?: string } = {};
   #app: Promise<App> | undefined;
   #audit: Audit | undefined;
@@ -58,7 +58,7 @@ export class Serving {
     return this.#listeners.length > 0;
   }
 
-  /** Throws where there is none. */
+  /** Throws if the server is not listening. */
   get listeners(): readonly Listener[] {
     if (!this.isListening) throw new Error("the API server is not listening");
     return this.#listeners;
@@ -94,7 +94,7 @@ export class Serving {
     return this.#app;
   }
 
-  /** With fairness, the two limits are what its levels share, and nothing else sends requests away. */
+  /** With API Priority and Fairness, the two in-flight limits only set the total number of seats. */
   #gate(makeInFlight: typeof InFlight, makeFairness: typeof Fairness): Pick<AppOptions, "inflight" | "fairness"> {
     const { maxRequestsInFlight: reads, maxMutatingRequestsInFlight: writes, fairness, requestTimeout } = this.#options;
     if (!fairness) return { inflight: new makeInFlight(reads, writes), fairness: undefined };
@@ -158,7 +158,7 @@ export class Serving {
     };
   }
 
-  /** Whoever can ask for what was measured comes over a socket. */
+  /** Samples are only served over the network, so the recorder is created with a listener. */
   #recorderOf(app: App): Recorder {
     const sizeOf = (plural: string) => () => this.#parts.registry.resources.need("", "v1", plural).bucket.size;
     this.#recorder ??= new Recorder({

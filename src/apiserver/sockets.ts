@@ -1,4 +1,4 @@
-// What stands between sockets and the API; loaded only where there are sockets.
+// The HTTP layer, which is loaded lazily.
 export { AggregationProxy } from "./aggregation/proxy.ts";
 export { App } from "./app.ts";
 export { NodeRevocation } from "./auth/node-revocation.ts";

@@ -1,4 +1,4 @@
-// The watch cache as the parts beside the registry ask it.
+// Adapts the watch cache for RBAC, token authentication, flow control and admission.
 import { deepEqual } from "../api/equal.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
 import type * as flowcontrol from "../api/gen/flowcontrol/v1.ts";
@@ -16,9 +16,9 @@ import { type Allowed, loopback } from "./model/request.ts";
 import { get } from "./registry/read.ts";
 import type { Registry, Resources } from "./registry/registry.ts";
 import { create } from "./registry/write.ts";
-import { spanOf } from "./storage/bucket.ts";
 import { Chains } from "./storage/chain.ts";
 import { objectKey } from "./storage/keys.ts";
+import { spanOf } from "./storage/watch-cache.ts";
 import { askWebhook } from "./webhooks/client.ts";
 
 const RBAC_GROUP = "rbac.authorization.k8s.io";
@@ -72,17 +72,17 @@ export function fairnessSource(resources: Resources, now: () => number): Fairnes
       const conditions = [{ ...condition, lastTransitionTime: timestamp(now()) }];
       const told = storage.update(schemas, metadata.name!, (current) => {
         const live = current?.object as flowcontrol.FlowSchema | undefined;
-        // Somebody has changed it since: then it will be looked at again.
+        // The spec has changed, which triggers another sync.
         if (!live || !deepEqual(live.spec, spec)) return { keep: true };
         return { put: { ...live, status: { ...live.status, conditions } } };
       });
-      // It is said again with the next change, and by other servers.
+      // The next change, or another API server, retries the update.
       told.catch(() => undefined);
     },
   };
 }
 
-/** @param registry what namespaces are made through; it is there when the first request comes */
+/** @param registry creates namespaces; available by the first request */
 export function admissionSource(
   resources: Resources,
   authorizer: { readonly allowed: Allowed },
@@ -94,7 +94,7 @@ export function admissionSource(
   return {
     gates,
     metrics,
-    // What the cache has not seen yet may have been made a moment ago.
+    // An object that is missing from the cache may have just been created.
     async get(group, resource, namespace, name) {
       const key = objectKey(namespace, name);
       const { storage, bucket } = resources.need(group, "v1", resource);
@@ -117,7 +117,7 @@ export function admissionSource(
           });
         return [];
       }
-      // All are changed before one is added: a refusal leaves no trace.
+      // Compute all changes before adding any, so that a denial has no side effects.
       const changed = keys.map((key) => {
         const latest = chains.latest(bucket, key);
         return latest && change(latest);

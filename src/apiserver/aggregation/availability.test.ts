@@ -1,20 +1,20 @@
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
-import { Bucket } from "../storage/bucket.ts";
+import { WatchCache } from "../storage/watch-cache.ts";
 import { failedCheck, local, passed, serviceProblem, withAvailable } from "./availability.ts";
-import type { RemoteService } from "./reach.ts";
+import type { RemoteService } from "./service-resolver.ts";
 
 const service = { spec: { service: { namespace: "tools", name: "other", port: 443 } } } as unknown as RemoteService;
 
 function problem(spec: object | undefined, slice?: object) {
   const of = (name: string, labels: object, object: object | undefined) => {
-    const bucket = new Bucket(name);
+    const bucket = new WatchCache(name);
     bucket.reset([], 1);
     const metadata = { name: "other", namespace: "tools", labels };
     if (object) bucket.apply("tools/other", 2, { metadata, ...object } as KubeObject, 0);
     return bucket;
   };
-  const buckets: Record<string, Bucket> = {
+  const buckets: Record<string, WatchCache> = {
     services: of("services", {}, spec && { spec }),
     endpointslices: of("endpointslices", { "kubernetes.io/service-name": "other" }, slice),
   };

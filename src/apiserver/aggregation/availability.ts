@@ -5,7 +5,7 @@ import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceOf } from "../../api/rules/endpoint-slices.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { Collections } from "../webhooks/client.ts";
-import type { RemoteService } from "./reach.ts";
+import type { RemoteService } from "./service-resolver.ts";
 
 type Condition = apiregistration.APIServiceCondition;
 export type Said = Omit<Condition, "type" | "lastTransitionTime">;

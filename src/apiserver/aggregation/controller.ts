@@ -16,8 +16,8 @@ import type { Registry, Resource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
 import { failedCheck, local, passed, type Said, serviceProblem, withAvailable } from "./availability.ts";
 import { identityHeaders } from "./headers.ts";
-import { isRemote, type Place, type ProxyClient, placeOf, type RemoteService } from "./reach.ts";
 import { ask } from "./relay.ts";
+import { type Backend, isRemote, type ProxyClient, placeOf, type RemoteService } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
 const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
@@ -150,7 +150,7 @@ export class AvailabilityController {
     }
   }
 
-  async #get(place: Place, path: string): Promise<{ code: number; body: Buffer }> {
+  async #get(place: Backend, path: string): Promise<{ code: number; body: Buffer }> {
     const signal = AbortSignal.any([this.#ending.signal, AbortSignal.timeout(PATIENCE)]);
     const headers = [["accept", "application/json"] as const, ...identityHeaders(asker)];
     const { status, body } = await ask({ ...place, method: "GET", path, headers }, signal);

@@ -2,8 +2,8 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Registry } from "../registry/registry.ts";
-import type { Bucket } from "../storage/bucket.ts";
-import type { Task } from "../upkeep/upkeep.ts";
+import type { WatchCache } from "../storage/watch-cache.ts";
+import type { Task } from "../upkeep/bootstrap-controller.ts";
 
 /** Seconds that a lease lasts, and milliseconds between two renewals (upstream's). */
 const TTL = 15;
@@ -15,7 +15,7 @@ export interface PeerAddress {
 }
 
 /** The leases, by the identity of their servers. The first call must come before the cache is loaded. */
-export const peerLeases = ({ storage }: Registry): Bucket => storage.addBucket("peerserverleases");
+export const peerLeases = ({ storage }: Registry): WatchCache => storage.addBucket("peerserverleases");
 
 export const hostPortOf = ({ ip, port }: PeerAddress): string => `${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
 

@@ -10,8 +10,8 @@ import type { Registry } from "../registry/registry.ts";
 import { objectKey } from "../storage/keys.ts";
 import { identityHeaders } from "./headers.ts";
 import { originOf, peerLeases } from "./peer-lease.ts";
-import { isRemote, type Place, type ProxyClient } from "./reach.ts";
 import { ask } from "./relay.ts";
+import { type Backend, isRemote, type ProxyClient } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
 
@@ -67,7 +67,7 @@ export class Peers {
   }
 
   /** A random peer that serves a resource. */
-  placeOf({ group, version, resource }: Target): Place | undefined {
+  placeOf({ group, version, resource }: Target): Backend | undefined {
     const serving = [...this.#peers.values()].filter(({ groups }) => {
       const served = groups.find((each) => groupNameOf(each) === group)?.versions?.find((each) => each.version === version);
       return served?.resources?.some((each) => each.resource === resource);
@@ -76,7 +76,7 @@ export class Peers {
     return peer && this.#placeAt(peer.origin);
   }
 
-  #placeAt(origin: string): Place {
+  #placeAt(origin: string): Backend {
     const { client, ca } = this.#options;
     return { origin, tls: { ...client, ca, serverName: "kubernetes.default.svc" } };
   }

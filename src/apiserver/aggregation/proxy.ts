@@ -6,16 +6,16 @@ import { badRequest, methodNotAllowed } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { MetricSet } from "../../platform/metrics.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
-import { type Asked, resourceVerb } from "../http/asked.ts";
 import type { Incoming } from "../http/incoming.ts";
 import { type ResourcePath, resourcePath } from "../http/path.ts";
 import { Reply, text } from "../http/reply.ts";
+import { type RequestInfo, resourceVerb } from "../http/request-info.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Api } from "../verbs/api.ts";
 import { type Fields, identityHeaders, passedOn } from "./headers.ts";
 import type { Peers } from "./peers.ts";
-import { type Place, type ProxyClient, placeOf, type RemoteService, remoteServiceOf } from "./reach.ts";
 import { passOn, passUpgrade, replyOf } from "./relay.ts";
+import { type Backend, type ProxyClient, placeOf, type RemoteService, remoteServiceOf } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
 
@@ -27,7 +27,7 @@ const PEER_PROXIED = "x-kubernetes-peer-proxied";
 
 const endless = new Set(["attach", "exec", "log", "portforward", "proxy"]);
 
-export interface Forwarded extends Asked {
+export interface Forwarded extends RequestInfo {
   readonly incoming: Incoming;
   readonly user: UserInfo;
 }
@@ -56,12 +56,12 @@ export class AggregationProxy {
   }
 
   /** A peer that serves a resource which this server lacks. */
-  peerOf(incoming: Incoming, { target }: Asked): Place | undefined {
+  peerOf(incoming: Incoming, { target }: RequestInfo): Backend | undefined {
     if (!target || this.#api.kind(target) || incoming.header(PEER_PROXIED) === "true") return undefined;
     return this.#peers.placeOf(target);
   }
 
-  async handleAtPeer(peer: Place, request: Forwarded): Promise<Response> {
+  async handleAtPeer(peer: Backend, request: Forwarded): Promise<Response> {
     await this.#authorize(request);
     const reply = await this.#pass(request, peer, [[PEER_PROXIED, "true"]], { peer: peer.origin });
     const { group, version, resource } = request.target!;
@@ -70,7 +70,7 @@ export class AggregationProxy {
   }
 
   /** A watch over a WebSocket. */
-  async upgradeAtPeer(peer: Place, request: Forwarded): Promise<Reply> {
+  async upgradeAtPeer(peer: Backend, request: Forwarded): Promise<Reply> {
     await this.#authorize(request);
     return passUpgrade(request.incoming, {
       ...peer,
@@ -81,7 +81,7 @@ export class AggregationProxy {
   }
 
   /** Whether a request may take as long as it likes, as upstream has it by the subresource's name. */
-  takesLong({ path, target }: Asked): boolean {
+  takesLong({ path, target }: RequestInfo): boolean {
     return endless.has(target?.subresource ?? "") && this.serverOf(path) !== undefined;
   }
 
@@ -102,7 +102,7 @@ export class AggregationProxy {
   }
 
   /** @param about names the other server in the log */
-  async #pass(request: Forwarded, place: Place, more: Fields, about: Record<string, string | undefined>): Promise<Reply> {
+  async #pass(request: Forwarded, place: Backend, more: Fields, about: Record<string, string | undefined>): Promise<Reply> {
     const { incoming, target, path } = request;
     const isDiscovery = !target && path.split("/").filter(Boolean).length === 3;
     const to = { ...place, path: pathOf(request), headers: [...headersOf(request), ...more] };
@@ -138,7 +138,7 @@ export class AggregationProxy {
     return passUpgrade(incoming, { ...place, method, path: pathOf(request), headers: headersOf(request) });
   }
 
-  async #placeOf(service: RemoteService): Promise<Place | undefined> {
+  async #placeOf(service: RemoteService): Promise<Backend | undefined> {
     if (condition(service, "Available")?.status !== "True") return undefined;
     try {
       return await placeOf(this.#api.registry.resources, service, this.#client);

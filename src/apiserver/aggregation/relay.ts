@@ -2,9 +2,9 @@
 // That is loaded on first use, because few clusters need it.
 import { serviceUnavailable } from "../../api/status.ts";
 import type { Relayed, RelayedResponse } from "../../rpc/proxy/relay.ts";
-import { isRead } from "../http/asked.ts";
 import type { Incoming } from "../http/incoming.ts";
 import { pass, Reply, Switch } from "../http/reply.ts";
+import { isRead } from "../http/request-info.ts";
 
 const proxy = () => import("../../rpc/proxy/relay.ts");
 

@@ -13,8 +13,8 @@ import { CONTROLLER, rulesByVersion, TRUST_BUNDLE_READER } from "./roles/by-vers
 import { components } from "./roles/components.ts";
 import { controllers } from "./roles/controllers.ts";
 import { namespaced } from "./roles/namespaced.ts";
-import { people } from "./roles/people.ts";
 import { ALL, READ, type Rules, rule, urls, WRITE } from "./roles/rule.ts";
+import { people } from "./roles/user-facing.ts";
 
 const GROUP = "rbac.authorization.k8s.io";
 const CALICO = "projectcalico.org crd.projectcalico.org";

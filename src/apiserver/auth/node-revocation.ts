@@ -5,7 +5,7 @@ import { departedConfigMap, revokedBeforeKey } from "../../api/rules/node-join.t
 import { forbidden, type StatusError, unauthorized } from "../../api/status.ts";
 import { certificatesIn } from "../../platform/crypto/certificate.ts";
 import type { UserInfo } from "../model/request.ts";
-import type { Bucket } from "../storage/bucket.ts";
+import type { WatchCache } from "../storage/watch-cache.ts";
 import { agentOf, nodeOf } from "./node-identity.ts";
 
 const departedKey = `${departedConfigMap.namespace}/${departedConfigMap.name}`;
@@ -16,10 +16,10 @@ export type FollowRevocation = (end: (error: StatusError) => void) => () => void
 const notBefore = (certificate: string | Uint8Array): number => new X509Certificate(certificate).validFromDate.getTime();
 
 export class NodeRevocation {
-  readonly #configMaps: Bucket;
+  readonly #configMaps: WatchCache;
   readonly #clientCa: string;
 
-  constructor(configMaps: Bucket, clientCa = "") {
+  constructor(configMaps: WatchCache, clientCa = "") {
     this.#configMaps = configMaps;
     this.#clientCa = clientCa;
   }

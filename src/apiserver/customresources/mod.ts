@@ -2,12 +2,12 @@
 import type { GroupVersionResource } from "../../api/object.ts";
 import { twinOf } from "../../api/rules/calico-groups.ts";
 import type { Registry } from "../registry/registry.ts";
-import type { Bucket } from "../storage/bucket.ts";
+import type { WatchCache } from "../storage/watch-cache.ts";
 import type { Definitions } from "./definitions.ts";
 
 export class CustomResources {
   readonly #registry: Registry;
-  readonly #bucket: Bucket;
+  readonly #bucket: WatchCache;
   #definitions: Promise<Definitions> | undefined;
   #undo: (() => void) | undefined;
 

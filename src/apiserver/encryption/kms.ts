@@ -9,7 +9,7 @@ import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { EncryptedDEKSourceType, type EncryptedObject, EncryptedObjectSchema, KeyManagementService } from "../../rpc/gen/kms/v2_pb.ts";
 import { create, fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import { type CallOptions, type Client, Code, RpcError } from "../../rpc/model/types.ts";
-import { keepLooking } from "../model/looks.ts";
+import { startPolling } from "../model/poll.ts";
 import type { Cipher } from "./ciphers.ts";
 import type { KmsConfig } from "./config.ts";
 import { cacheKeyOf, checkEnvelope, checkKeyId, cipherOf, type Envelope, SEED_LENGTH } from "./envelope.ts";
@@ -72,7 +72,7 @@ export class KmsPlugin {
   /** Resolves after the first health check, whatever its result. */
   async start(): Promise<void> {
     await this.check();
-    this.#stopPolling = keepLooking(
+    this.#stopPolling = startPolling(
       () => (this.#problem ? pollInterval.unhealthy : pollInterval.healthy),
       async () => void (await this.check()),
     );

@@ -1,5 +1,5 @@
-// How the levels share the server's seats: each gets the same part of what it
-// wants, as far as its bounds let it (k8s.io/apiserver/pkg/util/flowcontrol/conc_alloc.go).
+// Divides the server's seats among priority levels: each gets the same fraction of its target, within its bounds
+// (k8s.io/apiserver/pkg/util/flowcontrol/conc_alloc.go).
 
 export interface Want {
   readonly target: number;
@@ -7,21 +7,21 @@ export interface Want {
   readonly most: number;
 }
 
-/** Nobody wants nothing: a level that has slept gets something as soon as others leave it. */
-const SMALLEST = 0.001;
-/** Halvings until the part is exact enough for whole seats. */
+/** Targets are positive, so that an idle level also gets spare seats. */
+const MIN_TARGET = 0.001;
+/** Bisection steps, enough for a precision of whole seats. */
 const STEPS = 60;
 
 export interface Allocation {
   readonly seats: readonly number[];
-  /** The part of its target that a level gets whose bounds do not matter. */
+  /** The fraction of its target that an unconstrained level gets. */
   readonly fairPart: number;
 }
 
-/** @param sum between all that is least and all that is most */
+/** @param sum total seats, between the sums of the lower and upper bounds */
 export function allocate(sum: number, wants: readonly Want[]): Allocation {
-  const at = (part: number) => wants.map(({ target, least, most }) => Math.min(most, Math.max(least, part * Math.max(target, SMALLEST))));
-  let [low, high] = [0, Math.max(0, ...wants.map(({ target, most }) => most / Math.max(target, SMALLEST)))];
+  const at = (part: number) => wants.map(({ target, least, most }) => Math.min(most, Math.max(least, part * Math.max(target, MIN_TARGET))));
+  let [low, high] = [0, Math.max(0, ...wants.map(({ target, most }) => most / Math.max(target, MIN_TARGET)))];
   for (let i = 0; i < STEPS; i++) {
     const middle = (low + high) / 2;
     if (at(middle).reduce((a, b) => a + b, 0) < sum) low = middle;

@@ -6,7 +6,7 @@ import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { fixedLevels, fixedSchemas } from "../../api/validation/fixed-flow-control.ts";
 
-/** "true" on an object has the server bring its spec up to date. */
+/** If this annotation is "true", the server keeps the object's spec up to date. */
 export const AUTOUPDATE = "apf.kubernetes.io/autoupdate-spec";
 
 const header = (kind: string, name: string) => ({
@@ -95,7 +95,7 @@ export const schemas: readonly flowcontrol.FlowSchema[] = [
   fixed("catch-all"),
 ];
 
-/** What a schema's status says of its level. */
+/** A FlowSchema's Dangling condition. */
 export const found = (level: string, isThere: boolean): flowcontrol.FlowSchemaCondition => ({
   type: "Dangling",
   status: isThere ? "False" : "True",
@@ -103,7 +103,7 @@ export const found = (level: string, isThere: boolean): flowcontrol.FlowSchemaCo
   message: `This FlowSchema references the PriorityLevelConfiguration object named ${JSON.stringify(level)} ${isThere ? "and it exists" : "but there is no such object"}`,
 });
 
-/** What a new cluster's store gets. */
+/** The bootstrap flow control objects. */
 export const fairnessObjects = (lastTransitionTime: string): KubeObject[] => [
   ...levels,
   ...schemas.map((s) => ({
@@ -114,11 +114,11 @@ export const fairnessObjects = (lastTransitionTime: string): KubeObject[] => [
 
 type Configured = flowcontrol.FlowSchema | flowcontrol.PriorityLevelConfiguration;
 
-/** A stored object with what this version says of it; undefined where it has that already, or its owner keeps it. */
+/** The object with this version's spec, or undefined if it is current or opts out of updates. */
 export function upToDate(live: Configured, wanted: Configured): Configured | undefined {
   const { name, annotations } = live.metadata;
   if (!fixedSchemas.has(name!) && annotations?.[AUTOUPDATE] !== "true") return undefined;
-  // How much is kept for those who are exempt is for the administrator to say.
+  // Administrators may configure the exempt level's shares.
   const own = "exempt" in live.spec && live.spec.exempt ? { exempt: live.spec.exempt } : {};
   const spec = { ...wanted.spec, ...own };
   return deepEqual(spec, live.spec) ? undefined : ({ ...live, spec } as Configured);

@@ -1,6 +1,6 @@
-// How many seats a level's requests have wanted, as time goes.
+// Tracks a priority level's seat demand over time.
 
-/** What is left of a peak after one period. */
+/** The smoothing factor per period. */
 const DECAY = 0.977;
 
 export interface DemandStats {
@@ -19,14 +19,14 @@ export class Demand {
   #sum = 0;
   #squares = 0;
 
-  /** Seats that are taken or waited for, from now on. */
+  /** Records the number of executing and waiting seats. */
   set(value: number, now: number): void {
     this.#pass(now);
     this.#value = value;
     if (value > this.#highest) this.#highest = value;
   }
 
-  /** Ends a period: what was wanted in it counts at once, and is forgotten slowly. */
+  /** Ends a period. Smoothed demand rises immediately and decays slowly. */
   turn(now: number): DemandStats {
     this.#pass(now);
     const average = this.#seconds ? this.#sum / this.#seconds : this.#value;

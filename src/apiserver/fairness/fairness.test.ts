@@ -3,10 +3,10 @@ import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import type { Attributes } from "../model/request.ts";
 import { allocate } from "./allocation.ts";
-import { deal, flowHash } from "./deal.ts";
 import { levels, schemas } from "./defaults.ts";
 import { Fairness } from "./fairness.ts";
 import { QueueSet, type Ticket } from "./queues.ts";
+import { deal, flowHash } from "./shuffle-sharding.ts";
 import { workOf } from "./work.ts";
 
 const masters = { name: "root", groups: ["system:masters", "system:authenticated"] };

@@ -1,32 +1,30 @@
-// Who may have a request worked on now, who waits, and who is sent away
-// (k8s.io/apiserver/pkg/util/flowcontrol).
+// API Priority and Fairness: executes, queues or rejects each request (k8s.io/apiserver/pkg/util/flowcontrol).
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import { tooManyRequests } from "../../api/status.ts";
 import { labelText } from "../../platform/metrics.ts";
 import type { Attributes } from "../model/request.ts";
 import { allocate } from "./allocation.ts";
-import { deal, flowHash } from "./deal.ts";
 import { levels as defaultLevels, schemas as defaultSchemas, found } from "./defaults.ts";
 import { Demand } from "./demand.ts";
 import type { Level } from "./level.ts";
 import { matches } from "./match.ts";
 import { FairnessMetrics } from "./metrics.ts";
 import { QueueSet, type Ticket } from "./queues.ts";
+import { deal, flowHash } from "./shuffle-sharding.ts";
 
-/** Milliseconds between the times that levels lend each other seats. */
+/** Milliseconds between adjustments of seat borrowing. */
 const BORROWING_PERIOD = 10_000;
-/** The most of a level's seats that one request takes. */
-const LARGEST_PART = 0.15;
-/** Hands of each schema's flows that are remembered. */
-const MOST_HANDS = 10_000;
+/** The largest fraction of a level's seats that one request can take. */
+const MAX_SEAT_FRACTION = 0.15;
+/** Shuffle sharding results that are cached per FlowSchema. */
+const MAX_CACHED_HANDS = 10_000;
 
 export interface FairnessSource {
-  /** What is stored now. */
   levels(): Iterable<flowcontrol.PriorityLevelConfiguration>;
   schemas(): Iterable<flowcontrol.FlowSchema>;
-  /** Another number after any change of them. */
+  /** Changes whenever a level or schema does. */
   generation(): number;
-  /** Hears what a stored schema's status should say, which it does not yet. */
+  /** Updates a FlowSchema's status condition. */
   tell(schema: flowcontrol.FlowSchema, condition: flowcontrol.FlowSchemaCondition): void;
 }
 
@@ -38,20 +36,19 @@ export interface FairnessOptions {
   readonly now?: () => number;
 }
 
-/** What requests of one schema are judged by. */
+/** A FlowSchema with its priority level. */
 export interface Flow {
   readonly schema: flowcontrol.FlowSchema;
   readonly level: Level;
-  /** Names and values of the headers that say so. */
+  /** The response headers that identify both, as names and values. */
   readonly headers: readonly string[];
-  /** Of its metrics. */
+  /** Metric labels. */
   readonly labels: string;
-  /** The queues that its flows may use, by what tells them apart. */
+  /** Queue indexes by flow distinguisher. */
   readonly hands: Map<string, readonly number[]>;
 }
 
-/** Gives a place among the requests that are worked on back. */
-export type Leave = () => void;
+export type ReleaseSeats = () => void;
 
 const common = ({ spec }: flowcontrol.PriorityLevelConfiguration) => spec.limited ?? spec.exempt ?? {};
 
@@ -75,40 +72,40 @@ export class Fairness {
     return this.#levels.values();
   }
 
-  /** What a request is judged by. One that lasts needs no place. */
+  /** Finds the FlowSchema that matches a request. */
   classify(attributes: Attributes): Flow {
     if (this.#generation !== this.#source.generation()) this.#configure();
     return this.#flows.find(({ schema }) => matches(schema, attributes)) ?? this.#flows.at(-1)!;
   }
 
   /**
-   * A place, at once where there is one. Throws or rejects with 429.
-   * @param seats how much work it seems to be
-   * @param after milliseconds for which it keeps them when it is over
+   * Acquires seats, synchronously if they are free. Throws or rejects with 429.
+   * @param seats the work estimate
+   * @param after milliseconds for which the seats stay occupied after the request
    */
-  enter(flow: Flow, attributes: Attributes, seats = 1, after = 0): Leave | Promise<Leave> {
+  enter(flow: Flow, attributes: Attributes, seats = 1, after = 0): ReleaseSeats | Promise<ReleaseSeats> {
     const { level, labels } = flow;
     const now = this.#now();
     if (now - this.#lent >= BORROWING_PERIOD) this.#lend(now);
     const { limited } = level.config.spec;
     const most = Math.max(
       1,
-      Math.min(Math.ceil(level.nominal * LARGEST_PART), Math.floor(level.nominal / (limited?.limitResponse?.queuing?.handSize ?? 1))),
+      Math.min(Math.ceil(level.nominal * MAX_SEAT_FRACTION), Math.floor(level.nominal / (limited?.limitResponse?.queuing?.handSize ?? 1))),
     );
     const ticket: Ticket = { seats: Math.min(seats, most) };
     const outcome = level.queues.offer(ticket, this.#hand(flow, attributes), now);
-    this.#note(level, now);
+    this.#recordDemand(level, now);
     this.metrics.queued(labels, ticket.seats, outcome === "wait" ? 1 : 0);
     const isWatch = attributes.verb === "watch";
     if (outcome === "execute") {
       this.metrics.waited(labels, 0, true);
-      return this.#place(level, ticket, labels, now, after, isWatch);
+      return this.#occupySeats(level, ticket, labels, now, after, isWatch);
     }
     if (outcome !== "wait") throw this.#refusal(labels, outcome);
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         if (!level.queues.leave(ticket)) return;
-        this.#note(level, this.#now());
+        this.#recordDemand(level, this.#now());
         this.metrics.queued(labels, ticket.seats, -1);
         this.metrics.waited(labels, (this.#now() - now) / 1000, false);
         reject(this.#refusal(labels, "time-out"));
@@ -118,7 +115,7 @@ export class Fairness {
         const started = this.#now();
         this.metrics.queued(labels, ticket.seats, -1);
         this.metrics.waited(labels, (started - now) / 1000, true);
-        resolve(this.#place(level, ticket, labels, started, after, isWatch));
+        resolve(this.#occupySeats(level, ticket, labels, started, after, isWatch));
       };
     });
   }
@@ -128,14 +125,14 @@ export class Fairness {
     return tooManyRequests("Too many requests, please try again later.", 1);
   }
 
-  #place(level: Level, ticket: Ticket, labels: string, since: number, after: number, isWatch: boolean): Leave {
+  #occupySeats(level: Level, ticket: Ticket, labels: string, since: number, after: number, isWatch: boolean): ReleaseSeats {
     this.metrics.executing(labels, ticket.seats, 1);
     let isLeft = false;
     const free = () => {
       const now = this.#now();
       this.metrics.executing(labels, ticket.seats, -1);
       level.queues.finish(ticket, now);
-      this.#note(level, now);
+      this.#recordDemand(level, now);
     };
     return () => {
       if (isLeft) return;
@@ -146,7 +143,7 @@ export class Fairness {
     };
   }
 
-  #note({ demand, queues }: Level, now: number): void {
+  #recordDemand({ demand, queues }: Level, now: number): void {
     demand.set(queues.seatsInUse + queues.waitingSeats, now);
   }
 
@@ -158,7 +155,7 @@ export class Fairness {
     let hand = hands.get(distinguisher);
     if (!hand) {
       hand = deal(flowHash(schema.metadata.name!, distinguisher), queuing.queues!, queuing.handSize!);
-      if (hands.size >= MOST_HANDS) hands.clear();
+      if (hands.size >= MAX_CACHED_HANDS) hands.clear();
       hands.set(distinguisher, hand);
     }
     return hand;
@@ -172,7 +169,7 @@ export class Fairness {
     const shares = [...stored.values()].reduce((sum, l) => sum + (common(l).nominalConcurrencyShares ?? 0), 0);
     for (const [name, config] of stored) this.#level(name, config, shares);
     const all = [...this.#source.schemas()];
-    for (const schema of all) this.#tell(schema, stored.has(schema.spec.priorityLevelConfiguration.name));
+    for (const schema of all) this.#updateCondition(schema, stored.has(schema.spec.priorityLevelConfiguration.name));
     const schemas = all.filter((s) => stored.has(s.spec.priorityLevelConfiguration.name));
     for (const needed of [defaultSchemas[0]!, defaultSchemas.at(-1)!])
       if (!schemas.some((s) => s.metadata.name === needed.metadata.name)) schemas.push(needed);
@@ -191,7 +188,7 @@ export class Fairness {
     this.#lend(this.#now());
   }
 
-  #tell(schema: flowcontrol.FlowSchema, hasLevel: boolean): void {
+  #updateCondition(schema: flowcontrol.FlowSchema, hasLevel: boolean): void {
     const wanted = found(schema.spec.priorityLevelConfiguration.name, hasLevel);
     const said = schema.status?.conditions?.find((c) => c.type === wanted.type);
     if (said?.status !== wanted.status || said?.message !== wanted.message) this.#source.tell(schema, wanted);
@@ -215,7 +212,7 @@ export class Fairness {
     this.#levels.set(name, { name, config, queues: made, demand: new Demand(), nominal, least: nominal - lendable, most });
   }
 
-  /** Gives seats that nobody wants to levels that want more. */
+  /** Lends unused seats to levels with higher demand. */
   #lend(now: number): void {
     this.#lent = now;
     const all = [...this.#levels.values()];
@@ -232,7 +229,7 @@ export class Fairness {
     }
     const sum = (of: (l: (typeof limited)[number]) => number) => limited.reduce((total, l) => total + of(l), 0);
     const [kept, wanted] = [sum((l) => l.level.least), sum((l) => l.least)];
-    // Those who are exempt take what they need, and may leave less than others would keep.
+    // Exempt levels are served first, and may leave less than the other levels' minimums.
     const part = left <= kept ? 0 : left <= wanted ? (left - kept) / (wanted - kept) : undefined;
     const fair =
       part === undefined

@@ -1,4 +1,4 @@
-// Which FlowSchema a request is of (k8s.io/apiserver/pkg/util/flowcontrol/rule.go).
+// Matches requests against FlowSchemas (k8s.io/apiserver/pkg/util/flowcontrol/rule.go).
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 

@@ -4,9 +4,9 @@ import type { Level } from "./level.ts";
 const PREFIX = "apiserver_flowcontrol";
 const waits = [0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30];
 
-/** Under upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
+/** Flow control metrics, with upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
 export class FairnessMetrics {
-  /** The part of what it wants that a level gets where its bounds do not matter. */
+  /** The fraction of its target that an unconstrained level gets. */
   fairPart = 0;
   readonly #set = new MetricSet();
   readonly histograms = this.#set.histograms;

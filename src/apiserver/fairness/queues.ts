@@ -1,9 +1,8 @@
-// The queues of a priority level: whose turn it is when a seat is free
-// (k8s.io/apiserver/pkg/util/flowcontrol/fairqueuing/queueset). Time comes from
-// the caller, so that a simulation can run it.
+// Fair queuing within a priority level (k8s.io/apiserver/pkg/util/flowcontrol/fairqueuing/queueset). The caller passes
+// the time, so that tests can simulate it.
 
-/** Milliseconds that a request is taken to last, until it is known. */
-const EXPECTED = 3;
+/** Milliseconds that a request is charged until its real duration is known. */
+const ESTIMATED_DURATION = 3;
 
 export interface Queuing {
   readonly queues: number;
@@ -13,7 +12,7 @@ export interface Queuing {
 export interface Ticket {
   /** How many seats it takes. */
   readonly seats: number;
-  /** Called when its turn comes, unless it came at once. */
+  /** Called when a queued request is dispatched. */
   start?: () => void;
 }
 
@@ -22,7 +21,7 @@ interface Queue {
   executing: number;
   /** Seats that its requests take or wait for. */
   load: number;
-  /** Virtual time at which its next request begins: less for who has had less. */
+  /** The virtual start time of the next request. It is lower for queues that have had less service. */
   next: number;
 }
 
@@ -42,19 +41,19 @@ export class QueueSet {
   waitingSeats = 0;
   #queuing: Queuing | undefined;
   readonly #queues: Queue[] = [];
-  /** Those that have requests. */
+  /** The non-empty queues. */
   readonly #active = new Set<Queue>();
   readonly #running = new Map<Ticket, Running>();
   #virtual = 0;
   #at = 0;
 
-  /** @param queuing undefined where nobody waits */
+  /** @param queuing undefined if the level rejects instead of queuing */
   constructor(limit: number, queuing?: Queuing) {
     this.limit = limit;
     this.configure(queuing);
   }
 
-  /** Queues that are too many are used no more; who waits in them still has a turn. */
+  /** Surplus queues get no new requests, but are still drained. */
   configure(queuing: Queuing | undefined): void {
     this.#queuing = queuing;
     while (this.#queues.length < (queuing?.queues ?? 0)) this.#queues.push({ waiting: [], executing: 0, load: 0, next: 0 });
@@ -62,10 +61,10 @@ export class QueueSet {
 
   /** @param hand the queues that its flow may use */
   offer(ticket: Ticket, hand: readonly number[], now: number): Outcome {
-    this.#pass(now);
+    this.#advanceTime(now);
     if (!this.#queuing) {
-      // As upstream has it, one request at a time gets through where there are no seats and nowhere to wait.
-      if (!this.#hasRoom(ticket.seats) && (this.limit > 0 || this.executing > 0)) return "concurrency-limit";
+      // As upstream, a level without seats or queues executes one request at a time.
+      if (!this.#canAccommodate(ticket.seats) && (this.limit > 0 || this.executing > 0)) return "concurrency-limit";
       this.#begin(ticket, undefined, now);
       return "execute";
     }
@@ -83,11 +82,11 @@ export class QueueSet {
     return this.#running.has(ticket) ? "execute" : "wait";
   }
 
-  /** A request is over: others begin. */
+  /** Releases a request's seats, and dispatches waiting requests. */
   finish(ticket: Ticket, now: number): void {
     const running = this.#running.get(ticket);
     if (!running) return;
-    this.#pass(now);
+    this.#advanceTime(now);
     this.#running.delete(ticket);
     this.seatsInUse -= ticket.seats;
     this.executing--;
@@ -95,13 +94,13 @@ export class QueueSet {
     if (queue) {
       queue.executing--;
       this.#unload(queue, ticket);
-      // It was charged for what was expected.
-      queue.next += (now - since - EXPECTED) * ticket.seats;
+      // Replace the estimate with the real duration.
+      queue.next += (now - since - ESTIMATED_DURATION) * ticket.seats;
     }
     this.dispatch(now);
   }
 
-  /** A request that waits gives up. False where its turn has come before. */
+  /** Cancels a waiting request. Returns false if it was already dispatched. */
   leave(ticket: Ticket): boolean {
     for (const queue of this.#active) {
       const at = queue.waiting.indexOf(ticket);
@@ -115,11 +114,11 @@ export class QueueSet {
     return false;
   }
 
-  /** Begins what there are seats for, such as after the limit has risen. */
+  /** Dispatches requests while seats are free. */
   dispatch(now: number): void {
     while (this.waiting > 0) {
       const queue = this.#first();
-      if (!this.#hasRoom(queue.waiting[0]!.seats)) return;
+      if (!this.#canAccommodate(queue.waiting[0]!.seats)) return;
       const ticket = queue.waiting.shift()!;
       this.waiting--;
       this.waitingSeats -= ticket.seats;
@@ -128,8 +127,8 @@ export class QueueSet {
     }
   }
 
-  /** Who wants more than all there is waits until he is alone. */
-  #hasRoom(seats: number): boolean {
+  /** A request that needs more seats than the limit runs alone. */
+  #canAccommodate(seats: number): boolean {
     return seats > this.limit ? this.seatsInUse === 0 && this.limit > 0 : this.seatsInUse + seats <= this.limit;
   }
 
@@ -139,7 +138,7 @@ export class QueueSet {
     this.executing++;
     if (!queue) return;
     queue.executing++;
-    queue.next += EXPECTED * ticket.seats;
+    queue.next += ESTIMATED_DURATION * ticket.seats;
   }
 
   #unload(queue: Queue, { seats }: Ticket): void {
@@ -153,16 +152,16 @@ export class QueueSet {
     return best;
   }
 
-  /** The queue whose next request would be over first, if all went on side by side. */
+  /** The queue with the earliest virtual finish time. */
   #first(): Queue {
     let best: Queue | undefined;
-    const end = (q: Queue) => q.next + EXPECTED * q.waiting[0]!.seats;
+    const end = (q: Queue) => q.next + ESTIMATED_DURATION * q.waiting[0]!.seats;
     for (const q of this.#active) if (q.waiting.length && (!best || end(q) < end(best))) best = q;
     return best!;
   }
 
   /** Virtual time goes as fast as each active queue gets service. */
-  #pass(now: number): void {
+  #advanceTime(now: number): void {
     const active = this.#active.size;
     if (active) this.#virtual += ((now - this.#at) * Math.min(this.seatsInUse + this.waitingSeats, this.limit)) / active;
     this.#at = now;

@@ -1,16 +1,16 @@
-// How much work a request seems to be (k8s.io/apiserver/pkg/util/flowcontrol/request).
+// Estimates the work of a request (k8s.io/apiserver/pkg/util/flowcontrol/request).
 import { decodeParameters } from "../../api/codec/query.ts";
 
 const OBJECTS_PER_SEAT = 100;
 const WATCHES_PER_SEAT = 10;
-/** Of a write. A list can take more, as far as its level has them. */
-const MOST_SEATS = 10;
-/** Milliseconds for which a seat tells its watches of a change. */
-const TELLING = 5;
+/** A list can take more seats, up to its level's limit. */
+const MAX_WRITE_SEATS = 10;
+/** Milliseconds that a seat spends on notifying its watchers. */
+const EVENT_DURATION = 5;
 
 export interface Work {
   readonly seats: number;
-  /** Milliseconds for which it goes on once the request is answered. */
+  /** Milliseconds of additional work after the response. */
   readonly after: number;
 }
 
@@ -19,8 +19,8 @@ export const oneSeat: Work = { seats: 1, after: 0 };
 const writes = new Set(["create", "update", "patch", "delete"]);
 
 /**
- * @param objects that the resource has
- * @param watches that hear of a change
+ * @param objects the resource's object count
+ * @param watches the number of watchers that a change notifies
  */
 export function workOf(verb: string, query: URLSearchParams, objects: number, watches: number): Work {
   if (verb === "list" || (verb === "watch" && decodeParameters(query, ["sendInitialEvents"]).sendInitialEvents)) {
@@ -30,7 +30,7 @@ export function workOf(verb: string, query: URLSearchParams, objects: number, wa
   }
   if (watches < WATCHES_PER_SEAT || !writes.has(verb)) return oneSeat;
   const wanted = Math.ceil(watches / WATCHES_PER_SEAT);
-  const seats = Math.min(MOST_SEATS, wanted);
-  // The same work by fewer takes longer.
-  return { seats, after: (TELLING * wanted) / seats };
+  const seats = Math.min(MAX_WRITE_SEATS, wanted);
+  // With fewer seats, the same work takes longer.
+  return { seats, after: (EVENT_DURATION * wanted) / seats };
 }

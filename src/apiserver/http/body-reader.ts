@@ -1,11 +1,11 @@
-// The body of a request as it comes, and whether its client is still there.
+// Reads a request body, and tracks whether the client has disconnected.
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
 
-/** The request's body does not come to its end. */
+/** The request body did not arrive completely. */
 export class BodyError extends Error {
   override name = "BodyError";
-  /** It takes longer than it may. */
+  /** Whether the cause is a timeout. */
   readonly late: boolean;
   constructor(message: string, late = false) {
     super(message);
@@ -21,13 +21,12 @@ interface Waiting {
 }
 
 const nothing = new Uint8Array(0);
-/** Of a body that is too long, what is read nevertheless: few clients look for an answer before they have sent all. */
-const DRAINED = 16 * 1024 * 1024;
-/** What a stream of the body holds at most, beyond the last chunk. */
-const STREAMED = 256 * 1024;
+/** Bytes of an oversized body that are read and discarded: few clients read the response before they finish sending. */
+const MAX_DRAIN_BYTES = 16 * 1024 * 1024;
+/** The most bytes that a body stream buffers, apart from the last chunk. */
+const STREAM_BUFFER_BYTES = 256 * 1024;
 
-/** Takes a body as it comes. */
-interface Flow {
+interface BodyConsumer {
   take(chunk: Uint8Array): void;
   end(): void;
   fail(error: BodyError): void;
@@ -35,14 +34,14 @@ interface Flow {
 
 export class BodyReader implements StreamListener {
   readonly #exchange: Exchange | undefined;
-  /** What has come and is not read yet. */
+  /** Received but unread chunks. */
   #chunks: Uint8Array[] = [];
   #length = 0;
   #complete: boolean;
-  /** It has been read, or has been too long: nothing of it is kept. */
+  /** Set once the body has been read or has exceeded the limit. Later chunks are discarded. */
   #closed = false;
   #waiting: Waiting | undefined;
-  #flow: Flow | undefined;
+  #flow: BodyConsumer | undefined;
   #gone = false;
   #abort: AbortController | undefined;
   #wake: (() => void) | undefined;
@@ -54,7 +53,7 @@ export class BodyReader implements StreamListener {
     this.#exchange = exchange;
   }
 
-  /** All of the body has come. */
+  /** Whether the whole body has arrived. */
   get complete(): boolean {
     return this.#complete;
   }
@@ -64,19 +63,19 @@ export class BodyReader implements StreamListener {
     return this.#gone;
   }
 
-  /** Aborts then. */
+  /** Aborts when the client disconnects. */
   get signal(): AbortSignal {
     this.#abort ??= new AbortController();
     if (this.#gone) this.#abort.abort();
     return this.#abort.signal;
   }
 
-  /** Resolves when all that was sent is on its way, or the client is gone. */
+  /** Resolves when the send buffer has drained or the client has disconnected. */
   drained(): Promise<void> {
     return this.#gone ? Promise.resolve() : new Promise((resolve) => (this.#wake = resolve));
   }
 
-  /** Resolves when all of it has come, the client is gone, or `timeout` milliseconds are over. */
+  /** Resolves when the body has arrived, the client has disconnected, or `timeout` milliseconds have passed. */
   arrived(timeout: number): Promise<void> {
     if (this.#complete || this.#gone) return Promise.resolve();
     return new Promise((resolve) => {
@@ -89,14 +88,14 @@ export class BodyReader implements StreamListener {
   }
 
   /**
-   * All of it, once. Undefined where it is longer than `limit` bytes.
-   * @param announced its length, where the client told it
-   * @param timeout milliseconds until its end
+   * Reads the whole body, once. Resolves with undefined if it exceeds `limit` bytes.
+   * @param announced the Content-Length, if any
+   * @param timeout milliseconds for the whole body
    * @throws {BodyError}
    */
   read(limit: number, announced: number, timeout: number): Promise<Uint8Array | undefined> {
     if (this.#gone) return Promise.reject(new BodyError("the client closed the request"));
-    if (announced > limit && (this.#exchange?.withheld || announced > limit + DRAINED)) {
+    if (announced > limit && (this.#exchange?.withheld || announced > limit + MAX_DRAIN_BYTES)) {
       this.#close();
       return Promise.resolve(undefined);
     }
@@ -109,7 +108,7 @@ export class BodyReader implements StreamListener {
     });
   }
 
-  /** The body as it comes, and no faster than it is read; in place of read(). It fails with a BodyError. */
+  /** Streams the body with backpressure, as an alternative to read(). The stream fails with a BodyError. */
   stream(): ReadableStream<Uint8Array> {
     this.#exchange?.proceed?.();
     let owed = 0;
@@ -132,10 +131,10 @@ export class BodyReader implements StreamListener {
     const cancel = () => {
       this.#flow = undefined;
     };
-    return new ReadableStream({ start, pull, cancel }, { highWaterMark: STREAMED, size: (chunk) => chunk?.length ?? 0 });
+    return new ReadableStream({ start, pull, cancel }, { highWaterMark: STREAM_BUFFER_BYTES, size: (chunk) => chunk?.length ?? 0 });
   }
 
-  /** Returns what has come and keeps nothing any more. */
+  /** Returns the buffered bytes and stops buffering. */
   #close(): Uint8Array {
     const chunks = this.#chunks;
     this.#chunks = [];
@@ -161,7 +160,7 @@ export class BodyReader implements StreamListener {
 
   // StreamListener
 
-  /** Trailers: nobody wants them. */
+  /** Trailers are ignored. */
   headers(_fields: readonly string[], end: boolean): void {
     if (end) this.data(nothing, true);
   }
@@ -179,7 +178,7 @@ export class BodyReader implements StreamListener {
     this.#length += chunk.length;
     if (waiting && this.#length > waiting.limit) {
       this.#close();
-      if (end || this.#length > waiting.limit + DRAINED) return this.#settle(undefined);
+      if (end || this.#length > waiting.limit + MAX_DRAIN_BYTES) return this.#settle(undefined);
     } else {
       if (chunk.length > 0) this.#chunks.push(chunk);
       if (end && waiting) return this.#settle(this.#close());

@@ -1,4 +1,4 @@
-// Request bodies into values, by their Content-Type.
+// Parses request bodies according to their Content-Type.
 import { bodyFormat, type Format, mediaTypes, patchFormat } from "../../api/codec/media.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { MAX_BODY_BYTES } from "../../api/limits.ts";
@@ -62,7 +62,7 @@ export async function readBody({ incoming, user }: Sender, kind: string, isExact
   return parseBody(bytes, format, isExact, user.name).catch(reworded((cause) => objectError(format, kind, cause)));
 }
 
-/** The type of a patch, and a function that reads its body. Throws 415 with the media types that there are. */
+/** The type of a patch, and a function that reads its body. Throws 415 with the supported media types. */
 export function patchOf(
   { incoming, user }: Sender,
   types: readonly string[],

@@ -1,15 +1,15 @@
-/** Things under way that may take so long each, and no longer. */
+/** Enforces the same timeout on many operations with a single timer. */
 export class Deadlines<T> {
   readonly #limit: number;
   readonly #late: (thing: T) => void;
-  /** When each began; the oldest first, because all have the same time. */
+  /** Start times, oldest first. That is also the order of expiry. */
   readonly #since = new Map<T, number>();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #idle: (() => void) | undefined;
 
   /**
-   * @param limit milliseconds; noticed at most a quarter later
-   * @param late called once for what takes longer, which is forgotten then
+   * @param limit milliseconds; expiry is detected up to 25% late
+   * @param late called once for each expired operation, which is then removed
    */
   constructor(limit: number, late: (thing: T) => void) {
     this.#limit = limit;

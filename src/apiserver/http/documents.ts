@@ -1,5 +1,4 @@
-// What the server tells of itself: its version, discovery, the keys of its
-// service account tokens. Each document is made once.
+// Serves and caches the version, discovery, OpenAPI and service account key documents.
 
 import { createHash, createPublicKey } from "node:crypto";
 import { mediaTypes, type Negotiated, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
@@ -13,10 +12,10 @@ import type { Document, OpenApi } from "../../api/openapi/mod.ts";
 import { notAcceptable } from "../../api/status.ts";
 import { type KubernetesVersion, versionInfo } from "../../api/version.ts";
 import type { Signer, SignerKey } from "../model/signer.ts";
-import { ask } from "./asked.ts";
 import { encoderOf, terminated, wantsPretty } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import { Reply } from "./reply.ts";
+import { parseRequestInfo } from "./request-info.ts";
 
 const aggregated: Transform[] = ["v2", "v2beta1"].map((v) => ({ group: "apidiscovery.k8s.io", version: v, kind: "APIGroupDiscoveryList" }));
 
@@ -26,7 +25,7 @@ export interface DocumentsOptions {
   version: KubernetesVersion;
   /** Everything that is served now. */
   resources(): Iterable<Kind>;
-  /** What other API servers serve behind this one. */
+  /** The group versions of aggregated API servers. */
   remote?(): Iterable<RemoteVersion>;
   /** What the cluster's other API servers serve. */
   peers?(): readonly GroupDiscovery[];
@@ -64,7 +63,7 @@ export class Documents {
     return this.#discovery;
   }
 
-  /** Where the objects of a kind are, whichever server has them; undefined where nobody does. */
+  /** The resource of a local or aggregated kind, or undefined if the kind is not served. */
   collectionOf({ group, version, kind }: GroupVersionKind): { resource: string; namespaced: boolean } | undefined {
     const isIts = (r: { name: string; kind: string }) => r.kind === kind && !r.name.includes("/");
     const remote = [...(this.#options.remote?.() ?? [])].find((served) => served.group === group && served.version === version);
@@ -72,13 +71,13 @@ export class Documents {
     return found && { resource: found.name, namespaced: found.namespaced };
   }
 
-  /** Its code is loaded when somebody asks for the documents. */
+  /** Loads the OpenAPI code on first use. */
   #openapi(): Promise<OpenApi> {
     this.#api ??= import("../../api/openapi/mod.ts").then((m) => new m.OpenApi(this.#options.resources(), this.#options.version));
     return this.#api;
   }
 
-  /** /openapi/v2, which clients of old ask for in protobuf. */
+  /** /openapi/v2, which older clients request in protobuf. */
   async openapiV2(incoming: Incoming): Promise<Reply> {
     const wanted = parseAccept(incoming.header("accept") ?? "*/*").map((m) => m.type);
     const type = v2MediaTypes.find((t) => wanted.some((w) => w === t || w === "*/*" || w === "application/*")) ?? v2MediaTypes[0];
@@ -93,7 +92,7 @@ export class Documents {
     const hash = query.get("hash");
     if (hash && hash !== document.hash) return new Reply(301, { location: `/openapi/v3/${path}?hash=${document.hash}` });
     const reply = this.#openapiReply(document, "application/json", incoming);
-    // Under its hash a document never changes.
+    // A URL with a hash is immutable.
     if (hash) reply.fields["cache-control"] = "public, immutable";
     return reply;
   }
@@ -167,7 +166,7 @@ export class Documents {
     { format, as }: Negotiated,
     make: () => object | undefined,
   ): Promise<Reply> {
-    const pretty = wantsPretty(incoming, ask(incoming).query);
+    const pretty = wantsPretty(incoming, parseRequestInfo(incoming).query);
     const encoder = await encoderOf(format, pretty);
     const key = `${name} ${pretty}`;
     let found = this.#made.get(key);

@@ -1,11 +1,11 @@
-// The CBOR form: an event holds an object that is encoded already.
+// The CBOR encoder. Watch events embed objects that are already encoded.
 import { encodeCbor } from "../../api/codec/cbor.ts";
 import type { Encoder } from "./encoder.ts";
 
-/** Every item begins with the tag that says what it is (RFC 8949, 3.4.6). */
+/** Every item starts with the self-described CBOR tag (RFC 8949, 3.4.6). */
 const TAG_LENGTH = 3;
 
-/** An event of a type up to its object, whose place a null takes in what the codec wrote. */
+/** By event type, the bytes that precede the object. They come from encoding an event with a null object. */
 const heads = new Map<string, Uint8Array>();
 
 function head(type: string): Uint8Array {

@@ -1,4 +1,4 @@
-// The protobuf form: items are bare messages, objects stand in an envelope.
+// The protobuf encoder. List items are bare messages, and top-level objects have an envelope.
 import { builtinSchema, encodeList, encodeMessage, encodeProtobuf, encodeWatchEvent, wrapMessage } from "../../api/codec/protobuf.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import type { MessageSchema } from "../../api/schema.ts";

@@ -1,5 +1,4 @@
-// Objects, lists, tables and events as the client asked for them. What an entry
-// has encoded once is sent as it is.
+// Encodes objects, lists, tables and watch events in the negotiated format, reusing each entry's cached encoding.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { goEscaped, goJson } from "../../api/codec/go-json.ts";
@@ -31,18 +30,18 @@ const heads: Record<string, Uint8Array> = Object.fromEntries(
 );
 const tail = utf8("}\n");
 
-/** Upstream's lists say of what kind they are, and their items only where they are custom resources. */
-const saysKind = (info: Kind): boolean => info.schema.own !== undefined;
+/** As upstream, list items have a kind only if they are custom resources. */
+const itemsHaveKind = (info: Kind): boolean => info.schema.own !== undefined;
 
 /** Upstream's list of custom resources is a map, and always has `continue`. */
 const listOf = (info: Kind, metadata: object, items: readonly object[]): object =>
-  saysKind(info)
+  itemsHaveKind(info)
     ? { apiVersion: apiVersion(info), items, kind: info.listKind, metadata: { continue: "", remainingItemCount: undefined, ...metadata } }
     : { kind: info.listKind, apiVersion: apiVersion(info), metadata, items };
 
 function inList(info: Kind, entry: Entry): object {
   const object = withGoKeyOrder(info.schema, entry.object);
-  if (saysKind(info)) return object;
+  if (itemsHaveKind(info)) return object;
   const { kind: _, apiVersion: __, ...rest } = object;
   return rest;
 }
@@ -55,7 +54,7 @@ export const jsonEncoder: Encoder = {
     const [head, end] = JSON.stringify(listOf(info, metadata, [])).split('"items":[');
     const parts: Uint8Array[] = [utf8(`${head}"items":[`)];
     const named = utf8(`{"kind":${JSON.stringify(info.kind)},"apiVersion":${JSON.stringify(apiVersion(info))},`);
-    const keeps = saysKind(info);
+    const keeps = itemsHaveKind(info);
     items.forEach((item, i) => {
       const isNamed = !keeps && named.compare(item, 0, named.length) === 0;
       if (isNamed) parts.push(i > 0 ? next : open, item.subarray(named.length));
@@ -158,7 +157,7 @@ function table(info: Kind, form: Form, metadata: object, shown: Entry | readonly
 const isTable = (n: Negotiated) => n.as?.kind === "Table";
 const isPartial = (n: Negotiated) => n.as?.kind === "PartialObjectMetadata" || n.as?.kind === "PartialObjectMetadataList";
 
-/** Those that hold any object, as ControllerRevisions do: controllers compare its bytes. */
+/** Kinds that embed a raw object, such as ControllerRevision. Controllers compare its bytes. */
 const compared = new Set(kinds.filter(({ schema }) => schema.jsonFields.some((f) => f.message?.json === "RAW_OBJECT")));
 
 function itemOf(info: Kind, entry: Entry, { negotiated: n, encoder }: Form): Uint8Array {
@@ -181,14 +180,17 @@ export function encodeEntry(info: Kind, entry: Entry, form: Form): Uint8Array {
   return encoder.single(info, itemOf(info, entry, form));
 }
 
-/** Milliseconds for which a list is encoded before others have a turn: as long as their last, so that a busy server does not starve it. */
-const SHORTEST_TURN = 1;
-const LONGEST_TURN = 50;
+/**
+ * Bounds of the time that encoding a list runs before it yields. Each slice is as long as the preceding pause, so that
+ * a busy server does not starve the list.
+ */
+const MIN_SLICE_MS = 1;
+const MAX_SLICE_MS = 50;
 
-/** Has the entries of a list encode themselves, which takes long the first time, so that `encodeList` only joins them. */
+/** Fills the entries' encoding caches in time slices, so that `encodeList` only concatenates. */
 export async function encodeItems(info: Kind, { entries }: ListResult, form: Form, resumed?: () => void): Promise<void> {
   if (form.negotiated.as || !form.encoder.list) return;
-  let end = performance.now() + SHORTEST_TURN;
+  let end = performance.now() + MIN_SLICE_MS;
   for (const entry of entries) {
     itemOf(info, entry, form);
     const paused = performance.now();
@@ -196,11 +198,11 @@ export async function encodeItems(info: Kind, { entries }: ListResult, form: For
     await nextTurn();
     resumed?.();
     const now = performance.now();
-    end = now + Math.min(Math.max(now - paused, SHORTEST_TURN), LONGEST_TURN);
+    end = now + Math.min(Math.max(now - paused, MIN_SLICE_MS), MAX_SLICE_MS);
   }
 }
 
-/** A list: without encoding again what an entry has encoded. */
+/** Encodes a list from its entries' cached encodings. */
 export function encodeList(info: Kind, list: ListResult, form: Form): Uint8Array[] {
   const { negotiated: n, encoder } = form;
   if (n.as?.kind === "PartialObjectMetadata")
@@ -245,18 +247,18 @@ interface Framed {
   readonly bytes: Uint8Array;
 }
 
-/** Changes whose frames are kept: all who watch one are told of it in the same turn. */
-const RECENT = 100;
+/** A small cache suffices, because all watchers receive a change in the same event loop turn. */
+const MAX_CACHED_FRAMES = 100;
 const recent = new Map<Entry, Framed>();
 
-/** An event of a whole object, as everybody gets it who watches in this form. */
+/** The frame of a full-object event, shared by all watchers that use this encoding. */
 function framed(type: string, info: Kind, entry: Entry, form: Form): Uint8Array {
   const { encoder } = form;
   const known = recent.get(entry);
   if (known && known.type === type && known.info === info && known.encoder === encoder) return known.bytes;
   const parts = encoder.event(type, encoder.single(info, itemOf(info, entry, form)));
   const bytes = parts.length === 1 ? parts[0]! : Buffer.concat(parts);
-  if (recent.size >= RECENT) recent.clear();
+  if (recent.size >= MAX_CACHED_FRAMES) recent.clear();
   recent.set(entry, { type, info, encoder, bytes });
   return bytes;
 }

@@ -5,10 +5,10 @@ import { resourceKinds } from "../../api/kinds/mod.ts";
 import { allFormats } from "../../api/kinds/model/kind.ts";
 import type { Status } from "../../api/status.ts";
 import { unknownPath } from "../verbs/api.ts";
-import type { Asked } from "./asked.ts";
 import { encoderOf, wantsPretty } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import { Reply, text } from "./reply.ts";
+import type { RequestInfo } from "./request-info.ts";
 
 /** Upstream's routers for the built-in groups answer an unknown path with a Status. Elsewhere Go's default handler answers. */
 function isBuiltIn(path: string): boolean {
@@ -26,7 +26,7 @@ export class Failure extends Reply {
   }
 
   /** The same in the format that the client asked for. */
-  async negotiated(incoming: Incoming, { path, query }: Asked): Promise<Reply> {
+  async negotiated(incoming: Incoming, { path, query }: RequestInfo): Promise<Reply> {
     const { code, fields } = this;
     if (code === 404 && !isBuiltIn(path) && this.#status.message === unknownPath().message) return text(404, "404 page not found\n");
     const { format = "json", pretty = true } = negotiate(incoming.header("accept"), { formats: allFormats }) ?? {};

@@ -2,14 +2,14 @@
 import type { FaultInjector } from "../faults/injector.ts";
 import { resumes } from "../faults/rules.ts";
 import type { UserInfo } from "../model/request.ts";
-import { type Asked, resourceVerb } from "./asked.ts";
 import type { Incoming } from "./incoming.ts";
+import { type RequestInfo, resourceVerb } from "./request-info.ts";
 
 /** Waits out injected delays, and rejects with an injected error. Paths that are not resources always pass. */
 export async function injectFaults(
   faults: FaultInjector,
   incoming: Incoming,
-  { target, query, watch }: Asked,
+  { target, query, watch }: RequestInfo,
   user: UserInfo,
 ): Promise<void> {
   const verb = target && resourceVerb(incoming.method, target, watch);

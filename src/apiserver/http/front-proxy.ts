@@ -1,5 +1,4 @@
-// A proxy in front that has found out who asks, and says so in headers
-// (the --requestheader-… flags).
+// Request header authentication: an authenticating proxy passes the user in headers (the --requestheader-* flags).
 import { X509Certificate } from "node:crypto";
 import { certificatesIn } from "../../platform/crypto/certificate.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
@@ -8,15 +7,15 @@ import type { RequestHeaders } from "../model/request-headers.ts";
 import type { Incoming } from "./incoming.ts";
 import { extraOf, textsOf } from "./user-headers.ts";
 
-/** Of extKeyUsage: clientAuth, and any. */
+/** The extKeyUsage OIDs clientAuth and anyExtendedKeyUsage. */
 const clientUsages = new Set(["1.3.6.1.5.5.7.3.2", "2.5.29.37.0"]);
 
-/** Milliseconds since 1970 between which a certificate is a proxy's. */
-interface Span {
+/** The period in which a proxy certificate is valid, in milliseconds since the epoch. */
+interface Validity {
   readonly from: number;
   readonly to: number;
 }
-const never: Span = { from: 1, to: 0 };
+const never: Validity = { from: 1, to: 0 };
 
 const lower = (names: readonly string[]) => names.map((name) => name.trim().toLowerCase());
 
@@ -26,10 +25,10 @@ export class FrontProxy {
   readonly #now: () => number;
   readonly #names: Readonly<Record<"user" | "uid" | "group" | "extra", readonly string[]>>;
   readonly #exact: ReadonlySet<string>;
-  /** One connection's certificate is one array, and is looked at once while the authorities stay. */
-  readonly #spans = new WeakMap<Uint8Array, { authorities: string; span: Span }>();
+  /** Caches the verification of each connection's certificate until the CAs change. */
+  readonly #spans = new WeakMap<Uint8Array, { authorities: string; span: Validity }>();
 
-  /** @param authorities those of proxies by now */
+  /** @param authorities returns the current front proxy CAs */
   constructor(given: RequestHeaders, now: () => number, authorities = () => given.clientCa) {
     this.#given = given;
     this.#authorities = authorities;
@@ -39,19 +38,16 @@ export class FrontProxy {
     this.#exact = new Set([...user, ...uid, ...group]);
   }
 
-  /**
-   * Whom a proxy vouches for. The headers are gone afterwards, whoever has sent them:
-   * a server behind this one would believe them.
-   */
+  /** The user that a trusted proxy names. Always removes the identity headers, since an aggregated API server would trust them. */
   take(incoming: Incoming): UserInfo | undefined {
     const { fields } = incoming;
-    if (!fields.some((name, i) => i % 2 === 0 && this.#tells(name))) return undefined;
+    if (!fields.some((name, i) => i % 2 === 0 && this.#isIdentityHeader(name))) return undefined;
     const user = this.#isProxy(incoming.shown) ? this.#userOf(incoming) : undefined;
-    incoming.fields = fields.filter((_, i) => !this.#tells(fields[i - (i % 2)]!));
+    incoming.fields = fields.filter((_, i) => !this.#isIdentityHeader(fields[i - (i % 2)]!));
     return user;
   }
 
-  #tells(name: string): boolean {
+  #isIdentityHeader(name: string): boolean {
     return this.#exact.has(name) || this.#names.extra.some((prefix) => name.startsWith(prefix));
   }
 
@@ -75,15 +71,15 @@ export class FrontProxy {
     return span.from <= now && now <= span.to;
   }
 
-  /** TLS knows the clients' authority alone: were it to trust this one too, every certificate of this one would be a user's. */
-  #spanOf(shown: X509Certificate, authorities: string): Span {
+  /** Verifies against the proxy CA. The TLS layer must not trust that CA, or its certificates would authenticate as users. */
+  #spanOf(shown: X509Certificate, authorities: string): Validity {
     const { allowedNames } = this.#given;
     if (shown.keyUsage && !shown.keyUsage.some((usage) => clientUsages.has(usage))) return never;
     if (allowedNames.length > 0 && !allowedNames.includes(subjectOf(shown.raw).commonName)) return never;
     const issuers = certificatesIn(authorities)
       .map((pem) => new X509Certificate(pem))
       .filter((ca) => ca.raw.equals(shown.raw) || (ca.ca && shown.checkIssued(ca) && shown.verify(ca.publicKey)));
-    // An authority that was renewed is there twice, with one key.
+    // A renewed CA appears twice with the same key.
     const [issuer] = issuers.sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo));
     if (!issuer) return never;
     return {

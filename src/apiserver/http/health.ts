@@ -2,17 +2,17 @@
 import type { HealthResults } from "../../platform/health-results.ts";
 import { type Reply, text } from "./reply.ts";
 
-/** What is wrong, or undefined. */
+/** Returns the failure's reason, or undefined if healthy. */
 export type Check = () => string | undefined | Promise<string | undefined>;
 
 export interface HealthChecks {
   readonly live: ReadonlyMap<string, Check>;
-  /** Of /healthz, if it has more than /livez. */
+  /** The checks of /healthz, if they differ from those of /livez. */
   readonly healthy?: ReadonlyMap<string, Check>;
   readonly ready: ReadonlyMap<string, Check>;
 }
 
-/** Answers one of the three paths, or a check below it. */
+/** Serves /healthz, /livez, /readyz and their individual checks. */
 export async function health(
   path: string,
   query: URLSearchParams,
@@ -26,14 +26,14 @@ export async function health(
   const lines: string[] = [];
   let failed = 0;
   for (const [name, check] of single === undefined ? all : [[single, all.get(single)!] as const]) {
-    // Stores of single resources are left out with the main one.
+    // Excluding etcd also excludes the per-resource overrides.
     if (excluded.includes(name) || excluded.includes(name.replace(/^etcd-override(-readiness)?-\d+$/, "etcd$1"))) {
       lines.push(`[+]${name} excluded: ok`);
       continue;
     }
     const problem = await check();
     results.add(name, kind, problem === undefined);
-    // A check asked for by its name says why.
+    // Only a request for an individual check gets the reason.
     if (problem !== undefined && single !== undefined) return text(500, `internal server error: ${problem}\n`);
     if (problem === undefined) lines.push(`[+]${name} ok`);
     else {

@@ -1,4 +1,4 @@
-// A request as handlers see it, whichever version of HTTP brought it.
+// The request type that handlers use for both HTTP/1.1 and HTTP/2.
 
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
@@ -10,25 +10,24 @@ import type { FollowRevocation } from "../auth/node-revocation.ts";
 import { Waits } from "../model/waits.ts";
 import { BodyReader } from "./body-reader.ts";
 
-/** What a handler gets of a request; enough of the Fetch API's Request for Hono's router. */
 const none: readonly string[] = [];
 
 export class Incoming {
   readonly method: string;
-  /** Path and query as they came. */
+  /** The raw path and query. */
   readonly target: string;
-  /** Names and values in turn; names in lower case, those with a colon before them first. Authentication takes some away. */
+  /** Alternating header names (lower case) and values, pseudo-headers first. Authentication removes some. */
   fields: readonly string[];
   readonly rest: BodyReader;
-  /** Names and values of headers that its answer has besides. */
+  /** Extra response headers, as alternating names and values. */
   marks: readonly string[] = none;
-  /** The head of the answer has been sent. */
+  /** Whether the response headers have been sent. */
   answered = false;
-  /** It may take as long as it likes: a watch, a log, a proxy. */
+  /** Marks a long-running request (watch, log, proxy), which has no timeout. */
   unhurried = false;
-  /** Where the audit log tells of it. */
+  /** Set if the request is audited. */
   audit: AuditRecord | undefined;
-  /** Called when its answer has gone to the client whole, or can't any more, with the bytes of its body. */
+  /** Called with the body's size when the response is complete or aborted. */
   onDone: ((bytes: number) => void) | undefined;
   /** Marks it as the request that the thread works on, for the stall monitor. */
   resumed: (() => void) | undefined;
@@ -37,7 +36,7 @@ export class Incoming {
   /** Set for the request of a node. */
   followRevocation: FollowRevocation | undefined;
   readonly waits = new Waits();
-  /** Bytes of the answer's body so far. */
+  /** Bytes of the response body sent so far. */
   sent = 0;
   #body: Promise<Uint8Array | undefined> | undefined;
   readonly #peer: Peer | undefined;
@@ -50,11 +49,11 @@ export class Incoming {
     this.#peer = peer;
     this.#exchange = exchange;
     this.method = this.header(":method")!;
-    // CONNECT has none.
+    // A CONNECT request has no path.
     this.target = this.header(":path") ?? "";
   }
 
-  /** A GET that came over no socket. */
+  /** Creates an in-process GET request. */
   static local(target: string): Incoming {
     return new Incoming([":method", "GET", ":path", target], true);
   }
@@ -64,17 +63,17 @@ export class Incoming {
     return `https://apiserver${this.target}`;
   }
 
-  /** The same certificate in DER. */
+  /** The verified client certificate in DER. */
   get certificate(): Uint8Array | undefined {
     return this.#peer?.certificate;
   }
 
-  /** What is wrong with the certificate that the client has shown. */
+  /** Why the client certificate failed verification. */
   get certificateError(): string | undefined {
     return this.#peer?.certificateError;
   }
 
-  /** The certificate that the client has shown, whoever has signed it. */
+  /** The client certificate, verified or not. */
   get shown(): Uint8Array | undefined {
     return this.#peer?.certificate ?? this.#peer?.unverified;
   }
@@ -96,7 +95,7 @@ export class Incoming {
     return this.fields.filter((_, i) => i % 2 === 1 && this.fields[i - 1] === name);
   }
 
-  /** Without those of HTTP/2's own. */
+  /** The headers, without HTTP/2 pseudo-headers. */
   get headers(): Headers {
     const headers = new Headers();
     this.#each((name, value) => {
@@ -108,7 +107,7 @@ export class Incoming {
     return headers;
   }
 
-  /** As node:http has it, for what answers upgrades. */
+  /** The request in the shape of node:http, for upgrade handlers. */
   get message(): { method: string; url: string; headers: IncomingHttpHeaders } {
     const headers: Record<string, string> = {};
     this.#each((name, value) => {
@@ -127,27 +126,27 @@ export class Incoming {
     return this.rest.signal;
   }
 
-  /** Says that the body is wanted, where the client waits to hear so. */
+  /** Sends 100 Continue if the client expects it. */
   #proceed(): void {
     // HTTP/1.1's own layer does this by itself.
     if (this.header("expect") === "100-continue" && !this.rest.complete) this.#exchange?.sendHeaders([":status", "100"]);
   }
 
-  /** Bytes of the body, where the client tells. */
+  /** The Content-Length, if any. */
   get length(): number | undefined {
     const text = this.header("content-length");
     return text === undefined ? undefined : Number(text);
   }
 
-  /** The body as it comes; in place of body(). */
+  /** Streams the body, as an alternative to body(). */
   bodyStream(): ReadableStream<Uint8Array> {
     this.#proceed();
     return this.rest.stream();
   }
 
   /**
-   * The body, the same however often it is asked for. Undefined where it is longer than `limit` bytes.
-   * @param timeout milliseconds until its end; those that upstream gives a request
+   * Reads and caches the body. Resolves with undefined if it exceeds `limit` bytes.
+   * @param timeout milliseconds for the whole body; defaults to upstream's request timeout
    * @throws {BodyError}
    */
   body(limit: number, timeout = 60_000): Promise<Uint8Array | undefined> {
@@ -159,7 +158,7 @@ export class Incoming {
   }
 }
 
-/** Where a request comes from: through which proxies, as far as they say, and at last who is connected here. */
+/** A request's source IPs: those in forwarding headers, then the peer's address. */
 export function sourcesOf(incoming: Incoming): string[] {
   const said = incoming.headerValues("x-forwarded-for").flatMap((value) => value.split(","));
   const real = incoming.header("x-real-ip");

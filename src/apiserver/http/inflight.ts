@@ -1,4 +1,4 @@
-// How many requests may be worked on at once (upstream's max-in-flight filter).
+// Limits concurrent requests (upstream's max-in-flight filter).
 import { tooManyRequests } from "../../api/status.ts";
 
 export class InFlight {
@@ -12,7 +12,7 @@ export class InFlight {
     this.#maxMutating = maxMutating;
   }
 
-  /** Takes a place, or throws 429. Returns what gives it back. */
+  /** Acquires a slot or throws 429. Returns a function that releases it. */
   enter(isMutating: boolean): () => void {
     const kind = isMutating ? "mutating" : "readOnly";
     if (this[kind] >= (isMutating ? this.#maxMutating : this.#maxReadOnly))

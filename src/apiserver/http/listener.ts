@@ -1,5 +1,4 @@
-// TLS sockets with HTTP/1.1 and HTTP/2 on one port, and client certificates:
-// src/rpc's connections, handed to a fetch function that answers with Replies.
+// Serves HTTP/1.1 and HTTP/2 on one TLS port with client certificates, using the connections of src/rpc.
 
 import type { Duplex } from "node:stream";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
@@ -24,11 +23,11 @@ const log = logger("kube-apiserver");
 export type Handler = (request: Incoming) => Promise<Response> | Response;
 export type UpgradeHandler = (request: Incoming, socket: Duplex, head: Uint8Array) => void;
 
-/** What those who answer calls tell their port, and are told by it. */
+/** Lets gRPC handlers take part in the listener's graceful shutdown. */
 export interface Port {
-  /** As a Sink has it. */
+  /** See {@link Sink.whenEnding}. */
   readonly whenEnding: Sink["whenEnding"];
-  /** Something is under way that the port's end waits for; returns what says that it is done. */
+  /** Registers an operation that shutdown waits for. Returns a function that marks it as done. */
   enter(): () => void;
 }
 
@@ -42,17 +41,17 @@ export interface ListenerOptions {
   handler: Handler;
   upgrade: UpgradeHandler;
   cors?: AllowedOrigins | undefined;
-  /** Answers calls of gRPC and its kin; made at the first one. Absent, they are requests like others. */
+  /** Creates the gRPC, gRPC-Web and Connect handler on first use. Without it, calls go to `handler`. */
   calls?(port: Port): RpcHandler;
-  /** Answers in place of a handler that takes too long; absent, the request is broken off. */
+  /** The response to a request that timed out. Without it, the request is aborted. */
   late?(request: Incoming): Response;
   /** Milliseconds for a request and its answer, unless Incoming.unhurried. */
   requestTimeout: number;
   /** Streams that a connection of HTTP/2 may have open; 0 for 100, as upstream's. */
   maxStreams: number;
-  /** A TLS handshake came to nothing. */
+  /** Called when a TLS handshake fails. */
   handshakeFailed?(): void;
-  /** Share of the requests of HTTP/2 after which the client is asked to connect anew; 0. */
+  /** The fraction of HTTP/2 requests that trigger a GOAWAY. Defaults to 0. */
   goawayChance?: number;
   /** Milliseconds that a connection may be idle; 90 000. */
   idleTimeout?: number;
@@ -60,26 +59,25 @@ export interface ListenerOptions {
   headTimeout?: number;
 }
 
-/** Requests to become one of these go to the upgrade handler. */
+/** Upgrades to these protocols go to the upgrade handler. */
 const protocols = new Set(["websocket", "spdy/3.1", TUNNEL_PROTOCOL]);
-/** What a client may send of a body before it is read: most objects are smaller. */
+/** The flow control window of a request body. Most objects are smaller. */
 const STREAM_WINDOW = 256 * 1024;
-/** Bytes of a request's head, as upstream has it: the commands of exec stand there. */
+/** Upstream's header size limit. It is large because exec commands are in the URL. */
 const MAX_HEAD = 1024 * 1024;
 /** Milliseconds, as upstream has it. */
 const TCP_KEEP_ALIVE = 180_000;
-/** Milliseconds that answers without an end, and tunnels, have once all others are through. */
-const LAST_WORDS = 200;
+/** Milliseconds that streams and tunnels get at shutdown, after other requests have finished. */
+const STREAM_CLOSE_GRACE = 200;
 
-/** Milliseconds that an answer waits for the rest of a request. */
-const PATIENCE = 1000;
+/** Milliseconds that an early response waits for the rest of the request body. */
+const BODY_WAIT = 1000;
 
 /**
- * An answer that needs nothing of the request's body, such as 401, while that
- * is on its way: HTTP/2 then breaks the request off, and some clients throw
- * the answer away with it (curl 7.88 does).
+ * Whether a response, such as 401, would precede the end of the request body. HTTP/2 then resets the stream, and some
+ * clients discard the response (curl 7.88 does).
  */
-const isEarly = ({ exchange, incoming }: Underway): boolean =>
+const isEarly = ({ exchange, incoming }: ActiveRequest): boolean =>
   !incoming.rest.complete &&
   // HTTP/1.1 sends its answers in any case.
   !exchange.proceed &&
@@ -94,7 +92,7 @@ function isCall(fields: readonly string[]): boolean {
   return false;
 }
 
-interface Underway {
+interface ActiveRequest {
   readonly exchange: Exchange;
   readonly incoming: Incoming;
 }
@@ -103,15 +101,15 @@ export class Listener {
   readonly #options: ListenerOptions;
   #listener: Http2Listener | undefined;
   #calls: RpcHandler | undefined;
-  readonly #underway: Deadlines<Underway>;
-  /** What calls of gRPC and its kin ask for; they have their own deadlines. */
-  readonly #called: Deadlines<object>;
+  readonly #activeRequests: Deadlines<ActiveRequest>;
+  /** Requests made for gRPC calls, which have their own deadlines. */
+  readonly #activeCalls: Deadlines<object>;
   readonly #endings = new Set<() => void>();
 
   constructor(options: ListenerOptions) {
     this.#options = options;
-    this.#underway = new Deadlines(options.requestTimeout, (late) => this.#late(late));
-    this.#called = new Deadlines(options.requestTimeout, () => undefined);
+    this.#activeRequests = new Deadlines(options.requestTimeout, (late) => this.#timeOut(late));
+    this.#activeCalls = new Deadlines(options.requestTimeout, () => undefined);
   }
 
   /** Resolves with the port. */
@@ -122,7 +120,7 @@ export class Listener {
     this.#listener = await listen(
       { host, port },
       {
-        // A certificate that is wrong is answered with 401, as upstream does, rather than with silence.
+        // As upstream, an invalid certificate gets 401 rather than a failed handshake.
         tls: { ...tls, clientCa: tls.clientCa || undefined, admitUnverified: true },
         maxConcurrentStreams: maxStreams,
         streamWindow: STREAM_WINDOW,
@@ -142,7 +140,7 @@ export class Listener {
         upgrades: {
           takes: (protocol) => protocols.has(protocol),
           accept(socket, fields, head, peer) {
-            // Whoever answers has to hear of errors only while it does.
+            // The upgrade handler listens for errors only while it uses the socket.
             socket.on("error", () => socket.destroy());
             upgrade(new Incoming(withProtocolToken(fields), true, peer), socket, head);
           },
@@ -171,8 +169,8 @@ export class Listener {
   async close(grace = 0): Promise<void> {
     this.#listener?.drain();
     for (const end of [...this.#endings]) end();
-    if (grace > 0) await Promise.all([this.#underway.idle(grace), this.#called.idle(grace)]);
-    await this.#listener?.close(Math.min(grace, LAST_WORDS));
+    if (grace > 0) await Promise.all([this.#activeRequests.idle(grace), this.#activeCalls.idle(grace)]);
+    await this.#listener?.close(Math.min(grace, STREAM_CLOSE_GRACE));
   }
 
   /** Answers a request from a page of an allowed origin, which is never native gRPC. Undefined for any other. */
@@ -187,8 +185,8 @@ export class Listener {
   #callHandler(): RpcHandler | undefined {
     const enter = () => {
       const one = {};
-      this.#called.add(one);
-      return () => this.#called.delete(one);
+      this.#activeCalls.add(one);
+      return () => this.#activeCalls.delete(one);
     };
     this.#calls ??= this.#options.calls?.({ whenEnding: this.#whenEnding, enter });
     return this.#calls;
@@ -201,13 +199,13 @@ export class Listener {
     return incoming.rest;
   }
 
-  async #run(underway: Underway): Promise<void> {
+  async #run(underway: ActiveRequest): Promise<void> {
     const { exchange, incoming } = underway;
     try {
       const response = this.#options.handler(incoming);
-      if (!incoming.unhurried) this.#underway.add(underway);
+      if (!incoming.unhurried) this.#activeRequests.add(underway);
       const answer = await response;
-      if (isEarly(underway)) await incoming.rest.arrived(PATIENCE);
+      if (isEarly(underway)) await incoming.rest.arrived(BODY_WAIT);
       await send(exchange, incoming, answer, this.#whenEnding);
     } catch (error) {
       if (!incoming.rest.gone) {
@@ -215,18 +213,18 @@ export class Listener {
         fail(exchange, incoming);
       }
     } finally {
-      this.#underway.delete(underway);
+      this.#activeRequests.delete(underway);
       incoming.onDone?.(incoming.sent);
     }
   }
 
-  /** Upstream too gives a slow reader of a long answer no more time than a slow handler. */
-  #late({ exchange, incoming }: Underway): void {
+  /** As upstream, the timeout also covers a client that reads the response slowly. */
+  #timeOut({ exchange, incoming }: ActiveRequest): void {
     log.error("Request timed out", undefined, { path: incoming.target, answered: incoming.answered });
     const instead = incoming.answered ? undefined : this.#options.late?.(incoming);
     if (instead) void send(exchange, incoming, instead, this.#whenEnding);
     else exchange.reset(ErrorCode.INTERNAL_ERROR);
-    // What still works on it finds nobody there.
+    // The running handler sees this as a client disconnect.
     incoming.rest.failed();
   }
 

@@ -1,4 +1,4 @@
-// What /metrics tells, under upstream's names.
+// The API server's request metrics, with upstream's names.
 import { X509Certificate } from "node:crypto";
 import { deleteSeries, exponentialBounds, labelText, MetricSet, type Series } from "../../platform/metrics.ts";
 
@@ -60,7 +60,7 @@ export class ApiMetrics {
   readonly #size = this.#set.gauge("apiserver_storage_size_bytes", "Size of the storage database file physically allocated in bytes.");
   readonly #series = new Map<string, { duration: Series; sli: Series; size: Series | undefined }>();
 
-  /** Requests that are over, and the seconds that they took together; without those that last. */
+  /** The count and total duration of completed requests, except long-running ones. */
   readonly total = { count: 0, seconds: 0 };
 
   /**
@@ -115,7 +115,7 @@ export class ApiMetrics {
     this.#handshakes.inc();
   }
 
-  /** Counts a request among those that are open; returns what ends it. */
+  /** Counts an open long-running request. Returns a function to call when it ends. */
   enter(labels: RequestLabels): () => void {
     const all = { ...labels, component: "apiserver" };
     this.#watches.inc(1, all);

@@ -1,8 +1,8 @@
-// Paths of the REST API into what they ask for (k8s.io/apiserver/pkg/endpoints/request).
+// Parses REST API paths (k8s.io/apiserver/pkg/endpoints/request).
 import type { Target } from "../../client/transport.ts";
 
 export interface ResourcePath extends Target {
-  /** What stands behind "proxy", with its slash. */
+  /** The path after "proxy", with its leading slash. */
   rest?: string;
 }
 
@@ -13,10 +13,9 @@ const ESCAPED = /%[0-9A-Fa-f]{2}/g;
 const UNUSUAL = /[%\x80-\xff]/;
 
 /**
- * What a path says without its escapes, which may hide slashes too, as Go's
- * URL.Path has it.
- * @param raw Latin-1, a character a byte
- * @throws {SyntaxError} for a percent sign that begins no escape
+ * Percent-decodes a path, including slashes, like Go's URL.Path.
+ * @param raw Latin-1, one character per byte
+ * @throws {SyntaxError} for an invalid escape
  */
 export function decodePath(raw: string): string {
   if (!UNUSUAL.test(raw)) return raw;
@@ -40,15 +39,15 @@ export function decodeQuery(raw: string, method: string): URLSearchParams {
   return new URLSearchParams(/[\x80-\xff]/.test(text) ? Buffer.from(text, "latin1").toString() : text);
 }
 
-/** Where discovery and documents lie, with a slash behind or without. */
+/** Paths that accept a trailing slash. */
 const WITH_SLASH = /^\/(apis?|version|openid|\.well-known)\/.*/;
 
-/** A path that is no resource, as it is looked up. */
+/** Normalizes a non-resource path for routing. */
 export const documentPath = (path: string): string => (path.endsWith("/") && WITH_SLASH.test(path) ? path.slice(0, -1) : path);
 
 /**
- * The resource of a path below /api/v1 or /apis/GROUP/VERSION; undefined where it names none.
- * @param raw the same with its escapes, of which a proxy passes the rest on
+ * Parses a path below /api/v1 or /apis/GROUP/VERSION. Returns undefined for a non-resource path.
+ * @param raw the undecoded path, whose tail a proxy forwards
  */
 export function resourcePath(path: string, raw = path): ResourcePath | undefined {
   const parts = path.split("/");
@@ -75,7 +74,7 @@ export function resourcePath(path: string, raw = path): ResourcePath | undefined
   target.resource = parts[at]!;
   if (parts[at + 1] !== undefined) target.name = parts[at + 1];
   if (parts[at + 2] !== undefined) target.subresource = parts[at + 2];
-  // It is of whole objects alone.
+  // Subresources cannot be watched.
   if (watch && target.subresource !== undefined) return undefined;
   if (parts.length > at + 3) {
     if (target.subresource !== "proxy") return undefined;
@@ -84,11 +83,11 @@ export function resourcePath(path: string, raw = path): ResourcePath | undefined
   return target;
 }
 
-/** What stands from the nth part on, as it came. */
+/** The undecoded path from the given segment on. */
 function restOf(path: string, raw: string, from: number): string {
   const parts = raw.split("/");
   const before = parts.slice(0, from).join("/");
-  // An escaped slash before makes parts of the path that are none of the raw one.
+  // After an escaped slash, the segments of the raw and decoded paths no longer line up.
   if (before.includes("%2f") || before.includes("%2F")) return `/${path.split("/").slice(from).map(encodeURIComponent).join("/")}`;
   return `/${parts.slice(from).join("/")}`;
 }

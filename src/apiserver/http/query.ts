@@ -1,7 +1,5 @@
-// The options of each verb, out of a request's query or the body of a DELETE,
-// and what upstream refuses of them (k8s.io/apimachinery/pkg/apis/meta/v1/validation
-// and .../internalversion/validation): 400 for what can't be read, 422 for what
-// can't be meant.
+// Parses and validates each verb's options (k8s.io/apimachinery/pkg/apis/meta/v1/validation and
+// .../internalversion/validation). Malformed options get 400, and invalid ones 422.
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
 import { messageSchema } from "../../api/schema.ts";
@@ -63,12 +61,12 @@ export function watchOptions(q: URLSearchParams): WatchOptions {
 }
 
 const validations = ["", "Ignore", "Strict", "Warn"];
-const LONGEST_MANAGER = 128;
-/** What Go's unicode.IsPrint takes: of blanks the ordinary one alone. */
+const MAX_MANAGER_LENGTH = 128;
+/** The complement of Go's unicode.IsPrint, whose only whitespace is the ASCII space. */
 const UNPRINTABLE = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/u;
 
 function checkManager(manager: string, errors: Errors): void {
-  if (Buffer.byteLength(manager) > LONGEST_MANAGER) errors.tooLong("fieldManager", LONGEST_MANAGER);
+  if (Buffer.byteLength(manager) > MAX_MANAGER_LENGTH) errors.tooLong("fieldManager", MAX_MANAGER_LENGTH);
   let at = 0;
   for (const c of manager) {
     if (UNPRINTABLE.test(c)) {
@@ -82,9 +80,8 @@ function checkManager(manager: string, errors: Errors): void {
 type WriteOptions = Pick<RequestContext, "dryRun" | "fieldManager" | "fieldValidation" | "force">;
 
 /**
- * CreateOptions, UpdateOptions or PatchOptions.
- * @param patch of a PATCH
- * @param userAgent names the manager of the fields where the request does not; an apply has to
+ * Parses CreateOptions, UpdateOptions or PatchOptions.
+ * @param userAgent supplies the default field manager, except for an apply
  */
 export function writeOptions(
   kind: "CreateOptions" | "UpdateOptions" | "PatchOptions",
@@ -109,12 +106,12 @@ export function writeOptions(
   };
 }
 
-/** kubectl names itself "kubectl/v1.32.0 (linux/amd64) …"; what stands before the slash owns the fields. */
+/** The default field manager is the User-Agent up to the first slash, such as "kubectl". */
 function agentName(userAgent: string): string {
   let name = "";
   for (const c of userAgent.split("/", 1)[0]!)
     if (!UNPRINTABLE.test(c)) {
-      if (Buffer.byteLength(name + c) > LONGEST_MANAGER) break;
+      if (Buffer.byteLength(name + c) > MAX_MANAGER_LENGTH) break;
       name += c;
     }
   return name;
@@ -122,7 +119,7 @@ function agentName(userAgent: string): string {
 
 const deleteOptionsSchema = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.DeleteOptions");
 
-/** DeleteOptions come in the body, or in the query of a DELETE without one; dryRun is heeded in either. */
+/** Reads DeleteOptions from the body, or else from the query. dryRun is honored in both. */
 export function deleteOptions(q: URLSearchParams, body?: Body): DeleteOptions {
   const options = body ? decodeDeleteOptions(body) : queryDeleteOptions(q);
   const dryRun = [...q.getAll("dryRun"), ...(options.dryRun ?? [])];
@@ -146,7 +143,7 @@ function queryDeleteOptions(q: URLSearchParams): DeleteOptions {
 function decodeDeleteOptions({ value, duplicates }: Body): DeleteOptions {
   if (typeof value !== "object" || value === null || Array.isArray(value)) throw badRequest("the body of a DELETE must be a DeleteOptions");
   const { kind, apiVersion } = value as { kind?: unknown; apiVersion?: unknown };
-  // Every group and version has the kind; another one was meant for another request.
+  // DeleteOptions exists in every group and version, so only the kind is checked.
   if (kind !== undefined && kind !== "" && kind !== "DeleteOptions")
     throw badRequest(
       `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(apiVersion ?? "")}: the body of a DELETE must be a DeleteOptions`,

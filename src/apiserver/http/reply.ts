@@ -1,24 +1,24 @@
-// What a handler answers: a Response for Hono's sake, whose body stands beside
-// it, so that bytes go to the socket without a stream in between.
+// A handler's response. Reply extends Response for Hono, but holds its payload separately, so that bytes reach the
+// socket without a ReadableStream.
 
 import { internalError, type Status, StatusError } from "../../api/status.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
 
 /** Takes the chunks of a streamed answer. */
 export interface Sink {
-  /** Resolves when more may be written; rejects nothing, see `signal`. */
+  /** Resolves when more may be written. Never rejects: see `signal`. */
   write(chunk: Uint8Array | string): Promise<void> | void;
   /** Sends the headers now, before there is anything to write. */
   flush(): void;
   /** Aborts when the client is gone, or wants no body. */
   readonly signal: AbortSignal;
-  /** Calls back when the server is about to end, and answers without an end should; returns what undoes that. */
+  /** Registers a callback for server shutdown, when streams should end. Returns a function that unregisters it. */
   whenEnding(callback: () => void): () => void;
 }
 
 export type Payload = string | Uint8Array | readonly Uint8Array[] | ((sink: Sink) => Promise<void>) | undefined;
 
-/** Writes a body as it comes, and lets go of it when nobody takes it any more. */
+/** Pipes a body to a sink, and cancels it when the client disconnects. */
 export async function pass(body: ReadableStream<Uint8Array>, sink: Sink): Promise<void> {
   sink.flush();
   const reader = body.getReader();
@@ -53,7 +53,7 @@ export const text = (code: number, body: string): Reply =>
   new Reply(code, { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" }, body);
 export const json = (code: number, value: unknown): Reply => new Reply(code, { "content-type": "application/json" }, JSON.stringify(value));
 
-/** What a Reply holds, for a caller in the same process: parsed JSON, or text. Throws the Status of a refusal. */
+/** A Reply's parsed JSON or text, for in-process callers. Throws a StatusError for an error response. */
 export function contentOf(reply: Response): unknown {
   if (!(reply instanceof Reply) || typeof reply.payload === "function") throw new TypeError("a streamed response has no value");
   const { payload = "" } = reply;

@@ -1,4 +1,4 @@
-// The REST API on resources: HTTP in, the verbs of api.ts, HTTP out.
+// The REST handlers, which translate between HTTP and the verbs in verbs/api.ts.
 
 import { mediaTypes, metaTransforms, negotiate, streamTypes } from "../../api/codec/media.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
@@ -13,7 +13,6 @@ import type { Watcher } from "../registry/watch.ts";
 import type { Entry } from "../storage/entry.ts";
 import { successMeta } from "../subresources/success.ts";
 import { type Api, selected, unknownPath } from "../verbs/api.ts";
-import { isRead, resourceVerb } from "./asked.ts";
 import { patchOf, readBody } from "./body.ts";
 import {
   EventEncoder,
@@ -31,11 +30,12 @@ import type { Incoming } from "./incoming.ts";
 import type { ResourcePath } from "./path.ts";
 import { deleteOptions, listOptions, wantsWatch, watchOptions, writeOptions } from "./query.ts";
 import { Reply } from "./reply.ts";
+import { isRead, resourceVerb } from "./request-info.ts";
 import type { Warnings } from "./warnings.ts";
 
 /** A longer timer would fire at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
-/** Events that are encoded before their reader has taken those before: thousands may wait for a slow one. */
+/** Events that are encoded per write. Thousands may be queued for a slow reader. */
 const FRAMES_AT_ONCE = 100;
 
 export interface ResourceRequest {
@@ -49,11 +49,11 @@ export interface ResourceRequest {
 
 const withoutTable = metaTransforms.filter((t) => t.kind !== "Table");
 
-/** Only what can be listed has columns, and of subresources those that upstream gives them: 406 for the others. */
+/** Only listable kinds and the status and scale subresources have tables. Others get 406. */
 const hasTable = (kind: Kind | undefined, subresource: string | undefined) =>
   subresource ? subresource === "status" || subresource === "scale" : !kind || kind.verbs.includes("list");
 
-/** How the answer is written: in a format that the kind has, or any where it is turned into a table or the like. */
+/** Negotiates the response format. A transformed response, such as a Table, is not limited to the kind's formats. */
 async function formOf(api: Api, { incoming, query, target }: ResourceRequest, kind: Kind | undefined, stream = false): Promise<Form> {
   const { formats = allFormats } = kind ?? {};
   const transforms = hasTable(kind, target.subresource) ? metaTransforms : withoutTable;
@@ -67,7 +67,7 @@ async function formOf(api: Api, { incoming, query, target }: ResourceRequest, ki
   return { negotiated, include: (include || "Metadata") as IncludeObject, encoder, version: api.registry.gates.version };
 }
 
-/** What an answer's body is made of, in any form. */
+/** Encodes a response body in a given format. */
 type Encode = (form: Form) => Uint8Array | Uint8Array[];
 
 const joined = (payload: Uint8Array | Uint8Array[]) => (payload instanceof Uint8Array ? Buffer.from(payload) : Buffer.concat(payload));
@@ -87,8 +87,8 @@ function answer(request: ResourceRequest, code: number, form: Form, encode: Enco
 }
 
 /**
- * Answers a request for a resource.
- * @param warnings gets what the client is warned of, which a refusal tells too
+ * Handles a resource request.
+ * @param warnings collects warnings, which are also sent with an error
  */
 export async function handleResource(api: Api, request: ResourceRequest, warnings: Warnings): Promise<Reply> {
   const { incoming, target, query } = request;
@@ -243,7 +243,7 @@ async function startWatch(
       if (follow) opened.onEnd(follow((error) => opened.abort(error?.status)));
     watcher = opened;
   } catch (error) {
-    // A version that is gone is told as an event of the watch, as upstream's cache does.
+    // As upstream's cache does, report an expired resourceVersion as a watch event.
     if (!(error instanceof StatusError) || error.code !== 410) throw error;
     failure = error.status;
   }

@@ -2,13 +2,13 @@ import type { Incoming } from "./incoming.ts";
 import { Reply, type Sink } from "./reply.ts";
 
 /**
- * A handler's answer for whoever reads it in this process.
- * @param whenEnding as a Sink has it; by default such answers last as long as their reader
+ * Converts a Reply to a standard Response for an in-process client.
+ * @param whenEnding see {@link Sink.whenEnding}; by default, a stream lasts until its reader cancels
  */
 export function responseOf(reply: Response, incoming: Incoming, whenEnding: Sink["whenEnding"] = () => () => undefined): Response {
   if (!(reply instanceof Reply)) return reply;
   const { code: status, fields, payload } = reply;
-  // Fields are bytes, and what is no ASCII in them UTF-8.
+  // Header values are byte strings, so non-ASCII text is encoded as UTF-8.
   const headers = Object.entries(fields).flatMap(([name, values]) =>
     [values].flat().map((value): [string, string] => [name, Buffer.from(value).toString("latin1")]),
   );
@@ -18,7 +18,7 @@ export function responseOf(reply: Response, incoming: Incoming, whenEnding: Sink
   }
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
   const writer = writable.getWriter();
-  // Whoever reads no further has nothing more to be sent.
+  // A cancelled reader counts as a client disconnect.
   writer.closed.catch(() => incoming.rest.failed());
   const sink = {
     signal: incoming.signal,

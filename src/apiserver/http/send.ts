@@ -1,5 +1,4 @@
-// Answers on their way to the client: whole ones with their length, compressed
-// where that pays, and streams at the pace of who reads them.
+// Writes responses, with gzip for large ones and backpressure for streams.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { constants, gzip } from "node:zlib";
@@ -9,50 +8,47 @@ import { writeGzipped } from "./gzip-sink.ts";
 import type { Incoming } from "./incoming.ts";
 import { type Payload, pass, Reply, type Sink } from "./reply.ts";
 
-/** Upstream compresses from here on (128 KiB). */
-const GZIP_FROM = 128 * 1024;
-/** Of answers that are larger, it is waited until the client has taken them. */
-const AT_ONCE = 64 * 1024;
+/** Upstream's minimum size for compression. */
+const GZIP_THRESHOLD = 128 * 1024;
+/** Larger responses wait for the send buffer to drain. */
+const CHUNK_BYTES = 64 * 1024;
 /** A long list is compressed in pieces of this many bytes, or larger ones if they would be too many: each costs a turn of the event loop. */
-const GZIP_AT_ONCE = 512 * 1024;
-const MOST_GZIP_PIECES = 64;
-/** Milliseconds of a turn of the event loop from which the server is busy. */
+const GZIP_CHUNK_BYTES = 512 * 1024;
+const MAX_GZIP_PIECES = 64;
+/** The server counts as busy if an event loop turn takes this many milliseconds. */
 const BUSY_TURN = 1;
 
-/** Calls back when the port begins to close; returns what undoes that. */
+/** Registers a shutdown callback. Returns a function that unregisters it. */
 export type WhenEnding = Sink["whenEnding"];
 
-/**
- * Sends a handler's answer; resolves when the client has taken it, or has
- * gone. Throws what a stream's writer throws.
- */
+/** Sends a response. Resolves when it is sent or the client disconnects, and rethrows a stream writer's error. */
 export function send(exchange: Exchange, request: Incoming, response: Response, whenEnding: WhenEnding): Promise<void> | void {
   if (!(response instanceof Reply)) return sendResponse(exchange, request, response, whenEnding);
   const { payload } = response;
   const head = [":status", String(response.code), ...request.marks];
   for (const name in response.fields) append(head, name, response.fields[name]!);
   if (typeof payload === "function") {
-    if (!response.isCompressible || !takesGzip(request)) return stream(exchange, request, head, payload, whenEnding);
+    if (!response.isCompressible || !acceptsGzip(request)) return stream(exchange, request, head, payload, whenEnding);
     return streamGzipped(exchange, request, head, payload, whenEnding);
   }
   if (request.rest.gone) return;
   if (Array.isArray(payload)) {
     const parts = payload as readonly Uint8Array[];
     const length = parts.reduce((sum, part) => sum + part.length, 0);
-    if (length > AT_ONCE && !takesGzip(request)) return inPieces(exchange, request, head, parts, length);
-    if (length > GZIP_AT_ONCE) return streamGzipped(exchange, request, head, (sink) => writePieces(parts, length, sink), whenEnding);
+    if (length > CHUNK_BYTES && !acceptsGzip(request)) return inPieces(exchange, request, head, parts, length);
+    if (length > GZIP_CHUNK_BYTES) return streamGzipped(exchange, request, head, (sink) => writePieces(parts, length, sink), whenEnding);
   }
   const whole = bytesOf(payload);
-  const isPacked = response.fields["content-encoding"] !== undefined;
-  if (whole.length >= GZIP_FROM && !isPacked && takesGzip(request)) return packed(exchange, request, head, whole);
+  const isEncoded = response.fields["content-encoding"] !== undefined;
+  if (whole.length >= GZIP_THRESHOLD && !isEncoded && acceptsGzip(request)) return sendGzipped(exchange, request, head, whole);
   return finish(exchange, request, head, whole);
 }
 
-/** As upstream has it, a weight makes it another word. */
-const takesGzip = (request: Incoming) =>
+/** As upstream, "gzip" with a q-value does not match. */
+const acceptsGzip = (request: Incoming) =>
   (request.header("accept-encoding") ?? "").split(",").some((coding) => coding.trim().toLowerCase() === "gzip");
 
-async function packed(exchange: Exchange, request: Incoming, head: string[], whole: Uint8Array): Promise<void> {
+async function sendGzipped(exchange: Exchange, request: Incoming, head: string[], whole: Uint8Array): Promise<void> {
   const bytes = await new Promise<Uint8Array>((resolve, reject) =>
     gzip(whole, { level: constants.Z_BEST_SPEED }, (error, out) => (error ? reject(error) : resolve(out))),
   );
@@ -67,12 +63,12 @@ function finish(exchange: Exchange, request: Incoming, head: string[], body: Uin
   exchange.sendHeaders(head, empty);
   if (empty) return;
   request.sent = body.length;
-  if (body.length <= AT_ONCE) exchange.sendData(body, true);
+  if (body.length <= CHUNK_BYTES) exchange.sendData(body, true);
   else if (exchange.sendData(body)) exchange.end();
   else return request.rest.drained().then(() => exchange.end());
 }
 
-/** A long list goes as it is joined, at the pace of who reads it: it is in memory once, not twice. */
+/** Sends a long list in chunks with backpressure, which avoids a second copy in memory. */
 async function inPieces(
   exchange: Exchange,
   request: Incoming,
@@ -86,9 +82,9 @@ async function inPieces(
   if (request.method === "HEAD") return;
   request.sent = length;
   let isBusy = false;
-  for (const piece of piecesOf(parts, AT_ONCE)) {
+  for (const piece of piecesOf(parts, CHUNK_BYTES)) {
     const hasRoom = exchange.sendData(piece);
-    // One piece in a turn keeps small requests quick. In long turns it would starve the list, which then sends what there is room for.
+    // One chunk per event loop turn keeps small requests fast. On a busy server that would starve the list, so fill the buffer.
     if (hasRoom && isBusy && !request.rest.gone) continue;
     const paused = performance.now();
     await (hasRoom ? nextTurn() : request.rest.drained());
@@ -98,9 +94,9 @@ async function inPieces(
   exchange.end();
 }
 
-/** The same with gzip, which runs in other threads. */
+/** Writes a long list in chunks for gzip, which runs in other threads. */
 async function writePieces(parts: readonly Uint8Array[], length: number, sink: Sink): Promise<void> {
-  for (const piece of piecesOf(parts, Math.max(GZIP_AT_ONCE, Math.ceil(length / MOST_GZIP_PIECES)))) {
+  for (const piece of piecesOf(parts, Math.max(GZIP_CHUNK_BYTES, Math.ceil(length / MAX_GZIP_PIECES)))) {
     if (sink.signal.aborted) return;
     await sink.write(piece);
   }
@@ -108,7 +104,7 @@ async function writePieces(parts: readonly Uint8Array[], length: number, sink: S
 
 /** Parts joined into pieces of at most `most` bytes, unless one is larger by itself. A piece is valid until the next is taken. */
 function* piecesOf(parts: readonly Uint8Array[], most: number): Generator<Uint8Array> {
-  // One for all pieces: a new one for each would have the whole heap collected again and again.
+  // The buffer is reused, because allocating one per chunk triggers repeated full garbage collections.
   const piece = new Uint8Array(most);
   let size = 0;
   for (let i = 0; i < parts.length; i++) {
@@ -144,7 +140,7 @@ async function stream(
     exchange.sendHeaders(head, headOnly);
   };
   const { rest } = request;
-  // Who writes has to be called in any case, to let go of what it reads from.
+  // The writer is always called, so that it releases its source.
   await write({
     signal: headOnly ? AbortSignal.abort() : rest.signal,
     flush: begin,
@@ -166,7 +162,7 @@ const streamGzipped: typeof stream = (exchange, request, head, write, whenEnding
   return stream(exchange, request, head, (sink) => writeGzipped(write, sink), whenEnding);
 };
 
-/** An answer of Hono's own making, or one fetched from elsewhere. */
+/** Sends a standard Response, from Hono or from a fetch. */
 async function sendResponse(exchange: Exchange, request: Incoming, response: Response, whenEnding: WhenEnding): Promise<void> {
   const head = [":status", String(response.status), ...request.marks];
   for (const [name, value] of response.headers) if (!hopByHop.has(name)) append(head, name, value);
@@ -177,7 +173,7 @@ async function sendResponse(exchange: Exchange, request: Incoming, response: Res
   exchange.sendHeaders(head, true);
 }
 
-/** Breaks an answer off that has begun, or gives 500 in its place. */
+/** Resets a response that has started, or else sends 500. */
 export function fail(exchange: Exchange, request: Incoming): void {
   if (request.answered) exchange.reset(ErrorCode.INTERNAL_ERROR);
   else exchange.sendHeaders([":status", "500", "content-length", "0", "date", date()], true);
@@ -188,14 +184,14 @@ const CONTROL = /\p{Cc}/gu;
 
 function append(head: string[], name: string, value: string | readonly string[]): void {
   if (typeof value !== "string") for (const one of value) append(head, name, one);
-  // Fields are bytes; what is no ASCII goes as UTF-8, and nothing ends a line.
+  // Header values are byte strings: encode as UTF-8, and replace control characters to prevent header injection.
   else head.push(name, PLAIN.test(value) ? value : Buffer.from(value.replace(CONTROL, " ")).toString("latin1"));
 }
 
 let second = 0;
 let text = "";
 
-/** The time, as the field "date" has it. */
+/** The current value of the Date header. */
 function date(): string {
   const now = Math.floor(Date.now() / 1000);
   if (now !== second) {
@@ -205,7 +201,7 @@ function date(): string {
   return text;
 }
 
-/** Of one connection, not of the answer (RFC 9110, 7.6.1); lengths and codings are the fetch's own. */
+/** Hop-by-hop headers (RFC 9110, 7.6.1), and the length and encoding, which fetch has consumed. */
 const hopByHop = new Set([
   "connection",
   "keep-alive",

@@ -1,12 +1,12 @@
-// Headers that say who a user is, as impersonation and front proxies write them.
+// Parses the identity headers of impersonation and front proxies.
 import type { Incoming } from "./incoming.ts";
 
-/** Fields are bytes, and names of people UTF-8. */
+/** Header values are byte strings, and user names are UTF-8. */
 const textOf = (value: string): string => Buffer.from(value, "latin1").toString();
 
 export const textsOf = (incoming: Incoming, name: string): string[] => incoming.headerValues(name).map(textOf);
 
-/** A key that is not escaped as it should be counts as it stands, as upstream has it. */
+/** As upstream, a key with an invalid escape is used verbatim. */
 function unescaped(key: string): string {
   try {
     return decodeURIComponent(key);
@@ -15,7 +15,7 @@ function unescaped(key: string): string {
   }
 }
 
-/** What headers with one of these prefixes say, by the rest of their names. */
+/** The user's extra values, keyed by the header name without its prefix. */
 export function extraOf(incoming: Incoming, prefixes: readonly string[]): Record<string, string[]> | undefined {
   const extra = new Map<string, string[]>();
   const { fields } = incoming;

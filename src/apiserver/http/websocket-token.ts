@@ -1,10 +1,10 @@
-// Pages can't give a WebSocket an Authorization header: theirs stands among its
-// protocols (k8s.io/apiserver/pkg/authentication/request/websocket).
+// Browsers cannot set an Authorization header on a WebSocket, so they send the token as a subprotocol
+// (k8s.io/apiserver/pkg/authentication/request/websocket).
 const NAME = "sec-websocket-protocol";
 const PREFIX = "base64url.bearer.authorization.k8s.io.";
 const UNPADDED = /^[\w-]+$/;
 
-/** The fields of a request with such a token where others have theirs; nobody behind this server is told of it. */
+/** Moves the token to the Authorization header, so that it is not forwarded as a subprotocol. */
 export function withProtocolToken(fields: readonly string[]): readonly string[] {
   if (!fields.some((value, i) => i % 2 === 1 && fields[i - 1] === NAME && value.includes(PREFIX))) return fields;
   const kept: string[] = [];
@@ -19,7 +19,7 @@ export function withProtocolToken(fields: readonly string[]): readonly string[] 
     const others = protocols.filter((p) => !p.startsWith(PREFIX));
     if (others.length > 0) kept.push(NAME, others.join(", "));
   }
-  // What can't be read is refused as any wrong token is.
+  // A malformed token is rejected like any invalid token.
   const [token = ""] = tokens;
   const isOne = tokens.length === 1 && UNPADDED.test(token);
   if (!kept.includes("authorization")) kept.push("authorization", `Bearer ${isOne ? Buffer.from(token, "base64url") : "invalid"}`);

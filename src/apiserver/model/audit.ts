@@ -1,25 +1,25 @@
-// What the layers below the transports tell the audit log of a request.
+// The interface through which verbs and admission add to a request's audit event.
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import type { Status } from "../../api/status.ts";
 
-/** How much is kept of a request, in rising order. */
+/** The audit levels, in increasing detail. */
 export const auditLevels = ["None", "Metadata", "Request", "RequestResponse"] as const;
 export type AuditLevel = (typeof auditLevels)[number];
 
-/** A request of which the audit log keeps something. */
+/** An audited request. */
 export interface Audited {
-  /** Whether it keeps that much. */
+  /** Whether the request is audited at this level or above. */
   keeps(level: AuditLevel): boolean;
-  /** Adds an annotation. What a key has stays. */
+  /** Adds an annotation, unless the key is already set. */
   annotate(key: string, value: string): void;
-  /** What the request is allowed by, or why it is not. What it needs besides, once it is allowed, is not told. */
+  /** Records the authorization decision. Further checks of an allowed request are not recorded. */
   decided(allowed: boolean, reason: string): void;
-  /** The object that was sent, as it was read as one of this kind. */
+  /** Records the decoded request object. */
   requested(kind: GroupVersionKind, object: KubeObject): void;
-  /** What was sent instead of an object: a patch, or options. */
+  /** Records another request body: a patch or options. */
   sent(body: unknown): void;
-  /** The answer is a Status. */
+  /** Records a Status response. */
   answeredBy(status: Status): void;
-  /** The answer's body, as JSON. */
+  /** Records the response body, as JSON. */
   answered(json: string): void;
 }

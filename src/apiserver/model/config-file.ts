@@ -1,4 +1,4 @@
-// Files by which upstream's apiserver is configured, of the groups *.config.k8s.io: read strictly.
+// Strictly parses kube-apiserver's configuration files (*.config.k8s.io).
 import { parseDocument } from "../../api/config/documents.ts";
 import { conform, type Fields } from "../../api/config/shape.ts";
 import { isObject } from "../../api/equal.ts";
@@ -11,12 +11,12 @@ export interface ConfigKind {
   readonly fields: Fields;
 }
 
-/** Reads YAML or JSON that says nothing of its kind. Throws an Error that says what is wrong with it. */
+/** Parses YAML or JSON that has no kind. Throws if it is invalid. */
 export function readFields<T>(text: string, fields: Fields): T {
   return conform<T>(parseDocument(text) ?? {}, fields, "reject");
 }
 
-/** Reads YAML or JSON. Throws an Error that says what is wrong with it. */
+/** Parses YAML or JSON of the given kind. Throws if it is invalid. */
 export function readConfig<T>(text: string, { kind, group, versions, fields }: ConfigKind): T {
   const value = parseDocument(text);
   const given = isObject(value) ? value : {};

@@ -4,7 +4,7 @@ import { type Clock, realClock } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import type { MetricSet } from "../../platform/metrics.ts";
 import { decodeText } from "../../platform/text-file.ts";
-import { keepLooking } from "./looks.ts";
+import { startPolling } from "./poll.ts";
 
 const log = logger("kube-apiserver");
 /** Milliseconds. */
@@ -64,5 +64,5 @@ export function reloadOnChange(
       log.error(`Failed to reload ${kind} config; keeping the previous configuration`, error, { path });
     }
   };
-  return keepLooking(() => interval, poll);
+  return startPolling(() => interval, poll);
 }

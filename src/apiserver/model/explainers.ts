@@ -1,16 +1,15 @@
-// Questions about a cluster that only other systems can answer: whoever puts the
-// systems together gives the apiserver those answers (src/cluster/model/explainers.ts).
+// Explanations of scheduling and network policy decisions. The implementations are injected by src/cluster/model/explainers.ts.
 import type { Pod } from "../../api/gen/core/v1.ts";
 import type { Connection } from "../../api/rules/connection.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 
 export interface SchedulingExplanation {
   schedulerName: string;
-  /** Why no node is even looked at. */
+  /** Why the pod was rejected before any node was evaluated. */
   nowhere: string | undefined;
   /** How much each plugin's score counts. */
   weights: Record<string, number>;
-  /** The best first, then those that refuse. */
+  /** Sorted by score, with infeasible nodes last. */
   nodes: {
     name: string;
     current: boolean;
@@ -20,7 +19,7 @@ export interface SchedulingExplanation {
   }[];
 }
 
-/** They read the cluster by the transport, so with the rights of whoever asks, and throw its StatusErrors. */
+/** Explainers read through the transport, with the caller's permissions, and throw its StatusErrors. */
 export interface Explainers {
   scheduling(api: ApiTransport, pod: Pod): Promise<SchedulingExplanation>;
   reachability(api: ApiTransport, connection: Connection): Promise<{ allowed: boolean; egress: string; ingress: string }>;

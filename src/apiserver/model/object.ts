@@ -1,4 +1,4 @@
-// Objects as the verbs of all resources handle them.
+// The object types of the generic verbs.
 import type { KubeObject } from "../../api/object.ts";
 import type { RequestContext } from "./request.ts";
 
@@ -8,7 +8,7 @@ export interface ApiObject extends KubeObject {
   status?: unknown;
 }
 
-/** A fresh object, of which the writer may change anything. */
+/** A mutable object that the writer owns. */
 export type Fresh = ApiObject;
 /** A stored object: frozen. */
 export type Stored = Readonly<ApiObject>;

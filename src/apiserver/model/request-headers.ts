@@ -1,8 +1,8 @@
 /** The --requestheader-… flags. */
 export interface RequestHeaders {
-  /** PEM of the authority that signs front proxies' certificates. */
+  /** The front proxy CA in PEM. */
   readonly clientCa: string;
-  /** Their common names; any where empty. */
+  /** The allowed common names of proxy certificates. Empty allows any. */
   readonly allowedNames: readonly string[];
   readonly usernameHeaders: readonly string[];
   readonly uidHeaders: readonly string[];

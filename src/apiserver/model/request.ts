@@ -1,4 +1,4 @@
-// What every layer below the transports knows of a request.
+// The transport-independent types of a request: user, context and authorization attributes.
 
 import type { FieldRequirement } from "../../api/rules/selectors.ts";
 import type { Audited } from "./audit.ts";
@@ -11,7 +11,7 @@ export interface UserInfo {
   readonly extra?: Readonly<Record<string, readonly string[]>>;
 }
 
-/** Under which `extra` says what a user has shown: the token or the certificate. */
+/** The key in `extra` that identifies the user's token or certificate. */
 export const CREDENTIAL_ID_KEY = "authentication.kubernetes.io/credential-id";
 
 export const anonymous: UserInfo = { name: "system:anonymous", groups: ["system:unauthenticated"] };
@@ -19,7 +19,7 @@ export const anonymous: UserInfo = { name: "system:anonymous", groups: ["system:
 /** The name of the authenticated user behind one that is impersonated. Not a field, since users are sent to webhooks. */
 export const impersonators: WeakMap<UserInfo, string> = new WeakMap();
 
-/** What the server itself acts as. */
+/** The server's own identity. */
 export const loopback: UserInfo = { name: "system:apiserver", groups: ["system:masters", "system:authenticated"] };
 
 export interface RequestContext {
@@ -32,7 +32,7 @@ export interface RequestContext {
   readonly fieldValidation?: "Ignore" | "Warn" | "Strict";
   /** Takes over fields that another manager owns; apply only. */
   readonly force?: boolean;
-  /** Where the audit log tells of the request. */
+  /** Set if the request is audited. */
   readonly audit?: Audited | undefined;
   /** Called when work on the request goes on after a wait, so that a stall is attributed to it. */
   readonly resumed?: (() => void) | undefined;
@@ -41,11 +41,11 @@ export interface RequestContext {
   warn?(text: string): void;
 }
 
-/** What a request asks for, as authorization sees it. */
+/** The authorization attributes of a request. */
 export interface Attributes {
   readonly user: UserInfo;
   readonly verb: string;
-  /** Absent: a path that is no resource. */
+  /** Absent for a non-resource URL. */
   readonly resource?: {
     readonly group: string;
     readonly version: string;
@@ -53,16 +53,16 @@ export interface Attributes {
     readonly subresource?: string;
     readonly namespace?: string;
     readonly name?: string;
-    /** What a list, a watch or a deletion of a collection is narrowed by, as far as it can be read. */
+    /** The field selector of a list, watch or deletecollection, if it can be parsed. */
     readonly fieldSelector?: readonly FieldRequirement[];
   };
   readonly path: string;
 }
 
-/** What is said to it. */
+/** An authorizer's decision. */
 export interface Decision {
   allowed: boolean;
-  /** Nobody else is asked. */
+  /** An explicit denial, which skips later authorizers. */
   denied?: boolean;
   /** Why an authorizer could not decide. Unless another one allows the request, it gets 500 rather than 403. */
   error?: string;

@@ -9,7 +9,7 @@ import { existsIn } from "../../api/version.ts";
 export type RuntimeConfig = Readonly<Record<string, boolean>>;
 
 const stages = new Set(["api/all", "api/ga", "api/beta", "api/alpha"]);
-/** Upstream has this from another server, which no stage concerns. */
+/** Upstream serves this group from metrics-server, so the api/* keys do not affect it. */
 const METRICS = "metrics.k8s.io";
 
 export const runtimeConfig: Option<RuntimeConfig> = {
@@ -30,7 +30,7 @@ export const runtimeConfig: Option<RuntimeConfig> = {
   merge: (before, next) => ({ ...before, ...next }),
 };
 
-/** The keys that speak of a kind; the first one that is given counts. */
+/** The keys that apply to a kind, in order of precedence. */
 function keysOf({ group, version, plural }: Kind): string[] {
   const own = [`${group}/${version}/${plural}`, `${group}/${version}`];
   return group === METRICS ? own : [...own, `api/${/alpha|beta/.exec(version)?.[0] ?? "ga"}`, "api/all"];
@@ -47,7 +47,7 @@ export function isServed(kind: Kind, gates: FeatureGates, config: RuntimeConfig)
   return isAvailable(kind, gates) && (said.find((isOn) => isOn !== undefined) ?? byDefault);
 }
 
-/** What to say of keys that come to nothing. */
+/** Warnings for keys that have no effect. */
 export function runtimeConfigWarnings(config: RuntimeConfig, kinds: readonly Kind[], gates: FeatureGates): string[] {
   return Object.entries(config).flatMap(([key, isOn]) => {
     if (stages.has(key)) return [];

@@ -1,4 +1,4 @@
-// What kube-apiserver can be told, with upstream's defaults.
+// kube-apiserver's settings, with upstream's defaults.
 import { kubernetesVersion, planeGates } from "../../api/features/option.ts";
 import { bool, choice, duration, integer, lenient, list, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
@@ -134,7 +134,7 @@ export const apiServerOptions = {
     integer("SECONDS", 1800, "a watch without a timeout ends after one to two times this many seconds", [1, 1_000_000]),
   ),
   grpcExecThroughProxy: bool(false, "allow the gRPC methods Pods/Run and Pods/Exec through an HTTP proxy, such as kubectl proxy"),
-  /** As upstream has it, 0 is the default. */
+  /** As upstream, 0 selects the default. */
   requestTimeout: { ...requestTimeout, parse: (s: string) => requestTimeout.parse(s) || requestTimeout.fallback },
   shutdownDelay: as("shutdown-delay-duration", duration(0, "how long to keep serving after a termination signal, while /readyz fails")),
 };

@@ -1,5 +1,4 @@
-// Bodies of requests into objects: decoding by the schema, upstream's words
-// for what does not fit, and defaults.
+// Decodes and defaults request bodies, with upstream's error messages.
 
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
 import { isObject } from "../../api/equal.ts";
@@ -14,7 +13,7 @@ import { Errors } from "../../api/validation/errors.ts";
 import type { Fresh } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 
-/** What a request's body is read as, and for whom. */
+/** The kind and request for which a body is decoded. */
 export interface Scope {
   readonly info: Kind;
   readonly gates: FeatureGates;
@@ -24,20 +23,20 @@ export interface Scope {
 export interface Body {
   /** Parsed JSON, YAML or CBOR, or an object of the kind that protobuf held. */
   readonly value: unknown;
-  /** Paths of members that stand twice. */
+  /** Paths of duplicate fields. */
   readonly duplicates?: readonly string[];
-  /** What the parser said of them, where it did. */
+  /** The parser's own message about duplicates, if any. */
   readonly repeated?: string;
   readonly isProtobuf?: boolean;
   /** The result of a server-side apply, which upstream does not decode again. */
   readonly isApplied?: boolean;
 }
 
-/** What is told of members that stand twice. */
+/** The messages for duplicate fields. */
 export const repeatedIn = ({ duplicates = [], repeated }: Body): string[] =>
   repeated === undefined ? duplicates.map((path) => `duplicate field "${path}"`) : [repeated];
 
-/** A body that is no object of its kind. */
+/** The body cannot be decoded as its kind. */
 export class Undecodable extends StatusError {
   readonly why: string;
   constructor(info: Kind, why: string, sent: Pick<Kind, "kind" | "version"> = info) {
@@ -90,8 +89,8 @@ function checkType(info: Kind, body: object, alike: readonly string[]): void {
 }
 
 /**
- * A fresh, defaulted object of a kind. Throws 400 where the value is no such object, or not strictly.
- * @param alike other API versions in which the kind is the same
+ * Returns a mutable, defaulted object. Throws 400 if decoding or strict field validation fails.
+ * @param alike other API versions with the same schema
  */
 export function decodeBody({ info, gates, context }: Scope, body: Body, alike: readonly string[] = []): Fresh {
   const { value } = body;
@@ -116,7 +115,7 @@ export function decodeBody({ info, gates, context }: Scope, body: Body, alike: r
   return object;
 }
 
-/** Refuses, warns of or passes over what strict decoding found, as the request asks. */
+/** Rejects, warns about or ignores unknown and duplicate fields, according to fieldValidation. */
 export function report(info: Kind, found: readonly string[], context: RequestContext): void {
   if (found.length === 0) return;
   const problems = found.slice(0, MAX_STRICT_ERRORS).map((text) => truncated(text, MAX_CAUSE_LENGTH));

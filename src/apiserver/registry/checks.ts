@@ -20,7 +20,7 @@ export interface Checker {
   readonly context: RequestContext;
 }
 
-/** In the version that the store holds. */
+/** The objects to validate, in the storage version. */
 export interface Checked {
   readonly object: Fresh;
   readonly old: Stored | undefined;
@@ -62,7 +62,7 @@ function errorsSoFar(error: unknown): readonly FieldError[] {
   throw error;
 }
 
-/** What is wrong with an object about to be stored; the version that it came in may ask for more. */
+/** Validates an object. The request's API version may add rules. */
 function problems(
   { info, strategy, gates, context }: Checker,
   { object, old, subresource }: Checked,

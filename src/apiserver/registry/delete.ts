@@ -1,5 +1,5 @@
-// DELETE as every resource does it: grace periods, finalizers, propagation
-// (k8s.io/apiserver/pkg/registry/rest/delete.go and .../generic/registry/store.go).
+// The generic DELETE: grace periods, finalizers and propagation (k8s.io/apiserver/pkg/registry/rest/delete.go and
+// .../generic/registry/store.go).
 
 import { timestamp } from "../../api/rules/time.ts";
 import { invalid, notFound } from "../../api/status.ts";
@@ -11,12 +11,12 @@ import { Entry } from "../storage/entry.ts";
 import { checkPreconditions, mayHaveHappened, type Preconditions } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { Change } from "../storage/storage.ts";
-import { Ending } from "./ending.ts";
 import { list, named } from "./read.ts";
 import { type AdmissionRequest, hookOf, type Registry, type Resource } from "./registry.ts";
 import type { Shard } from "./shards.ts";
 import { viewed } from "./view.ts";
 import { seenBy, toStore } from "./write.ts";
+import { WriteAttempt } from "./write-attempt.ts";
 
 export interface DeleteOptions {
   gracePeriodSeconds?: number;
@@ -32,7 +32,7 @@ const ORPHAN = "orphan";
 const FOREGROUND = "foregroundDeletion";
 const policies = ["Foreground", "Background", "Orphan"];
 
-/** Nothing is stored where it says "All"; there is no other value. */
+/** The only valid value is "All". */
 export function checkDryRun(values: readonly string[] | undefined, errors: Errors): void {
   if (values?.some((v) => v !== "All")) errors.notSupported("dryRun", values, ["All"]);
 }
@@ -47,12 +47,12 @@ export function checkDeleteOptions({ orphanDependents, propagationPolicy, dryRun
   if (errors.list.length) throw invalid({ group: "meta.k8s.io", kind: "DeleteOptions" }, "", errors.list);
 }
 
-/** The request as it is to be carried out: options can ask for a dry run too. */
-const asAsked = (context: RequestContext, { dryRun }: DeleteOptions): RequestContext =>
+/** Applies the dryRun of DeleteOptions to the request context. */
+const withDryRun = (context: RequestContext, { dryRun }: DeleteOptions): RequestContext =>
   dryRun?.length && !context.dryRun ? { ...context, dryRun: true } : context;
 
-/** What the request says of dependents; undefined where it leaves that to the object and its resource. */
-const askedPolicy = ({ propagationPolicy, orphanDependents }: DeleteOptions): string | undefined =>
+/** The request's propagation policy, if it sets one. */
+const requestedPolicy = ({ propagationPolicy, orphanDependents }: DeleteOptions): string | undefined =>
   propagationPolicy ?? (orphanDependents === undefined ? undefined : orphanDependents ? "Orphan" : "Background");
 
 /** The finalizers that the garbage collector is to work on for this deletion. */
@@ -61,7 +61,7 @@ function finalizersFor({ info, strategy }: Resource, object: Stored, options: De
   const { cleanup } = strategy;
   const before = cleanup && !deletionTimestamp && !own.includes(cleanup) ? [...own, cleanup] : own;
   const decided = before.some((f) => f === ORPHAN || f === FOREGROUND);
-  const policy = info.dependents === "None" ? "Background" : (askedPolicy(options) ?? (decided ? undefined : info.dependents));
+  const policy = info.dependents === "None" ? "Background" : (requestedPolicy(options) ?? (decided ? undefined : info.dependents));
   if (policy === undefined) return before;
   const rest = before.filter((f) => f !== ORPHAN && f !== FOREGROUND);
   const wanted = policy === "Orphan" ? ORPHAN : policy === "Foreground" ? FOREGROUND : undefined;
@@ -71,7 +71,7 @@ function finalizersFor({ info, strategy }: Resource, object: Stored, options: De
 
 type Step = "gone" | "unchanged" | Fresh;
 
-/** What a request to delete makes of an object. */
+/** Computes the effect of a delete request on an object. */
 function deletionStep(resource: Resource, object: Stored, options: DeleteOptions, now: number): Step {
   const { strategy } = resource;
   const meta = object.metadata;
@@ -140,16 +140,16 @@ export async function remove(
   options: DeleteOptions = {},
 ): Promise<Deleted> {
   checkDeleteOptions(options);
-  context = asAsked(context, options);
+  context = withDryRun(context, options);
   const { admission } = registry;
   const { info, storage, bucket } = resource;
-  if (resource.info.orphansWarning && askedPolicy(options) === undefined) context.warn?.(resource.info.orphansWarning);
+  if (resource.info.orphansWarning && requestedPolicy(options) === undefined) context.warn?.(resource.info.orphansWarning);
   let dry: Deleted | undefined;
   const hook = hookOf(registry, resource);
-  let ending = new Ending();
+  let ending = new WriteAttempt();
   const change = async (current: Entry | undefined): Promise<Change> => {
     await ending.tell(false);
-    ending = new Ending();
+    ending = new WriteAttempt();
     if (!current) throw notFound(named(resource), name);
     const old = (await seenBy(resource, current)) as Stored;
     const request: AdmissionRequest = {

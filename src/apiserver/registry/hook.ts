@@ -1,4 +1,4 @@
-// What a write takes outside of its object, and the parts of the server that have it.
+// Hooks that allocate resources for a write, and the server components that strategies use.
 import type { Kinds } from "../../api/gen/kinds.ts";
 import type { EscalationOptions } from "../auth/escalation.ts";
 import type { ServiceAccountTokens } from "../auth/service-account-tokens.ts";
@@ -6,27 +6,24 @@ import type { ApiObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { TxnPart } from "../storage/txn-part.ts";
 
-/** What a hook took for a write. */
+/** The resources that a hook allocated for a write. */
 export interface Reservation {
-  /** What the store is to check and write in the same transaction. */
+  /** Commits in the object's transaction. */
   readonly along?: TxnPart;
-  /**
-   * Told once how the write went: whether it is stored, undefined where nobody
-   * knows. Resolves when others can have what is no longer needed.
-   */
+  /** Called once with whether the write was stored (undefined if unknown). Resolves when unused resources are released. */
   settle(stored: boolean | undefined): Promise<void>;
 }
 
-/** What has to be found outside the object before it can be written, such as a Service's address. */
+/** Allocates resources before an object is written, such as a Service's cluster IP. */
 export interface Hook<T = ApiObject> {
-  /** May change the object; called again, with the object as it was, when others were faster. */
+  /** May mutate the object. Called again with the original object after a conflict. */
   create?(object: T, context: RequestContext): Promise<Reservation>;
   update?(next: T, old: T, context: RequestContext): Promise<Reservation>;
-  /** The object is about to go from the store. */
+  /** Called before the object is removed from storage. */
   delete?(object: T): Promise<Reservation>;
 }
 
-/** What the server has that kinds need. */
+/** The server components that strategies depend on. */
 export interface Parts {
   /** Addresses and ports of Services. */
   readonly services: Hook<Kinds["v1/Service"]>;
@@ -37,6 +34,6 @@ export interface Parts {
   /** A watch without a timeout lasts between this and twice as long. */
   readonly minWatchSeconds: number;
   definitionOf(name: string): Kinds["apiextensions.k8s.io/v1/CustomResourceDefinition"] | undefined;
-  /** Of a namespace; undefined where there is none. */
+  /** A namespace's labels, or undefined if it does not exist. */
   labelsOf(namespace: string): Readonly<Record<string, string>> | undefined;
 }

@@ -1,4 +1,4 @@
-// metadata.managedFields: who set what (src/api/apply), as the verbs use it.
+// Connects the verbs to field management (metadata.managedFields, src/api/apply).
 
 import { apply, type ManagerOptions, updateManagedFields } from "../../api/apply/mod.ts";
 import type { Version } from "../../api/apply/versions.ts";
@@ -20,7 +20,7 @@ const notStatus = ["status"];
 const onlyStatus = ["spec"];
 const keptByStatus = { labels: ["spec", "metadata.labels"], metadata: ["spec", "metadata"] };
 
-/** What a request through a door can't set, and so nobody manages by it (GetResetFields of upstream's strategies). */
+/** Fields that a write to this subresource cannot set or own (upstream's GetResetFields). */
 function resets(info: Kind, subresource: string | undefined): readonly string[] {
   const own = info.resetFields?.[subresource ?? ""];
   if (own) return own;

@@ -1,4 +1,4 @@
-// An owner that an object names twice, word for word, is named once.
+// Removes duplicate ownerReferences.
 import type { OwnerReference } from "../../api/gen/meta/v1.ts";
 import type { Write } from "./steps.ts";
 
@@ -19,7 +19,7 @@ export function dedupeOwners({ object: { metadata }, context }: Pick<Write, "obj
   context.warn?.(`.metadata.ownerReferences contains duplicate entries${when}; ${ADVICE}; duplicate UID(s) observed: ${twice.join(", ")}`);
 }
 
-/** Upstream leaves those of a patch for later. */
+/** As upstream, a patch is deduplicated only after admission. */
 export function dedupeSent(write: Write): void {
   if (!write.options.isPatch) dedupeOwners(write);
 }

@@ -31,7 +31,7 @@ function patchValue(type: Exclude<PatchType, "apply">, value: unknown): unknown 
 }
 
 /** The current object with a JSON, merge or strategic merge patch; what the patch brings is decoded strictly. */
-export function patched(scope: Scope, type: Exclude<PatchType, "apply">, current: KubeObject, patch: Body, door = ""): Fresh {
+export function patched(scope: Scope, type: Exclude<PatchType, "apply">, current: KubeObject, patch: Body, subresource = ""): Fresh {
   const { info } = scope;
   let next: unknown;
   try {
@@ -46,13 +46,13 @@ export function patched(scope: Scope, type: Exclude<PatchType, "apply">, current
   // Upstream converts the result of a strategic merge patch without looking at its type.
   if (type === "strategic") next = { ...(next as object), kind: current.kind, apiVersion: current.apiVersion };
   else if (info.schema.own && next) validateCustomType(info, next);
-  const spec = door === "status" ? keptSpec(info, current, next) : undefined;
+  const spec = subresource === "status" ? keptSpec(info, current, next) : undefined;
   const object = decodePatched(scope, type, { ...patch, value: spec ? { ...(next as object), spec: undefined } : next }, patch);
   if (spec) object.spec = spec;
   return object;
 }
 
-/** What is no object of the kind any more was one before: the patch is to blame. */
+/** The object was valid before, so a decoding error is reported as an invalid patch. */
 function decodePatched(scope: Scope, type: PatchType, next: Body, patch: Body): Fresh {
   try {
     return decodeBody(scope, next);
@@ -64,7 +64,7 @@ function decodePatched(scope: Scope, type: PatchType, next: Body, patch: Body): 
   }
 }
 
-/** What a patch of the status has left alone, and is taken from the stored object anyway: it needs no decoding. */
+/** The spec, if a status patch left it untouched. It needs no decoding, because the stored spec is kept. */
 function keptSpec({ schema }: Kind, { spec }: ApiObject, next: unknown): unknown {
   return !schema.own && (next as ApiObject | null)?.spec === spec ? spec : undefined;
 }

@@ -1,5 +1,4 @@
-// What happens to an object between a request that may be made and the store:
-// one list of steps for CREATE and UPDATE, whatever the kind.
+// The steps of every CREATE and UPDATE, between authorization and storage.
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isLarge } from "../offload/weight.ts";
 import { dedupeAdmitted, dedupeSent } from "./owner-references.ts";
@@ -8,13 +7,13 @@ import * as steps from "./steps.ts";
 
 export interface Step {
   readonly name: string;
-  /** What belongs there. */
+  /** Describes the step's responsibility. */
   readonly holds: string;
   /** Throws a StatusError to refuse the write. */
   run(write: Write): Promise<void> | void;
 }
 
-/** In their order. A rule goes into the first whose sentence fits it. */
+/** The steps in order. A new rule belongs in the first step whose description fits. */
 export const pipeline: readonly Step[] = [
   {
     name: "identity",
@@ -59,7 +58,7 @@ export const pipeline: readonly Step[] = [
   },
 ];
 
-/** Brings a write to where its object can be stored. */
+/** Runs all steps, after which the object is ready to be stored. */
 export async function run(write: Write): Promise<void> {
   write.large = isLarge(write.object) || isLarge(write.old) || isLarge(write.options.sent);
   for (const step of pipeline) {

@@ -4,9 +4,9 @@
 import { badRequest, gone, notFound, StatusError } from "../../api/status.ts";
 import { StoreError } from "../../client/etcd.ts";
 import type { ListOptions } from "../../client/transport.ts";
-import { type Part, spanOf } from "../storage/bucket.ts";
 import type { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
+import { type Part, spanOf } from "../storage/watch-cache.ts";
 import type { Resource } from "./registry.ts";
 import { candidates, inShard, partOf, type Selection, scopeOf, select, selects } from "./select.ts";
 import type { Shard } from "./shards.ts";
@@ -22,7 +22,7 @@ export interface ListResult {
 
 export const named = (resource: Resource) => ({ group: resource.info.group, resource: resource.info.plural });
 
-/** Reads a resource version of a query: digits, or "" and "0". Throws upstream's refusal. */
+/** Parses a resourceVersion parameter, with "" as 0. Throws 400 if it is malformed. */
 export function parseVersion(text: string | undefined): number {
   if (!text) return 0;
   if (!/^\d+$/.test(text))
@@ -46,22 +46,21 @@ export async function get(resource: Resource, namespace: string | undefined, nam
   return viewed(resource, entry);
 }
 
-/** Where a list goes on, as a continue token tells it. */
-interface Place {
-  /** The revision that the list is of; -1 for one that goes on with what there is now. */
+interface ContinueToken {
+  /** The list's revision, or -1 to continue at the latest. */
   readonly rv: number;
-  /** The first key that is still to come, below the namespace that is listed. */
+  /** The next key, relative to the listed namespace. */
   readonly start: string;
 }
 
 const VERSION = "meta.k8s.io/v1";
 
-const encodeToken = ({ rv, start }: Place): string => Buffer.from(JSON.stringify({ v: VERSION, rv, start })).toString("base64url");
+const encodeToken = ({ rv, start }: ContinueToken): string => Buffer.from(JSON.stringify({ v: VERSION, rv, start })).toString("base64url");
 
 /** The rules are those of k8s.io/apiserver/pkg/storage/continue.go. */
-function decodeToken(text: string): Place {
+function decodeToken(text: string): ContinueToken {
   const refuse = (why: string) => badRequest(`invalid continue token: continue key is not valid: ${why}`);
-  let token: Partial<Place> & { v?: unknown };
+  let token: Partial<ContinueToken> & { v?: unknown };
   try {
     token = JSON.parse(Buffer.from(text, "base64url").toString()) as typeof token;
   } catch (error) {
@@ -100,8 +99,8 @@ export async function list(
   const selection = inShard(select(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
   if (!resource.strategy.versions?.ask) return listed(resource, selection, options);
   const { limit } = options;
-  // Where objects are converted elsewhere, those of a page are all asked for at once.
-  let about: Where = {};
+  // With a conversion webhook, a page is converted in one call.
+  let about: ListPosition = {};
   return reading(
     resource,
     () => candidates(resource, selection, { ...about, limit: limit || undefined }),
@@ -109,13 +108,18 @@ export async function list(
   );
 }
 
-/** Where a list begins, and the revision that it is of; without these, at the first key, and as it is now. */
-type Where = Pick<Partial<Part>, "from" | "revision">;
+/** A list's start key and revision. The defaults are the first key and the latest revision. */
+type ListPosition = Pick<Partial<Part>, "from" | "revision">;
 
-async function listed(resource: Resource, selection: Selection, options: ListOptions, tell?: (where: Where) => void): Promise<ListResult> {
+async function listed(
+  resource: Resource,
+  selection: Selection,
+  options: ListOptions,
+  tell?: (where: ListPosition) => void,
+): Promise<ListResult> {
   const { storage } = resource;
   const { limit = 0, resourceVersion, resourceVersionMatch: match } = options;
-  const cached = (where: Where, most = limit) => {
+  const cached = (where: ListPosition, most = limit) => {
     tell?.(where);
     return cachedPage(resource, selection, where, most);
   };
@@ -135,7 +139,7 @@ async function listed(resource: Resource, selection: Selection, options: ListOpt
   if (match === "Exact" && wanted === 0) throw badRequest('resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
   if (!resourceVersion) return newest(resource, selection, {}, limit, cached);
   await storage.until(wanted);
-  // A page of a version is of no other, without a match too.
+  // A limit with a resourceVersion implies an exact match.
   if (match !== "Exact" && (match || !limit || wanted === 0)) return cached({}, wanted === 0 ? 0 : limit);
   try {
     return await past(resource, selection, { revision: wanted }, limit, cached);
@@ -144,12 +148,12 @@ async function listed(resource: Resource, selection: Selection, options: ListOpt
   }
 }
 
-type Cached = (where: Where) => ListResult;
+type Cached = (where: ListPosition) => ListResult;
 
-/** The state that the store has now, or has come to meanwhile. */
-function newest(resource: Resource, selection: Selection, where: Where, limit: number, cached: Cached): Promise<ListResult> {
+/** A consistent list at the latest revision. */
+function newest(resource: Resource, selection: Selection, where: ListPosition, limit: number, cached: Cached): Promise<ListResult> {
   const { storage, bucket } = resource;
-  // A page of what nothing is left out of is read from the store with no more than it holds.
+  // An unfiltered page is cheap to read from etcd.
   const isSmall = limit > 0 && !selection.matches && limit < bucket.count(spanOf(selection.namespace));
   const direct = isSmall ? () => storedPage(resource, selection, where, limit) : undefined;
   return storage.fresh(bucket, scopeOf(resource, selection), () => cached(where), direct);
@@ -159,7 +163,7 @@ function newest(resource: Resource, selection: Selection, where: Where, limit: n
 async function past(
   resource: Resource,
   selection: Selection,
-  where: Where & { revision: number },
+  where: ListPosition & { revision: number },
   limit: number,
   cached: Cached,
 ): Promise<ListResult> {
@@ -171,8 +175,8 @@ async function past(
 
 const belowOf = ({ namespace }: Selection): string => (namespace === undefined ? "" : `${namespace}/`);
 
-/** What the cache has, up to a limit. */
-function cachedPage(resource: Resource, selection: Selection, where: Where, limit: number): ListResult {
+/** Reads a page from the cache. */
+function cachedPage(resource: Resource, selection: Selection, where: ListPosition, limit: number): ListResult {
   const { bucket, storage } = resource;
   const part = { ...partOf(resource, selection), ...where };
   bucket.checkDecrypted(part);
@@ -191,8 +195,8 @@ function cachedPage(resource: Resource, selection: Selection, where: Where, limi
   return result(resource, selection, { entries, revision, next: more ? from : undefined, left: () => bucket.count({ ...part, from }) });
 }
 
-/** The same from the store. */
-async function storedPage(resource: Resource, selection: Selection, where: Where, limit: number): Promise<ListResult> {
+/** Reads a page from etcd. */
+async function storedPage(resource: Resource, selection: Selection, where: ListPosition, limit: number): Promise<ListResult> {
   const below = belowOf(selection);
   const entries: Entry[] = [];
   let { from = below, revision = 0 } = where;
@@ -237,7 +241,7 @@ function result(resource: Resource, selection: Selection, { entries, revision, n
 const isCompacted = (error: unknown) =>
   error instanceof StatusError && error.cause instanceof StoreError && error.cause.reason === "compacted";
 
-/** 410 with a token for the rest as it is now, for a list whose revision the store has forgotten. */
+/** 410 for a compacted list, with a token that continues at the latest revision. */
 function tooOldToContinue(start: string): StatusError {
   const error = gone(
     "The provided continue parameter is too old to display a consistent list result. You can start a new list without the continue parameter, or use the continue token in this response to retrieve the remainder of the results. Continuing with the provided token results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk was returned and now may show up in the list.",

@@ -1,5 +1,4 @@
-// What the verbs of all resources stand on: the store, the resources with what the
-// apiserver knows of each, admission, and the time. These types name each other.
+// The registry's core types: resources, strategies, subresources and admission requests. They refer to each other.
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -10,15 +9,15 @@ import type { ControllerMetrics } from "../model/controller-metrics.ts";
 import type { ApiObject, Fresh, GuardedWrite, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { NodeTunnels } from "../model/tunnels.ts";
-import type { Bucket } from "../storage/bucket.ts";
 import type { Entry } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
-import type { Ending } from "./ending.ts";
+import type { WatchCache } from "../storage/watch-cache.ts";
 import type { Hook, Parts } from "./hook.ts";
 import type { Conversion, Versions } from "./versions.ts";
+import type { WriteAttempt } from "./write-attempt.ts";
 
 export interface Registry {
-  /** Of most resources, and of what is kept beside them. */
+  /** The main storage, without per-resource overrides. */
   readonly storage: Storage;
   readonly resources: Resources;
   /** Both phases of all plugins. They throw a StatusError to refuse a request. */
@@ -30,7 +29,6 @@ export interface Registry {
   };
   readonly parts: Parts;
   readonly metrics: ControllerMetrics;
-  /** Which features are on. */
   readonly gates: FeatureGates;
   /** Milliseconds since the epoch. */
   now(): number;
@@ -38,67 +36,61 @@ export interface Registry {
 
 /** The resources that are served. */
 export interface Resources {
-  /** How to reach what runs on the Nodes among them. */
+  /** The tunnels to nodes. */
   readonly tunnels: NodeTunnels;
-  /** Kinds of Kubernetes that no client gets at. The server itself goes on using those that it finds. */
+  /** Built-in kinds that are disabled for clients. The server may still use them internally. */
   readonly off: ReadonlySet<Kind>;
   find(group: string, version: string, plural: string): Resource | undefined;
   /** A resource that is known to be there. Throws a RangeError on one that is not. */
   need(group: string, version: string, plural: string): Resource;
   all(): Iterable<Resource>;
-  /**
-   * Serves a further kind, or another form of one that is there, from when its
-   * objects in the store are known. Rejects where they can't be read.
-   */
+  /** Adds or replaces a kind, once its objects are loaded. Rejects if loading fails. */
   add(info: Kind, strategy?: Strategy): Promise<void>;
-  /** Serves a kind no more, and ends its watches. Its objects stay in the store. */
+  /** Stops serving a kind, and ends its watches. Its objects stay in the store. */
   remove(info: Kind): void;
-  /** Hears when kinds have come or gone. Returns what ends it. */
+  /** Subscribes to added and removed kinds. Returns a function that unsubscribes. */
   onChange(listener: (removed?: Kind) => void): () => void;
 }
 
 export interface Resource {
   readonly info: Kind;
-  /** The version that the store holds: `info` itself, mostly. */
+  /** The storage version, usually `info` itself. */
   readonly stored: Kind;
   readonly strategy: Strategy;
   readonly storage: Storage;
-  readonly bucket: Bucket;
-  /** Those that are under way, which end with the resource. */
+  readonly bucket: WatchCache;
+  /** Open watches, which are closed when the resource is removed. */
   readonly watchers: Set<{ close(): void }>;
 }
 
-/**
- * What only the apiserver knows of a kind: a file a kind in ../kinds, held to the
- * kind's own type. What is known of it elsewhere too stands in src/api/kinds.
- */
+/** A kind's server-side behavior, with one file per kind in ../kinds. Shared definitions are in src/api/kinds. */
 export interface Strategy<T = ApiObject> {
-  /** Where the store holds another version of the kind. */
+  /** Set if the storage version differs. */
   readonly conversion?: Conversion<T, KubeObject>;
   readonly versions?: Versions;
   prepareCreate?(object: T, context: RequestContext, gates: FeatureGates): void;
   /** `old` is frozen. */
   prepareUpdate?(next: T, old: T, context: RequestContext, gates: FeatureGates): void;
   prepareStatus?(next: T, old: T): void;
-  /** Seconds that a deletion waits for, or undefined where the object goes at once. */
+  /** The grace period in seconds, or undefined to delete immediately. */
   gracePeriod?(object: T, asked: number | undefined): number | undefined;
-  /** A finalizer that an object is given when its deletion begins, for who cleans up after it. */
+  /** A finalizer that is added when deletion begins. */
   readonly cleanup?: string;
-  /** Finalizers outside metadata hold the object back. */
+  /** Whether finalizers outside metadata block the deletion. */
   heldBack?(object: T): boolean;
-  /** Changes what the first deletion leaves behind while finalizers hold it. */
+  /** Mutates an object when it is first marked for deletion. */
   markDeleted?(object: T): void;
-  /** Finds what is wrong with an object besides what src/api knows, and warns of what only may be. */
+  /** Validation and warnings in addition to those of src/api. */
   validate?(
     object: T,
     old: T | undefined,
-    door: string,
+    subresource: string,
     context: RequestContext,
     gates: FeatureGates,
   ): readonly FieldError[] | Promise<readonly FieldError[]>;
   /** Errors that depend on other objects. Unlike `validate`, it always runs on the main thread. */
   validateInCluster?(object: T, old: T | undefined, parts: Parts): readonly FieldError[];
-  /** Says by the object whether the user may, where verb and resource do not tell. Throws a StatusError to refuse. */
+  /** Authorization that depends on the object's content. Throws a StatusError to deny. */
   guard?(write: GuardedWrite<T>, parts: Parts): Promise<void> | void;
   /** The same for the subresource status. */
   guardStatus?(write: GuardedWrite<T> & { verb: "update" | "patch"; gates: FeatureGates }, parts: Parts): Promise<void> | void;
@@ -107,15 +99,15 @@ export interface Strategy<T = ApiObject> {
   readonly subresources?: Readonly<Record<string, Subresource>>;
 }
 
-/** What is served below an object. `Body` is the kind of what is sent and answered. */
+/** A subresource. `Body` is the type of its requests and responses. */
 export interface Subresource<Body = ApiObject> {
   /** The kind of its bodies, where that is not the resource's. */
   readonly kind?: Kind;
-  /** Other API versions of that kind, which clients of old send. */
+  /** Other API versions of that kind, which older clients send. */
   readonly alike?: readonly string[];
-  /** GET: what it shows of the object. */
+  /** GET: derives the response from the object. */
   read?(entry: Entry, resource: Resource): Entry;
-  /** PUT and PATCH of the resource's own kind: what is taken over from the next state. */
+  /** PUT and PATCH of the resource's own kind: resets the fields that this subresource cannot change. */
   prepare?(next: Body, old: Body, gates: FeatureGates): void;
   /** PUT and PATCH of another kind; `next` makes the new body from the current one. */
   write?(
@@ -134,19 +126,19 @@ export interface AdmissionRequest {
   readonly kind: Kind;
   readonly resource: Resource;
   readonly subresource?: string;
-  /** What the object is where a subresource takes others than the resource's, such as a Scale. */
+  /** The object's kind if it differs from the resource's, such as Scale. */
   readonly body?: GroupVersionKind;
   /** The object to be stored; on delete the stored one. */
   object: Fresh;
   readonly old?: Stored;
-  /** The server made the name up. */
+  /** Whether the name came from generateName. */
   readonly generated?: boolean;
-  /** Of a write: its body before decoding, which drops empty lists and maps. */
+  /** A write's body before decoding, which drops empty lists and maps. */
   readonly options?: { readonly sent?: unknown };
   readonly context: RequestContext;
   readonly gates: FeatureGates;
-  /** Tells a plugin that asks how the write ended, and stores more with the object. */
-  readonly ending: Ending;
+  /** Lets a plugin add to the transaction and learn the write's outcome. */
+  readonly ending: WriteAttempt;
 }
 
 export const hookOf = (registry: Registry, { strategy }: Resource): Hook | undefined => strategy.hook?.(registry.parts);

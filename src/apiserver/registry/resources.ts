@@ -1,5 +1,4 @@
-// The resources that are served: each kind with what the apiserver knows of it,
-// and the collection it lies in.
+// The table of served resources, each with its strategy and watch cache.
 
 import { FeatureGates } from "../../api/features/gates.ts";
 import { resourceKinds } from "../../api/kinds/mod.ts";
@@ -8,7 +7,7 @@ import { nameOfKind } from "../../api/object.ts";
 import { logger } from "../../platform/log.ts";
 import { isAvailable, isServed, type RuntimeConfig, runtimeConfigWarnings } from "../model/runtime-config.ts";
 import { NodeTunnels } from "../model/tunnels.ts";
-import type { Index } from "../storage/lookups.ts";
+import type { Index } from "../storage/indexes.ts";
 import type { Storages } from "../storage/storages.ts";
 import type { Resource, Resources, Strategy } from "./registry.ts";
 import { alikeVersions } from "./versions.ts";
@@ -28,7 +27,7 @@ export class ResourceTable implements Resources {
   readonly tunnels = new NodeTunnels();
   readonly #storages: Storages;
   readonly #byPath = new Map<string, Resource>();
-  /** The same by plural, made when it is needed: a request looks for a dozen resources, and putting their paths together cost more than finding them. */
+  /** A lazy index by plural. A request looks up a dozen resources, and building their paths cost more than the lookups. */
   #byPlural: Map<string, Resource[]> | undefined;
   readonly #listeners = new Set<(removed?: Kind) => void>();
   readonly off: ReadonlySet<Kind>;
@@ -70,7 +69,7 @@ export class ResourceTable implements Resources {
     this.#byPath.set(pathOf(info), resource);
     this.#byPlural = undefined;
     if (before) this.#end(before);
-    this.#tell();
+    this.#notify();
   }
 
   remove(info: Kind): void {
@@ -79,7 +78,7 @@ export class ResourceTable implements Resources {
     this.#byPath.delete(pathOf(info));
     this.#byPlural = undefined;
     this.#end(resource);
-    this.#tell(info);
+    this.#notify(info);
   }
 
   #end(resource: Resource): void {
@@ -97,7 +96,7 @@ export class ResourceTable implements Resources {
     return () => this.#listeners.delete(listener);
   }
 
-  #tell(removed?: Kind): void {
+  #notify(removed?: Kind): void {
     for (const listener of this.#listeners) listener(removed);
   }
 

@@ -1,4 +1,4 @@
-// Which objects of a collection a list or a watch is about.
+// Applies the label and field selectors of lists and watches.
 
 import type { KubeObject } from "../../api/object.ts";
 import {
@@ -10,11 +10,11 @@ import {
   SelectorError,
 } from "../../api/rules/selectors.ts";
 import { badRequest } from "../../api/status.ts";
-import { type Part, spanOf } from "../storage/bucket.ts";
 import type { Entry } from "../storage/entry.ts";
+import type { IndexTerm } from "../storage/indexes.ts";
 import { objectKey } from "../storage/keys.ts";
-import type { Trait } from "../storage/lookups.ts";
 import type { Scope } from "../storage/storage.ts";
+import { type Part, spanOf } from "../storage/watch-cache.ts";
 import type { Resource } from "./registry.ts";
 import type { Shard } from "./shards.ts";
 import { view } from "./view.ts";
@@ -23,25 +23,25 @@ export interface Selection {
   readonly namespace?: string;
   /** The one name that the selection can match. */
   readonly name?: string;
-  /** What all that it matches have, the rarest first as far as one can tell beforehand. */
-  readonly traits: readonly Trait[];
+  /** Index terms that all matches have, in order of expected selectivity. */
+  readonly traits: readonly IndexTerm[];
   /** Absent: every object of the namespace. */
   readonly matches?: (entry: Entry) => boolean;
 }
 
 type Getter = (object: KubeObject) => string | undefined;
 
-/** What objects of every kind are selected by. */
+/** The selectable fields of every kind. */
 const basic: Readonly<Record<string, Getter>> = {
   "metadata.name": (o) => o.metadata.name,
   "metadata.namespace": (o) => o.metadata.namespace,
 };
 
-/** What a kind says that has no fields of its own to be selected by. */
+/** The error for a kind without selectable fields of its own. */
 export const unknownField = (name: string) =>
   badRequest(`${JSON.stringify(name)} is not a known field selector: only "metadata.name", "metadata.namespace"`);
 
-/** Reads a selector. Throws 400 on text that is none. */
+/** Parses a selector. Throws 400 if it is malformed. */
 export function parse<T>(read: (text: string) => T, text: string): T {
   try {
     return read(text);
@@ -51,7 +51,7 @@ export function parse<T>(read: (text: string) => T, text: string): T {
   }
 }
 
-/** Reads the selectors of a request. Throws 400 on text that is none, and on fields the resource does not offer. */
+/** Parses a request's selectors. Throws 400 if one is malformed or names an unsupported field. */
 export function select(resource: Resource, namespace: string | undefined, labels = "", fields = "", onlyName?: string): Selection {
   const label = labels === "" ? undefined : parse(parseLabelSelector, labels);
   let field: FieldSelector | undefined = fields === "" ? undefined : parse(parseFieldSelector, fields);
@@ -68,7 +68,7 @@ export function select(resource: Resource, namespace: string | undefined, labels
   const { versions } = resource.strategy;
   const stored = (e: Entry) => e.object;
   const shown = versions ? (e: Entry) => view(resource, e).object : stored;
-  // Of what is done to an object on its way, only a webhook's conversion may change labels.
+  // Only webhook conversion can change labels.
   const labelled = versions?.ask ? shown : stored;
   if (label && !label.isEverything) matchers.push((e) => label.matches(labelled(e).metadata.labels));
   if (onlyName !== undefined) matchers.push((e) => e.object.metadata.name === onlyName);
@@ -98,31 +98,31 @@ const nameTrait = { name: "metadata.name", of: (e: Entry) => e.object.metadata.n
 const converted = new WeakMap<Resource, number>();
 let conversions = 0;
 
-/** What a selector demands, as lookups have it. */
+/** The index terms that the selectors require. */
 function traitsOf(
   resource: Resource,
   name: string | undefined,
   field: FieldSelector | undefined,
   label: LabelSelector | undefined,
   read: (field: string, entry: Entry) => string,
-): Trait[] {
+): IndexTerm[] {
   const { versions } = resource.strategy;
-  const traits: Trait[] = name === undefined ? [] : [{ ...nameTrait, value: name }];
-  // What a webhook makes of an object is not there when the cache has to know it.
+  const traits: IndexTerm[] = name === undefined ? [] : [{ ...nameTrait, value: name }];
+  // Webhook conversion is asynchronous, so the cache cannot index its results.
   if (versions?.ask) return traits;
   let prefix = "";
   if (versions) {
     if (!converted.has(resource)) converted.set(resource, ++conversions);
     prefix = `${converted.get(resource)} `;
   }
-  const fields = (field?.requirements ?? []).flatMap(({ field, operator, value }): Trait[] =>
+  const fields = (field?.requirements ?? []).flatMap(({ field, operator, value }): IndexTerm[] =>
     operator === "!=" || Object.hasOwn(basic, field) ? [] : [{ name: `${prefix}${field}`, of: (e) => read(field, e), value }],
   );
-  const labels = (label?.requirements ?? []).flatMap(({ key }): Trait[] => {
+  const labels = (label?.requirements ?? []).flatMap(({ key }): IndexTerm[] => {
     const value = label!.requiresExact(key);
     return value === undefined ? [] : [{ name: `metadata.labels ${key}`, of: ({ object }) => labelOf(object.metadata.labels, key), value }];
   });
-  const declared = (t: Trait) => resource.stored.indexes.includes(t.name);
+  const declared = (t: IndexTerm) => resource.stored.indexes.includes(t.name);
   return [...traits, ...fields.filter(declared), ...labels, ...fields.filter((t) => !declared(t))];
 }
 
@@ -138,19 +138,19 @@ export function selects(s: Selection, entry: Entry): boolean {
   return s.matches ? s.matches(entry) : true;
 }
 
-/** The part of the collection that a selection lies in. */
+/** The namespace or key that contains a selection. */
 export function scopeOf(resource: Resource, { namespace, name }: Selection): Scope {
   if (name !== undefined && (namespace !== undefined || !resource.info.namespaced)) return { key: objectKey(namespace, name) };
   return namespace === undefined ? {} : { namespace };
 }
 
-/** The part of a collection that a selection lies in, as its cache is asked for it. */
+/** The cache range that contains a selection. */
 export function partOf(resource: Resource, selection: Selection): Part {
   const { key } = scopeOf(resource, selection);
   return key === undefined ? { ...spanOf(selection.namespace), traits: selection.traits } : { from: key, end: `${key}\0` };
 }
 
-/** What has to be looked at for a selection: up to a limit, from a key on, and as of a revision, where these are given. */
+/** The entries that may match a selection, optionally with a limit, start key and revision. */
 export function candidates(
   resource: Resource,
   selection: Selection,

@@ -22,22 +22,22 @@ import { runTask } from "./tasks.ts";
 export interface WriteOptions {
   /** The request's body before decoding. */
   readonly sent?: unknown;
-  /** Stands in for the strategy: what a subresource takes over from the next state. */
+  /** Replaces the strategy's prepareUpdate for a subresource. */
   readonly prepare?: (next: Fresh, old: Stored, gates: FeatureGates) => void;
-  /** The transform says itself who manages what: an apply does, and a binding changes nothing of it. */
+  /** Skips field management: an apply does its own, and a binding leaves managedFields unchanged. */
   readonly tracked?: boolean;
-  /** The UID of a patch is a field like others, where that of a whole object is a precondition. */
+  /** In a patch the UID is an ordinary field. In an update it is a precondition. */
   readonly isPatch?: boolean;
   /** The body's resourceVersion is no precondition, as in patches without one. */
   readonly unconditional?: boolean;
 }
 
-/** A write on its way. Steps change its object, or put another in its place. */
+/** A write in progress. Steps mutate or replace its object. */
 export interface Write extends AdmissionRequest {
   readonly operation: "create" | "update";
   readonly registry: Registry;
   readonly resource: Resource;
-  /** "" is the object's own door. */
+  /** Empty for the main resource. */
   readonly subresource: string;
   /** The path's name; absent for a POST. */
   readonly name?: string;
@@ -63,7 +63,7 @@ function identify(resource: Resource, object: Fresh): Fresh {
   return named as unknown as Fresh;
 }
 
-/** Throws where a body names another namespace than the path; fills in the path's, which objects of the whole cluster have none of. */
+/** Sets the namespace from the path, or clears it for a cluster-scoped kind. Throws if the body names another. */
 export function checkNamespace(resource: Resource, object: Fresh, namespace: string | undefined): void {
   object.metadata ??= {};
   const own = object.metadata.namespace;
@@ -75,7 +75,7 @@ export function checkNamespace(resource: Resource, object: Fresh, namespace: str
   object.metadata.namespace = namespace;
 }
 
-/** What is wrong with a field that has to stay as it is. */
+/** The error for a changed immutable field. */
 const immutable = (field: string, value: unknown): FieldError => ({
   reason: "FieldValueInvalid",
   field,
@@ -116,7 +116,7 @@ function sameIdentity({ resource, object, name = "", options: { unconditional, i
   const marks = (["deletionTimestamp", "deletionGracePeriodSeconds"] as const).filter(
     (field) => (meta[field] ?? undefined) !== undefined && meta[field] !== old.metadata[field],
   );
-  // Only DELETE says that an object is to go, and when.
+  // Only DELETE may set the deletion fields.
   if (marks.length > 0)
     throw invalid(
       resource.info,
@@ -173,7 +173,7 @@ export function featureGates({ registry, resource, object, old, context }: Write
   for (const text of unimplementedWarnings(resource.stored.schema, registry.gates, object, old)) context.warn?.(text);
 }
 
-/** Doors through which what generation counts can change; "" is the object's own. */
+/** Subresources that can increase the generation. "" is the main resource. */
 const changesSpec = new Set(["", "scale", "ephemeralcontainers", "resize"]);
 
 export function generation({ registry, kind, subresource, object, old, options }: Write): void {
@@ -211,13 +211,13 @@ function writtenPart(sent: unknown, subresource: string): unknown {
 
 const statuses = new WeakMap<MessageSchema, unknown>();
 
-/** The status of a kind that nobody has reported yet: what Go writes of its zero value. */
+/** A kind's initial status: Go's encoding of the zero value. */
 function emptyStatus({ schema }: Kind): unknown {
   if (!statuses.has(schema)) statuses.set(schema, decodeJson(schema, {}).object.status);
   return copy(statuses.get(schema));
 }
 
-/** What only the server sets stays as it is. */
+/** Preserves the metadata that only the server sets. */
 function keepSystemFields(meta: Fresh["metadata"], old: KubeObject["metadata"]): void {
   for (const field of ["uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"] as const) {
     if (old[field] === undefined) delete meta[field];
@@ -238,7 +238,7 @@ function prepareSpec(resource: Resource, next: Fresh, old: Stored, context: Writ
 
 const kept = { labels: ["labels"], metadata: ["labels", "annotations", "ownerReferences", "finalizers"] } as const;
 
-/** A status update changes status, and of metadata what the strategy lets it. */
+/** A status update changes only the status and the metadata that the kind allows. */
 function prepareStatus(resource: Resource, next: Fresh, old: Stored): void {
   for (const key of Object.keys(next).concat(Object.keys(old)) as (keyof Fresh)[]) {
     if (key === "kind" || key === "apiVersion" || key === "metadata" || key === "status") continue;
@@ -253,7 +253,7 @@ function prepareStatus(resource: Resource, next: Fresh, old: Stored): void {
   resource.strategy.prepareStatus?.(next, old);
 }
 
-/** Whether something has changed that generation counts. */
+/** Whether the change increases the generation. */
 function counts({ generation = [] }: Kind, next: Fresh, old: Stored): boolean {
   const fields = generation === "content" ? Object.keys({ ...next, ...old }).filter((name) => name !== "metadata") : generation;
   return fields.some((field) => !deepEqual(fieldAt(next, field), fieldAt(old, field)));

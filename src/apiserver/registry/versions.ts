@@ -1,8 +1,8 @@
-// How a kind is stored where the store holds other versions than are served.
+// Interfaces for converting between served and stored API versions.
 import { apiVersion, type GroupVersionKind, type KubeObject } from "../../api/object.ts";
 import type { Fresh } from "../model/object.ts";
 
-/** How the version that is served becomes the one that is stored, and back. Neither changes what it is given. */
+/** Converts between the served and the storage version, without mutating the input. */
 export interface Conversion<T, S> {
   /** Fields in errors, by their names in the stored version, where the client's version has others. */
   readonly errorFields?: Readonly<Record<string, string>>;
@@ -10,16 +10,13 @@ export interface Conversion<T, S> {
   fromStored(object: S): T;
 }
 
-/**
- * What stands between a kind and the store where that holds objects of several
- * versions and ages: everybody else sees the version that is asked for.
- */
+/** Conversion for kinds whose stored objects may be in several versions, such as custom resources. */
 export interface Versions {
-  /** What the version shows of a stored object; undefined where somebody outside has to be asked. */
+  /** Converts a stored object to the served version. Returns undefined if that needs a webhook. */
   show(stored: KubeObject): KubeObject | undefined;
-  /** Asks for what several objects look like, in their order. */
+  /** Converts objects through the webhook, preserving their order. */
   ask?(stored: readonly KubeObject[]): Promise<readonly KubeObject[]>;
-  /** Asks for an object in any version, without pruning or defaults. */
+  /** Converts an object to any version, without pruning or defaulting. */
   convert?(object: KubeObject, apiVersion: string): Promise<KubeObject>;
   /** The object as it is to be stored. */
   store(object: Fresh): Fresh | Promise<Fresh>;

@@ -1,11 +1,10 @@
-// What a resource shows of what the store holds: the same, mostly, or another
-// version of it, which is made once for all who read it.
+// Views: stored entries converted to a resource's API version, and cached for all readers.
 import { Entry } from "../storage/entry.ts";
 import type { Resource } from "./registry.ts";
 
 interface Views {
   readonly made: WeakMap<Entry, Entry>;
-  /** Those that somebody has been asked for. */
+  /** Webhook conversions in progress. */
   readonly coming: WeakMap<Entry, Promise<unknown>>;
 }
 
@@ -20,8 +19,8 @@ function viewsOf(resource: Resource): Views {
   return all;
 }
 
-/** A view that somebody outside has to make first. */
-class Missing extends Error {
+/** Thrown for a view that needs a webhook conversion first. */
+class ConversionPending extends Error {
   readonly entry: Entry;
   constructor(entry: Entry) {
     super(`${entry.key} has not been converted yet`);
@@ -29,7 +28,7 @@ class Missing extends Error {
   }
 }
 
-/** The entry in the resource's own version; the same each time. Within reading() alone where others convert. */
+/** The cached view of an entry. With a conversion webhook, call this only within reading(). */
 export function view(resource: Resource, entry: Entry): Entry {
   const { conversion, versions } = resource.strategy;
   if (conversion) return entry.converted(conversion);
@@ -38,13 +37,13 @@ export function view(resource: Resource, entry: Entry): Entry {
   const known = made.get(entry);
   if (known) return known;
   const object = versions.show(entry.object);
-  if (!object) throw new Missing(entry);
+  if (!object) throw new ConversionPending(entry);
   const seen = object === entry.object ? entry : new Entry(entry.key, entry.revision, object);
   made.set(entry, seen);
   return seen;
 }
 
-/** The view of one entry, whoever makes it. */
+/** The view of one entry, calling the webhook if necessary. */
 export function viewed(resource: Resource, entry: Entry): Entry | Promise<Entry> {
   if (!resource.strategy.versions?.ask) return view(resource, entry);
   return reading(
@@ -55,7 +54,7 @@ export function viewed(resource: Resource, entry: Entry): Entry | Promise<Entry>
 }
 
 /**
- * Runs what reads views, and again once those that it lacked are there.
+ * Runs `read`, and retries it after converting any missing views.
  * @param about the entries that it may read, which are converted together
  */
 export async function reading<T>(resource: Resource, about: () => Iterable<Entry>, read: () => Promise<T>): Promise<T> {
@@ -63,13 +62,13 @@ export async function reading<T>(resource: Resource, about: () => Iterable<Entry
     try {
       return await read();
     } catch (error) {
-      if (!(error instanceof Missing)) throw error;
+      if (!(error instanceof ConversionPending)) throw error;
       await convert(resource, new Set([error.entry, ...about()]));
     }
   }
 }
 
-/** Has the views made that are missing, all by one question. */
+/** Converts the missing views in one webhook call. */
 async function convert(resource: Resource, entries: Iterable<Entry>): Promise<void> {
   const { made, coming } = viewsOf(resource);
   const { versions } = resource.strategy;

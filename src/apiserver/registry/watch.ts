@@ -1,4 +1,4 @@
-// WATCH: what happens to a selection from a resource version on.
+// WATCH: streams the changes of selected objects from a resourceVersion.
 
 import { badRequest, internalError, invalid, type Status, type StatusError } from "../../api/status.ts";
 import type { WatchOptions } from "../../client/transport.ts";
@@ -19,7 +19,7 @@ export type WatchItem =
 const MAX_QUEUED = 10_000;
 const BOOKMARK_INTERVAL = 60_000;
 
-/** What an event of the whole collection is to one selection. */
+/** Translates a change for a selector. An object that starts or stops matching is ADDED or DELETED. */
 function forSelection(change: Change, s: Selection): { type: "ADDED" | "MODIFIED" | "DELETED"; entry: Entry } | undefined {
   const { type, entry, before } = change;
   if (!s.matches && s.namespace === undefined) return { type, entry };
@@ -30,14 +30,14 @@ function forSelection(change: Change, s: Selection): { type: "ADDED" | "MODIFIED
   return was ? { type: "DELETED", entry } : undefined;
 }
 
-/** The events of one watch: taken in batches, so that a busy collection costs a wake-up and not one an event. */
+/** The event queue of one watch. Events are read in batches, to avoid a wake-up per event. */
 export class Watcher {
   readonly #resource: Resource;
   #queue: WatchItem[] = [];
   #wake: (() => void) | undefined;
   #ended = false;
   /** Changes that wait for their conversion. */
-  readonly #unseen: Change[] = [];
+  readonly #unconverted: Change[] = [];
   readonly #undo: (() => void)[] = [];
 
   constructor(resource: Resource) {
@@ -63,34 +63,34 @@ export class Watcher {
     if (this.#ended) return;
     if (this.#queue.length >= MAX_QUEUED) return this.close();
     this.#queue.push(item);
-    this.#rouse();
+    this.#wakeReader();
   }
 
   pushAll(items: WatchItem[]): void {
     this.#queue = this.#queue.length ? this.#queue.concat(items) : items;
-    this.#rouse();
+    this.#wakeReader();
   }
 
-  /** Hands a change over if the selection is concerned. */
+  /** Queues a change if it affects the selection. */
   offer(change: Change, selection: Selection): void {
-    if (!this.#resource.strategy.versions?.ask) return this.#judge(change, selection);
-    this.#unseen.push(change);
-    if (this.#unseen.length === 1) void this.#follow(selection);
+    if (!this.#resource.strategy.versions?.ask) return this.#enqueueIfSelected(change, selection);
+    this.#unconverted.push(change);
+    if (this.#unconverted.length === 1) void this.#follow(selection);
   }
 
-  #judge(change: Change, selection: Selection): void {
+  #enqueueIfSelected(change: Change, selection: Selection): void {
     const item = forSelection(change, selection);
     if (item) this.push({ type: item.type, entry: view(this.#resource, item.entry) });
   }
 
-  /** Hands over, in order, what others convert first. */
+  /** Converts pending changes through the webhook, and queues them in order. */
   async #follow(selection: Selection): Promise<void> {
-    const entries = () => this.#unseen.flatMap(({ entry, before }) => (before ? [entry, before] : [entry]));
+    const entries = () => this.#unconverted.flatMap(({ entry, before }) => (before ? [entry, before] : [entry]));
     try {
-      for (let change = this.#unseen[0]; change; change = this.#unseen[0]) {
+      for (let change = this.#unconverted[0]; change; change = this.#unconverted[0]) {
         const next = change;
-        await reading(this.#resource, entries, async () => this.#judge(next, selection));
-        this.#unseen.shift();
+        await reading(this.#resource, entries, async () => this.#enqueueIfSelected(next, selection));
+        this.#unconverted.shift();
       }
     } catch (error) {
       const why = internalError(error instanceof Error ? error.message : String(error));
@@ -115,10 +115,10 @@ export class Watcher {
     if (this.#ended) return;
     this.#ended = true;
     for (const undo of this.#undo.splice(0)) undo();
-    this.#rouse();
+    this.#wakeReader();
   }
 
-  #rouse(): void {
+  #wakeReader(): void {
     const wake = this.#wake;
     this.#wake = undefined;
     wake?.();
@@ -176,7 +176,7 @@ export async function watch(
   return resource.strategy.versions?.ask ? reading(resource, () => candidates(resource, selection), begin) : begin();
 }
 
-/** A watch from what the cache has now; nothing here waits, so that no change is missed or told twice. */
+/** Starts a watch from the cache. This is synchronous, so that no change is missed or duplicated. */
 function started(resource: Resource, selection: Selection, options: WatchOptions, wanted: number): Watcher {
   const { storage, bucket } = resource;
   const part = partOf(resource, selection);

@@ -1,5 +1,5 @@
-// CREATE and UPDATE as every resource does them (k8s.io/apiserver/pkg/registry/rest
-// and .../generic/registry): through the pipeline, and into the store.
+// The generic CREATE and UPDATE, which run the pipeline and store the result (k8s.io/apiserver/pkg/registry/rest and
+// .../generic/registry).
 
 import { differsOnlyInManagerTimes } from "../../api/apply/mod.ts";
 import { copy, deepEqual } from "../../api/equal.ts";
@@ -11,24 +11,24 @@ import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
 import { mayHaveHappened, Overtaken } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
-import { Ending } from "./ending.ts";
 import { run } from "./pipeline.ts";
 import { named } from "./read.ts";
 import { hookOf, type Registry, type Resource } from "./registry.ts";
 import { checkNamespace, fromStored, MODIFIED_TEXT, nameMismatch, type Write, type WriteOptions } from "./steps.ts";
 import { viewed } from "./view.ts";
+import { WriteAttempt } from "./write-attempt.ts";
 
-/** How often a name is made up before the request fails (1.30 and later). */
+/** Attempts to generate an unused name (1.30 and later). */
 const NAME_ATTEMPTS = 8;
 
-/** A stored object as strategies work on it, and as it was before. */
+/** A stored object in the version that its strategy works on. */
 export function seenBy(resource: Resource, entry: Entry): KubeObject | Promise<KubeObject> {
   if (!resource.strategy.versions) return entry.object;
   const seen = viewed(resource, entry);
   return seen instanceof Promise ? seen.then((e) => e.object) : seen.object;
 }
 
-/** What strategies have worked on, as the store is to hold it. */
+/** Converts an object from its strategy's version for storage. */
 export const toStore = ({ strategy }: Resource, object: Fresh): Fresh | Promise<Fresh> => strategy.versions?.store(object) ?? object;
 
 interface CreateOptions extends Pick<WriteOptions, "tracked" | "sent"> {
@@ -36,7 +36,7 @@ interface CreateOptions extends Pick<WriteOptions, "tracked" | "sent"> {
   readonly name?: string;
 }
 
-/** Stores a new object, which the caller gives away. */
+/** Stores a new object, and takes ownership of it. */
 export async function create(
   registry: Registry,
   resource: Resource,
@@ -73,7 +73,7 @@ async function createNamed(
     context,
     subresource: "",
     gates: registry.gates,
-    ending: new Ending(),
+    ending: new WriteAttempt(),
     options: { tracked, sent },
     operation: "create",
     kind: resource.info,
@@ -95,7 +95,7 @@ async function createNamed(
   }
 }
 
-/** Stores an object that has been through the pipeline, with what its kind takes for it. */
+/** Stores an object that has passed the pipeline, with its hook's allocations. */
 async function insert({ registry, resource, context, object, ending: whole }: Write): Promise<Entry> {
   const { info, storage, bucket } = resource;
   const key = objectKey(object.metadata.namespace, object.metadata.name!);
@@ -112,7 +112,7 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
         if (await storage.get(bucket, key)) throw alreadyExists(named(resource), object.metadata.name!);
         return viewed(resource, new Entry(key, 0, await toStore(resource, attempt)));
       }
-      // As with upstream, whose store asks this: what is wrong in the object is said first, and a dry run never gets here.
+      // Upstream checks this in storage, so validation errors come first and a dry run skips it.
       if (Number(attempt.metadata.resourceVersion) > 0) throw unknown("resourceVersion should not be set on objects to be created");
       delete attempt.metadata.resourceVersion;
       const value = await toStore(resource, attempt);
@@ -131,20 +131,19 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
 }
 
 /**
- * Makes the next state from the current one, which is frozen and in the
- * resource's version; undefined where there is none. Called again after a
- * conflict. What it returns belongs to the caller of it.
+ * Returns a mutable next state. `current` is frozen and in the resource's version, or undefined if the object does not
+ * exist. Called again after a conflict.
  */
 export type Transform = (current: KubeObject | undefined) => Promise<Fresh> | Fresh;
 
 export interface UpdateOptions extends WriteOptions {
   /** "" or "status"; others bring a strategy of their own. */
   readonly subresource?: string;
-  /** An absent object may be created; called before, and throws where the user may not. */
+  /** Allows create-on-update. Called before creating, and throws if the user is not authorized. */
   readonly create?: () => Promise<void> | void;
 }
 
-/** Changes an object. `created` tells that there was none. */
+/** Updates an object. `created` reports that it did not exist. */
 export async function update(
   registry: Registry,
   resource: Resource,
@@ -156,15 +155,15 @@ export async function update(
 ): Promise<{ entry: Entry; created: boolean }> {
   const { info, storage, bucket } = resource;
   const key = objectKey(namespace, name);
-  let ending = new Ending();
+  let ending = new WriteAttempt();
   let created = false;
-  /** What the client is shown where that is not what the store has. */
+  /** The response, if it differs from the stored object. */
   let answer: Entry | undefined;
   let absent: Fresh | undefined;
   const result = await storage
     .updateAs(context, bucket, key, async (current) => {
       await ending.tell(false);
-      ending = new Ending();
+      ending = new WriteAttempt();
       absent = answer = undefined;
       if (!current) {
         if (!options.create || options.subresource) throw notFound(named(resource), name);
@@ -189,7 +188,7 @@ export async function update(
       };
       const next = await advance(write);
       if (next === "gone") {
-        // Who took the last finalizer sees it taken, though no revision has the object so.
+        // The response shows the last finalizer removed, although that state is never stored.
         answer = new Entry(key, current.revision, await toStore(resource, write.object));
         if (context.dryRun) return { keep: true };
         const claim = await hookOf(registry, resource)?.delete?.(old);
@@ -232,7 +231,7 @@ export async function update(
         created,
       };
     } catch (error) {
-      // Somebody else was faster; there is an object to update now.
+      // A concurrent request created the object, so update it.
       if (isAlreadyExists(error)) return update(registry, resource, context, namespace, name, transform, options);
       throw error;
     }
@@ -240,7 +239,7 @@ export async function update(
   return { entry: await viewed(resource, answer ?? result.entry!), created };
 }
 
-/** An object that nobody has changed, where the store holds it in an older version or under an old key: writing it again is how it comes to the new one. */
+/** The object to rewrite in a no-op update, if it is stored in an old version or under an old encryption key. */
 async function renewed(resource: Resource, { key, object }: Entry, seen: Stored): Promise<Fresh | undefined> {
   const { strategy, storage, bucket } = resource;
   const isOutdated = await storage.isOutdated(bucket, key);
@@ -259,6 +258,6 @@ async function advance(write: Write & { readonly old: Stored }): Promise<Fresh |
   const isHeld = metadata.finalizers?.length || metadata.deletionGracePeriodSeconds || resource.strategy.heldBack?.(object);
   metadata.resourceVersion = old.metadata.resourceVersion;
   if (metadata.deletionTimestamp && !isHeld) return "gone";
-  // What a manager says can differ from what is stored and mean the same, as "1000m" and "1" do.
+  // An applied value can be equivalent to the stored one, such as "1000m" and "1".
   return differsOnlyInManagerTimes(object, old) ? undefined : object;
 }

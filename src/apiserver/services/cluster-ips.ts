@@ -12,12 +12,12 @@ import { type FieldError, internalError, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { logger } from "../../platform/log.ts";
 import type { Resources } from "../registry/registry.ts";
-import type { Bucket } from "../storage/bucket.ts";
 import type { Entry } from "../storage/entry.ts";
 import { Overtaken } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { Storage } from "../storage/storage.ts";
 import { joinParts, type TxnPart } from "../storage/txn-part.ts";
+import type { WatchCache } from "../storage/watch-cache.ts";
 import { AllocationError, checkAddress, freeAddress } from "./allocator.ts";
 import { settleFamilies } from "./ip-families.ts";
 
@@ -94,10 +94,10 @@ export class ClusterIps {
     this.#options = options;
   }
 
-  get #addresses(): Bucket {
+  get #addresses(): WatchCache {
     return this.#options.resources.need("networking.k8s.io", "v1", "ipaddresses").bucket;
   }
-  get #services(): Bucket {
+  get #services(): WatchCache {
     return this.#options.resources.need("", "v1", "services").bucket;
   }
 

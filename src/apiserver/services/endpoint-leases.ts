@@ -4,7 +4,7 @@ import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import { logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/wait.ts";
 import type { Registry } from "../registry/registry.ts";
-import type { Bucket } from "../storage/bucket.ts";
+import type { WatchCache } from "../storage/watch-cache.ts";
 import { ensure, service } from "./kubernetes.ts";
 
 const log = logger("kube-apiserver");
@@ -28,7 +28,7 @@ const leaseOf = (address: string, generation: number): KubeObject =>
 
 export class EndpointLeases {
   readonly #options: EndpointLeasesOptions;
-  readonly #bucket: Bucket;
+  readonly #bucket: WatchCache;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #unlisten: (() => void) | undefined;
   #running: Promise<void> | undefined;

@@ -4,9 +4,9 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { logger } from "../../platform/log.ts";
-import type { Bucket } from "../storage/bucket.ts";
 import type { Entry } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
+import type { WatchCache } from "../storage/watch-cache.ts";
 import { AllocationError, type PortRange } from "./allocator.ts";
 import { PortBitmap, rangeText } from "./port-bitmap.ts";
 
@@ -31,7 +31,7 @@ export interface NodePortsOptions {
 
 export class NodePorts {
   readonly #options: NodePortsOptions;
-  readonly #bucket: Bucket;
+  readonly #bucket: WatchCache;
   #waiting: Job[] = [];
   #busy = false;
   /** Repairs that a port without a Service has left. */

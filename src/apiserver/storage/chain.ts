@@ -1,9 +1,9 @@
 import type { KubeObject } from "../../api/object.ts";
-import type { Bucket } from "./bucket.ts";
 import type { Storage } from "./storage.ts";
 import type { TxnPart } from "./txn-part.ts";
+import type { WatchCache } from "./watch-cache.ts";
 
-/** What the object will be when all writes that are on their way are stored. */
+/** An object's state after all in-flight writes. */
 interface Chain {
   last: KubeObject;
   underWay: number;
@@ -11,25 +11,24 @@ interface Chain {
 
 export interface Link {
   readonly along: TxnPart;
-  /** To be called when the write has ended; undefined where nobody knows how. */
+  /** Call when the write ends, with undefined if its outcome is unknown. */
   settle(stored: boolean | undefined): void;
 }
 
 /**
- * Lets many writes at once change the same further object, each in its own
- * transaction. None waits for the one before: it expects the value that this
- * one leaves, so it fails where that was not stored, and is made anew.
+ * Pipelines transactions that all update one secondary object, such as a ResourceQuota. Each compares against the value
+ * that its predecessor writes, so it fails and is retried if the predecessor failed.
  */
 export class Chains {
   readonly #chains = new Map<string, Chain>();
 
-  /** The object as the next link finds it. */
-  latest(bucket: Bucket, key: string): KubeObject | undefined {
+  /** The object, including in-flight changes. */
+  latest(bucket: WatchCache, key: string): KubeObject | undefined {
     return this.#chains.get(`${bucket.prefix}/${key}`)?.last ?? bucket.get(key)?.object;
   }
 
-  /** Adds a change of what `latest` returned just now. */
-  add(storage: Storage, bucket: Bucket, key: string, { metadata, ...rest }: KubeObject): Link {
+  /** Appends an update of the object that `latest` just returned. */
+  add(storage: Storage, bucket: WatchCache, key: string, { metadata, ...rest }: KubeObject): Link {
     const id = `${bucket.prefix}/${key}`;
     const known = this.#chains.get(id);
     const next = { ...rest, metadata: { ...metadata, resourceVersion: undefined } } as KubeObject;
@@ -42,7 +41,7 @@ export class Chains {
       along,
       settle: (stored) => {
         chain.underWay--;
-        // Once all are stored the cache has them; what follows a broken link fails.
+        // Once all writes are stored, the cache is current. After a failure, all later links fail too.
         if ((!stored || chain.underWay === 0) && this.#chains.get(id) === chain) this.#chains.delete(id);
       },
     };

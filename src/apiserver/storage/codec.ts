@@ -20,7 +20,7 @@ export interface ProtobufForm {
   encode(object: KubeObject): Uint8Array | undefined;
 }
 
-/** What new values are written in; upstream's --storage-media-type. */
+/** The encoding of new values (--storage-media-type). */
 export type StorageMediaType = "application/json" | "application/vnd.kubernetes.protobuf";
 
 const text = new TextDecoder();
@@ -35,8 +35,8 @@ export function decryptionErrorOf({ value, decryptionError }: Pick<KeyValue, "va
 
 export class Codec {
   /**
-   * Values on their way to the store, which need no parsing when they come back. No longer:
-   * a store in the same process keeps the bytes, and each garbage collection reads all of a weak map.
+   * In-flight values, whose watch events need no parsing. Entries are removed early: an in-process store keeps the
+   * bytes alive, and each garbage collection scans the whole WeakMap.
    */
   readonly #written = new WeakMap<Uint8Array, KubeObject>();
   readonly #protobuf: ProtobufForm;
@@ -75,7 +75,7 @@ export class Codec {
     const stored = text.decode(value);
     const plain = JSON.parse(stored) as KubeObject;
     const object = isBuiltin(plain) ? plain : (parseExact(stored) as KubeObject);
-    // Most of an object's memory, and the same in many.
+    // Field sets take most of an object's memory, and are identical in many objects.
     for (const entry of object.metadata?.managedFields ?? []) if (entry.fieldsV1) entry.fieldsV1 = sharedFields(entry.fieldsV1);
     return object;
   }

@@ -1,30 +1,29 @@
-// The collections that are held in memory: found by the keys of the store, read
-// from it, and kept up to date by the events of its watch.
+// Loads the cached collections from etcd, and routes watch events to them by key.
 import type { KubeObject } from "../../api/object.ts";
 import { type KeyValue, type RenewingStore, type WatchEvent, withValue } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
-import { Bucket } from "./bucket.ts";
 import { type Codec, decryptionErrorOf } from "./codec.ts";
 import { Entry } from "./entry.ts";
+import type { Index } from "./indexes.ts";
 import { Joining } from "./joining.ts";
-import type { Index } from "./lookups.ts";
+import { WatchCache } from "./watch-cache.ts";
 
 const log = logger("kube-apiserver");
-/** Milliseconds between looks at what collections keep of the past. */
+/** Milliseconds between evictions of old history. */
 const TIDY_INTERVAL = 30_000;
 
-/** The store, as far as collections ask it. */
+/** The storage operations that collections need. */
 export interface Source {
   /** Visits all pairs below a prefix as of one revision; resolves with that. */
   visit(prefix: string, each: (kv: KeyValue) => void): Promise<number>;
   /** Waits until the events up to a revision have been applied. */
   until(revision: number): Promise<void>;
-  /** Hears that a collection has a value that cannot be decrypted. */
-  undecrypted(bucket: Bucket): void;
+  /** Called when a collection has a value that cannot be decrypted. */
+  undecrypted(bucket: WatchCache): void;
 }
 
 interface Undecrypted {
-  readonly bucket: Bucket;
+  readonly bucket: WatchCache;
   readonly key: string;
   readonly kv: KeyValue;
 }
@@ -34,10 +33,10 @@ export class Collections {
   /** "/registry/" */
   readonly #prefix: string;
   readonly #codec: Codec;
-  readonly #buckets = new Map<string, Bucket>();
-  /** Those that were added after the first load began, until the events have come to what was read of them. */
-  readonly #joining = new Map<Bucket, { events: Joining; done: Promise<void> }>();
-  /** What this process is writing, by the key below #prefix: its events need no decoding. */
+  readonly #buckets = new Map<string, WatchCache>();
+  /** Collections that were added after the first load began, until the watch reaches their snapshot. */
+  readonly #joining = new Map<WatchCache, { events: Joining; done: Promise<void> }>();
+  /** This process's in-flight writes, by key below #prefix. Their events need no decoding. */
   readonly #sent = new Map<string, Uint8Array>();
   #loaded: Promise<number> | undefined;
   #tidied = 0;
@@ -48,28 +47,28 @@ export class Collections {
     this.#codec = codec;
   }
 
-  add(prefix: string, indexes?: Record<string, Index>): Bucket {
+  add(prefix: string, indexes?: Record<string, Index>): WatchCache {
     let bucket = this.#buckets.get(prefix);
     if (!bucket) {
-      bucket = new Bucket(prefix, indexes);
+      bucket = new WatchCache(prefix, indexes);
       this.#buckets.set(prefix, bucket);
       if (this.#loaded) this.#join(bucket);
     }
     return bucket;
   }
 
-  drop(bucket: Bucket): void {
+  drop(bucket: WatchCache): void {
     if (this.#buckets.get(bucket.prefix) === bucket) this.#buckets.delete(bucket.prefix);
     this.#joining.delete(bucket);
   }
 
-  /** Resolves when a collection holds what the store has of it. Rejects where that can't be read. */
-  async joined(bucket: Bucket): Promise<void> {
-    // It may have had to begin anew.
+  /** Resolves when a collection is loaded. Rejects if the read fails. */
+  async joined(bucket: WatchCache): Promise<void> {
+    // The load may have been restarted.
     for (let joining = this.#joining.get(bucket); joining; joining = this.#joining.get(bucket)) await joining.done;
   }
 
-  #join(bucket: Bucket): void {
+  #join(bucket: WatchCache): void {
     const events = new Joining();
     const read = async () => {
       await this.#loaded;
@@ -82,12 +81,12 @@ export class Collections {
         const object = this.#read(bucket, key, kv);
         if (object) entries.push(new Entry(key, kv.modRevision, object));
       });
-      // Everything was loaded anew meanwhile, and the collection with it or after it.
+      // A full reload has superseded this load.
       if (this.#joining.get(bucket)?.events !== events) return;
       bucket.reset(entries, revision);
       for (const value of undecrypted) this.#setAside(value);
       this.apply(events.hasRead(revision));
-      // Lists tell the cache's revision, and a watch from there needs a history that begins no later.
+      // Lists report the cache's revision, so the collection's history must not start after it.
       await this.#source.until(revision);
       if (this.#joining.get(bucket)?.events === events) this.#joining.delete(bucket);
     };
@@ -96,7 +95,7 @@ export class Collections {
     this.#joining.set(bucket, { events, done });
   }
 
-  /** Reads everything anew; resolves with the revision that it is as of. */
+  /** Reloads all collections. Resolves with the snapshot's revision. */
   load(): Promise<number> {
     const loading = this.#load();
     this.#loaded ??= loading;
@@ -104,7 +103,7 @@ export class Collections {
   }
 
   async #load(): Promise<number> {
-    const found = new Map([...this.#buckets.values()].map((bucket): [Bucket, Entry[]] => [bucket, []]));
+    const found = new Map([...this.#buckets.values()].map((bucket): [WatchCache, Entry[]] => [bucket, []]));
     for (const bucket of found.keys()) bucket.unreadable.clear();
     const undecrypted: Undecrypted[] = [];
     const revision = await this.#source.visit(this.#prefix, (kv) => {
@@ -118,7 +117,7 @@ export class Collections {
       this.#joining.delete(bucket);
     }
     for (const value of undecrypted) this.#setAside(value);
-    // Those that came meanwhile have missed what changed before this revision.
+    // Collections that were added during the load have missed the changes before this revision.
     for (const bucket of this.#joining.keys()) this.#join(bucket);
     return revision;
   }
@@ -153,10 +152,10 @@ export class Collections {
     }
   }
 
-  /** One value that somebody spoilt keeps no other object from being served: it is left out, and told of. */
-  #read(bucket: Bucket, key: string, kv: KeyValue): KubeObject | undefined {
+  /** Reports and skips a corrupt value, so that other objects are still served. */
+  #read(bucket: WatchCache, key: string, kv: KeyValue): KubeObject | undefined {
     try {
-      // A change leaves most of an object as it was, and objects that come one after the other are mostly of one template.
+      // Share memory with the previous version, or with the previous object, which often has the same template.
       const before = bucket.get(key)?.object;
       const object = this.#codec.decode(kv, before ?? bucket.newest);
       if (!before) bucket.newest = object;
@@ -170,8 +169,8 @@ export class Collections {
     }
   }
 
-  /** Tells of a value on its way to the store. Returns what ends that, once its event has come or can't any more. */
-  sending({ prefix }: Bucket, key: string, value: Uint8Array): () => void {
+  /** Registers an in-flight write. Returns a function to call after its event or its failure. */
+  sending({ prefix }: WatchCache, key: string, value: Uint8Array): () => void {
     const path = `${prefix}/${key}`;
     this.#sent.set(path, value);
     return () => {
@@ -183,7 +182,7 @@ export class Collections {
     return Buffer.from(storeKey.buffer, storeKey.byteOffset, storeKey.byteLength).toString("utf8", this.#prefix.length);
   }
 
-  #locate(path: string): { bucket: Bucket; key: string } | undefined {
+  #locate(path: string): { bucket: WatchCache; key: string } | undefined {
     const first = path.indexOf("/");
     if (first < 0) return undefined;
     let bucket = this.#buckets.get(path.slice(0, first));
@@ -210,13 +209,13 @@ export class Collections {
     }
   }
 
-  /** The same pair, with the very bytes that this process has sent, where it is its own: the codec knows what they hold. */
+  /** For this process's own write, substitutes the original buffer, which the codec need not parse. */
   #own(path: string, kv: KeyValue): KeyValue {
     const sent = this.#sent.get(path);
     return sent && sent !== kv.value && Buffer.compare(sent, kv.value) === 0 ? withValue(kv, sent) : kv;
   }
 
-  /** What collections keep of the past goes with time, also where nothing changes any more. */
+  /** Evicts old history, including that of idle collections. */
   tidy(): void {
     const now = performance.now();
     if (now - this.#tidied < TIDY_INTERVAL) return;

@@ -1,6 +1,5 @@
-// Keeps the store from growing for ever: every few minutes the history before
-// the last round is dropped. Several apiservers agree by a key of the store on
-// whose round it is (k8s.io/apiserver/pkg/storage/etcd3/compact.go).
+// Periodically compacts etcd up to the revision of the previous round. API servers coordinate through a key
+// (k8s.io/apiserver/pkg/storage/etcd3/compact.go).
 import { type StoreClient, StoreError } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 
@@ -16,7 +15,7 @@ export class Compactor {
   readonly #client: StoreClient;
   /** The key's version as this server last saw it. */
   #round = 0;
-  /** The store's revision then. */
+  /** The store's revision in that round. */
   #revision = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
@@ -56,7 +55,7 @@ export class Compactor {
     await this.run();
   }
 
-  /** One round. Only the server that is first in it compacts, up to where the store was in its own last round. */
+  /** Runs one round. The server that wins the transaction compacts up to the revision of its previous round. */
   async run(): Promise<void> {
     const { succeeded, revision, results } = await this.#client.txn(
       [{ key, target: "version", op: "=", value: this.#round }],
@@ -76,7 +75,7 @@ export class Compactor {
     this.#round++;
     if (before === 0) return;
     await this.#client.compact(before).catch((error: unknown) => {
-      // The store may have gone further by itself.
+      // etcd may have compacted further already.
       if (!(error instanceof StoreError && error.reason === "compacted")) throw error;
     });
   }

@@ -2,16 +2,13 @@ import { responseJson } from "../../api/codec/key-order.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { MessageSchema } from "../../api/schema.ts";
 
-/**
- * One revision of one object: parsed once, frozen, shared by every reader, and
- * encoded once for each media type, for as long as readers keep asking.
- */
+/** One revision of an object: parsed once, frozen and shared by all readers. It caches an encoding per media type. */
 export class Entry<T extends KubeObject = KubeObject> {
   /** "ns/name", or "name" where the resource is cluster-scoped. */
   readonly key: string;
   readonly revision: number;
   readonly object: T;
-  /** What the store holds, where this is another version of it. */
+  /** The stored entry, if this one is a conversion of it. */
   readonly stored: Entry | undefined;
   #json: Uint8Array | undefined;
   #encoded: Map<string, Uint8Array> | undefined;
@@ -44,7 +41,7 @@ export class Entry<T extends KubeObject = KubeObject> {
     return bytes;
   }
 
-  /** For the answer to a write: bytes that only the writer asks for would stay as long as the object, and be as large. */
+  /** An entry for a write's response, which avoids caching an encoding that only the writer reads. */
   get passing(): Entry<T> {
     return this.#json || this.#encoded ? this : new Entry(this.key, this.revision, this.object, this.stored);
   }
@@ -65,7 +62,7 @@ export class Entry<T extends KubeObject = KubeObject> {
     this.#converted?.entry.age();
   }
 
-  /** Drops the other forms; they are made again when somebody asks. */
+  /** Drops the cached encodings and conversion. */
   slim(): void {
     this.#json = undefined;
     this.#encoded = undefined;

@@ -1,13 +1,9 @@
-// What the store says, as the API says it.
+// Maps etcd errors to API errors.
 import type { KubeObject } from "../../api/object.ts";
 import { conflict, gone, StatusError, timeout, tooManyRequests, unknown } from "../../api/status.ts";
 import { StoreError } from "../../client/etcd.ts";
 
-/**
- * The API's error for one of the store. Upstream has a reason of its own for
- * compaction alone; every other text of etcd reaches the client as it is, with
- * code 500 and no reason.
- */
+/** As upstream, only compaction has its own reason. Other etcd messages reach the client verbatim, with code 500. */
 export function fromStore(error: unknown): unknown {
   if (!(error instanceof StoreError)) return error;
   const told = statusOf(error);
@@ -19,10 +15,10 @@ function statusOf(error: StoreError): StatusError {
   switch (error.reason) {
     case "compacted":
       return gone("The provided continue parameter is too old to display a consistent list result.");
-    // The store did not take it up.
+    // The store rejected the request without applying it.
     case "busy":
       return tooManyRequests(error.message, 1);
-    // Nobody answered in time, in contrast to a member that says so.
+    // The client's deadline expired, as opposed to a timeout that a member reports.
     case "deadline":
       return timeout("request did not complete within the allotted timeout");
     default:
@@ -31,7 +27,7 @@ function statusOf(error: StoreError): StatusError {
   }
 }
 
-/** With these the store says that it carried nothing out. */
+/** Errors which guarantee that nothing was applied. */
 const refusals: ReadonlySet<string> = new Set<StoreError["reason"]>([
   "busy",
   "compacted",
@@ -41,18 +37,18 @@ const refusals: ReadonlySet<string> = new Set<StoreError["reason"]>([
   "no-space",
 ]);
 
-/** Whether a write that failed so may be carried out all the same. */
+/** Whether a write that failed with this error may still have been applied. */
 export function mayHaveHappened(error: unknown): boolean {
   const cause = error instanceof StatusError ? error.cause : error;
   return cause instanceof StoreError && !refusals.has(cause.reason);
 }
 
-/** What was to be written together with an object is not as it was: to be found anew. */
+/** A secondary key of the transaction has changed. The caller recomputes it and retries. */
 export class Overtaken extends Error {
   override name = "Overtaken";
 }
 
-/** 504 for a version that the cache has not come to. */
+/** 504 for a resourceVersion that the cache has not reached. */
 export function tooLarge(wanted: number, current: number): StatusError {
   const error = timeout(`Too large resource version: ${wanted}, current: ${current}`, 1);
   error.status.details = { causes: [{ reason: "ResourceVersionTooLarge", message: "Too large resource version" }], retryAfterSeconds: 1 };
@@ -64,7 +60,7 @@ export interface Preconditions {
   resourceVersion?: string;
 }
 
-/** Throws 409 where an object is not the one that the caller means. */
+/** Throws 409 if the UID or resourceVersion precondition fails. */
 export function checkPreconditions(
   { group, kind }: { group?: string; kind: string },
   object: KubeObject,

@@ -1,9 +1,8 @@
-// A collection that joins the cache while that runs: it is read from the store
-// beside the watch, which may be behind what was read, or ahead of it. No I/O.
+// Merges the snapshot of a newly added collection with the running watch, which may be behind or ahead of it. No I/O.
 import type { WatchEvent } from "../../client/etcd.ts";
 
 export class Joining {
-  /** What the watch told before the collection was read; undefined afterwards. */
+  /** Events that arrived before the snapshot; undefined afterwards. */
   #early: WatchEvent[] | undefined = [];
   #read = 0;
 
@@ -14,7 +13,7 @@ export class Joining {
     return false;
   }
 
-  /** The collection holds what the store had at a revision. Returns the events that are to be applied on top of it. */
+  /** Records the snapshot's revision. Returns the buffered events to apply on top of it. */
   hasRead(revision: number): WatchEvent[] {
     const early = this.#early ?? [];
     this.#early = undefined;

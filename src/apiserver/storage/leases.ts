@@ -1,9 +1,8 @@
-// Leases of objects that expire. Those that live equally long and expire at about
-// the same time share one, as upstream's lease manager has it.
+// Manages etcd leases for objects with a TTL. As upstream, objects that expire at about the same time share a lease.
 
-/** Objects share a lease for this many seconds, at most a twentieth of their time. */
+/** Seconds for which a lease is reused, up to 5% of the TTL. */
 const DEFAULT_REUSE = 60;
-/** And no more than this many (upstream's --lease-max-object-count). */
+/** The most objects per lease (upstream's --lease-max-object-count). */
 const MAX_OBJECTS = 1000;
 
 interface Lease {
@@ -16,7 +15,7 @@ interface Lease {
 export class Leases {
   readonly #grant: (ttl: number) => Promise<{ id: bigint }>;
   readonly #reuse: number;
-  /** By the objects' seconds. */
+  /** By TTL in seconds. */
   readonly #leases = new Map<number, Lease>();
 
   /**
@@ -28,7 +27,7 @@ export class Leases {
     this.#reuse = reuse;
   }
 
-  /** A lease for an object that lives so many seconds. Throws what granting one does. */
+  /** A lease for an object with this TTL in seconds. Rejects if the grant fails. */
   of(ttl: number): Promise<bigint> {
     const now = performance.now();
     let lease = this.#leases.get(ttl);
@@ -45,7 +44,7 @@ export class Leases {
     return lease.id;
   }
 
-  /** Those in use are gone: the next objects get others. */
+  /** Drops the cached leases after etcd has lost them. */
   forget(): void {
     this.#leases.clear();
   }

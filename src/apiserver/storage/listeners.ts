@@ -1,15 +1,14 @@
-// Who hears of a change: found by the object's namespace and by what it says,
-// so that a change costs as much as it has hearers.
+// Indexes change listeners by namespace and by field or label value, so that dispatch visits only matching listeners.
 import type { Change } from "./entry.ts";
-import type { Index, Trait } from "./lookups.ts";
+import type { Index, IndexTerm } from "./indexes.ts";
 
 export type Listener = (change: Change) => void;
 
-/** Which changes somebody wants to hear of; all where it is empty. */
-export interface Concern {
+/** Selects the changes for a listener. An empty filter matches all. */
+export interface ChangeFilter {
   readonly namespace?: string;
-  /** Those of objects that have it, or had it before. */
-  readonly trait?: Trait;
+  /** Matches objects that have this value before or after the change. */
+  readonly trait?: IndexTerm;
 }
 
 interface Group {
@@ -17,14 +16,14 @@ interface Group {
   readonly byValue: Map<string, Set<Listener>>;
 }
 
-const everything: Trait = { name: "", of: () => "", value: "" };
+const everything: IndexTerm = { name: "", of: () => "", value: "" };
 
 export class Listeners {
   /** By namespace, "" for all of them; then by a trait's name. */
   readonly #groups = new Map<string, Map<string, Group>>();
 
-  /** Returns what ends it. */
-  add(listener: Listener, { namespace = "", trait = everything }: Concern): () => void {
+  /** Returns a function that removes the listener. */
+  add(listener: Listener, { namespace = "", trait = everything }: ChangeFilter): () => void {
     const { name, of, value } = trait;
     const groups = this.#groups.get(namespace) ?? new Map<string, Group>();
     this.#groups.set(namespace, groups);
@@ -42,12 +41,12 @@ export class Listeners {
   }
 
   tell(change: Change): void {
-    this.#tell(change, "");
+    this.#notify(change, "");
     const { namespace } = change.entry.object.metadata;
-    if (namespace) this.#tell(change, namespace);
+    if (namespace) this.#notify(change, namespace);
   }
 
-  #tell(change: Change, namespace: string): void {
+  #notify(change: Change, namespace: string): void {
     const groups = this.#groups.get(namespace);
     if (!groups) return;
     const { entry, before } = change;

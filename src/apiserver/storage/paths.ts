@@ -6,7 +6,7 @@ interface GroupResource {
   readonly resource: string;
 }
 
-/** The resource that lies in a collection, for those that come with Kubernetes. */
+/** Built-in resources by their collection's key prefix. */
 const builtin = new Map(
   resourceKinds
     .filter((k) => !k.virtual)
@@ -14,15 +14,15 @@ const builtin = new Map(
     .map((k): [string, GroupResource] => [k.collection, { group: k.group, resource: k.plural }]),
 );
 
-/** Undefined for what is no object of the API. */
+/** Undefined for a key that holds no API object. */
 export function resourceAt(path: string): GroupResource | undefined {
   const [first = "", second = ""] = path.split("/", 2);
   const known = builtin.get(first) ?? builtin.get(`${first}/${second}`);
-  // Definitions have a group with a dot, and nothing else does.
+  // Only custom resources are stored under a group name with a dot.
   return known ?? (first.includes(".") ? { group: first, resource: second } : undefined);
 }
 
-/** The same with the object's name, and its namespace or "". */
+/** The resource, namespace ("" if none) and name of a key. */
 export function locate(path: string): (GroupResource & { namespace: string; name: string }) | undefined {
   const resource = resourceAt(path);
   const parts = path.split("/");

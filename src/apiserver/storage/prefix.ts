@@ -1,7 +1,7 @@
-// All pairs of the store below a prefix.
+// Paginated reads of all keys with a prefix.
 import type { KeyValue, StoreClient } from "../../client/etcd.ts";
 
-/** Pairs in one answer; bounds the message, not what is read. */
+/** Keys per range response. */
 const PAGE_SIZE = 5000;
 
 /** The first key after all that begin with a prefix. */

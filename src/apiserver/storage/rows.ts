@@ -1,14 +1,14 @@
-// Keys in order, in chunks: a collection of a million has some 5 000 of them.
+// A sorted set of keys, split into chunks. A million keys take about 5,000 chunks.
 import type { Change, Entry } from "./entry.ts";
 
-/** A change as the history of a key has it. */
+/** A change in a key's linked history. */
 export interface Recorded extends Change {
   /** The changes of the same key before and after this one, as far as they are remembered. */
   older?: Recorded;
   newer?: Recorded;
 }
 
-/** What is known of a key. It outlasts the object for as long as a list may be from before the deletion. */
+/** A key's state and history. A row outlives its object while lists from before the deletion are possible. */
 export class Row {
   readonly key: string;
   /** The current state; undefined where the object is deleted. */
@@ -21,7 +21,7 @@ export class Row {
     this.entry = entry;
   }
 
-  /** The state at a revision from which on all changes are remembered. */
+  /** The state at a revision, which must be within the retained history. */
   at(revision: number): Entry | undefined {
     let found = this.entry;
     for (let change = this.last; change && change.revision > revision; change = change.older) found = change.before;
@@ -35,7 +35,7 @@ export interface Span {
   readonly end?: string;
 }
 
-const MOST = 256;
+const MAX_CHUNK_SIZE = 256;
 
 /** First position in a chunk whose key is not below `key`. */
 function position(chunk: readonly Row[], key: string): number {
@@ -69,14 +69,14 @@ export class Rows {
       this.#chunks.push([row]);
       return;
     }
-    // Whoever loads a collection adds its keys in order.
+    // Fast path: a load adds keys in order.
     const at = chunk.at(-1)!.key < key ? chunk.length : position(chunk, key);
     if (chunk[at]?.key === key) return;
     if (at === chunk.length) chunk.push(row);
     else chunk.splice(at, 0, row);
-    if (chunk.length <= MOST) return;
+    if (chunk.length <= MAX_CHUNK_SIZE) return;
     // Keys that only grow would leave half-empty chunks behind.
-    const half = at === chunk.length - 1 ? MOST : MOST >> 1;
+    const half = at === chunk.length - 1 ? MAX_CHUNK_SIZE : MAX_CHUNK_SIZE >> 1;
     this.#chunks.splice(c + 1, 0, chunk.splice(half));
   }
 

@@ -1,4 +1,4 @@
-// How large the stores are, asked of them now and then.
+// Polls the database size of each etcd cluster.
 import type { StoreClient } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 
@@ -11,7 +11,7 @@ export class StorageSizes {
     this.#stores = stores;
   }
 
-  /** Asks every `interval` milliseconds from now on. */
+  /** Polls every `interval` milliseconds. */
   start(interval: number): void {
     const ask = () => void Promise.all(this.#stores.map((store, i) => this.#ask(store, `etcd-${i}`)));
     ask();

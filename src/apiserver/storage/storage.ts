@@ -17,24 +17,24 @@ import {
 import { Backoff, backoffDelay } from "../../platform/backoff.ts";
 import { logger } from "../../platform/log.ts";
 import { AUTHOR_KEY, authorOp, hasHistory, type Writer } from "./author.ts";
-import { type Bucket, spanOf } from "./bucket.ts";
 import { Codec, type ProtobufForm, type StorageMediaType } from "./codec.ts";
 import { Collections } from "./collections.ts";
+import { ConsistentReader } from "./consistent-read.ts";
 import { Entry } from "./entry.ts";
 import { fromStore, Overtaken } from "./errors.ts";
-import { Freshness } from "./freshness.ts";
 import { checkStore } from "./health.ts";
+import type { Index } from "./indexes.ts";
 import { Leases } from "./leases.ts";
-import type { Index } from "./lookups.ts";
 import { prefixEnd, visitAll } from "./prefix.ts";
 import { noPart, type TxnPart } from "./txn-part.ts";
+import { spanOf, type WatchCache } from "./watch-cache.ts";
 
 const log = logger("kube-apiserver");
 /** Milliseconds between attempts to decrypt a value. */
 const decryptionBackoff = { initial: 100, max: 3000 };
 
 export interface StorageOptions {
-  /** What new values are written in; JSON by default. */
+  /** The encoding of new values. Defaults to JSON. */
   mediaType?: StorageMediaType;
   /** Seconds for which objects that expire share a lease; 60. */
   leaseReuse?: number;
@@ -42,13 +42,13 @@ export interface StorageOptions {
   recordsAuthors?: boolean;
 }
 
-/** Which part of a collection a read is about; all of it where neither is there. */
+/** Narrows a read to a namespace or a key. An empty scope is the whole collection. */
 export interface Scope {
   namespace?: string;
   key?: string;
 }
 
-/** What a write makes of the current state: the next one, or nothing. */
+/** The action that an update takes on a key. */
 export type Change = { put: KubeObject; ttl?: number; along?: TxnPart } | { delete: true; along?: TxnPart } | { keep: true };
 
 export class Storage {
@@ -56,7 +56,7 @@ export class Storage {
   readonly #prefix: string;
   readonly #codec: Codec;
   readonly #collections: Collections;
-  readonly #freshness: Freshness;
+  readonly #freshness: ConsistentReader;
   #watch: Watch | undefined;
   #stopped = false;
   #ready = false;
@@ -64,7 +64,7 @@ export class Storage {
   readonly #resets = new Set<() => void>();
   readonly #leases: Leases;
   readonly #authorKey: Uint8Array | undefined;
-  readonly #undecrypted = new Set<(bucket: Bucket) => void>();
+  readonly #undecrypted = new Set<(bucket: WatchCache) => void>();
   #isDecrypting = false;
   readonly #backoff = new Backoff({ initial: 100, max: 10_000 });
 
@@ -84,7 +84,7 @@ export class Storage {
       this.#codec,
     );
     const watch = () => this.#watch;
-    this.#freshness = new Freshness(
+    this.#freshness = new ConsistentReader(
       {
         range: (key, o) => this.#call(this.client.range(key, o)),
         askProgress: () => watch()?.requestProgress(),
@@ -96,18 +96,18 @@ export class Storage {
     );
   }
 
-  /** Adds a collection. While the cache runs, `joined` tells when it holds what the store has of it. */
-  addBucket(prefix: string, indexes?: Record<string, Index>): Bucket {
+  /** Adds a collection. If the cache is running, await `joined` before reading it. */
+  addBucket(prefix: string, indexes?: Record<string, Index>): WatchCache {
     return this.#collections.add(prefix, indexes);
   }
 
-  /** Forgets a collection; what the store has of it stays there. */
-  dropBucket(bucket: Bucket): void {
+  /** Stops caching a collection. Its keys stay in etcd. */
+  dropBucket(bucket: WatchCache): void {
     this.#collections.drop(bucket);
   }
 
   /** Resolves when a collection can be read. Rejects where the store can't be read. */
-  joined(bucket: Bucket): Promise<void> {
+  joined(bucket: WatchCache): Promise<void> {
     return this.#collections.joined(bucket);
   }
 
@@ -140,19 +140,19 @@ export class Storage {
     return () => this.#progress.delete(listener);
   }
 
-  /** Called when history was lost, and every watch has to start anew. */
+  /** Called when history was lost, and every watch has to restart. */
   onReset(listener: () => void): () => void {
     this.#resets.add(listener);
     return () => this.#resets.delete(listener);
   }
 
   /** Called when a collection gets a value that cannot be decrypted, and its listeners therefore miss a change. */
-  onUndecrypted(listener: (bucket: Bucket) => void): () => void {
+  onUndecrypted(listener: (bucket: WatchCache) => void): () => void {
     this.#undecrypted.add(listener);
     return () => this.#undecrypted.delete(listener);
   }
 
-  #foundUndecrypted(bucket: Bucket): void {
+  #foundUndecrypted(bucket: WatchCache): void {
     for (const listener of this.#undecrypted) listener(bucket);
     if (!this.#isDecrypting && "decrypt" in this.client) void this.#keepDecrypting(this.client as RenewingStore);
   }
@@ -168,7 +168,7 @@ export class Storage {
     this.#isDecrypting = false;
   }
 
-  key(bucket: Bucket, key: string): Uint8Array {
+  key(bucket: WatchCache, key: string): Uint8Array {
     return Buffer.from(`${this.#prefix}${bucket.prefix}/${key}`);
   }
 
@@ -232,12 +232,8 @@ export class Storage {
     return this.#freshness.whole();
   }
 
-  /**
-   * Reads from the cache once that holds all of a collection, or of one
-   * namespace or one key of it, that was acknowledged before this call. `read`
-   * takes what it wants without waiting; for `direct` see Freshness.
-   */
-  fresh<T>(bucket: Bucket, scope: Scope, read: () => T, direct?: () => Promise<T>): Promise<T> {
+  /** A consistent read of a collection, namespace or key from the cache. For `read` and `direct`, see consistent-read.ts. */
+  fresh<T>(bucket: WatchCache, scope: Scope, read: () => T, direct?: () => Promise<T>): Promise<T> {
     const { namespace, key } = scope;
     if (key !== undefined) {
       const at = this.key(bucket, key);
@@ -257,15 +253,12 @@ export class Storage {
   }
 
   /** Whether a stored object is to be written again although nothing in it has changed. */
-  async isOutdated(bucket: Bucket, key: string): Promise<boolean> {
+  async isOutdated(bucket: WatchCache, key: string): Promise<boolean> {
     return "isOutdated" in this.client && (this.client as RenewingStore).isOutdated(this.key(bucket, key));
   }
 
-  /**
-   * The newest state of a key, as the store knows it. It comes from the cache where that has
-   * seen all: requests that come together then share one question to the store.
-   */
-  async get(bucket: Bucket, key: string): Promise<Entry | undefined> {
+  /** A consistent read of one key. It uses the cache if that is current, so concurrent requests share one revision check. */
+  async get(bucket: WatchCache, key: string): Promise<Entry | undefined> {
     if (bucket.get(key) && (await this.#freshness.isWhole())) {
       const entry = bucket.get(key);
       if (entry && !bucket.undecrypted.has(key)) return entry;
@@ -274,13 +267,13 @@ export class Storage {
     return kvs[0] && this.#entry(bucket, key, kvs[0]);
   }
 
-  #entry(bucket: Bucket, key: string, kv: KeyValue): Entry {
+  #entry(bucket: WatchCache, key: string, kv: KeyValue): Entry {
     const cached = bucket.get(key);
     return cached?.revision === kv.modRevision ? cached : new Entry(key, kv.modRevision, this.#codec.decode(kv));
   }
 
   /** Deletes a key only if its value can't be decrypted or decoded. Resolves with what it found. */
-  async deleteUnreadable(bucket: Bucket, key: string, isDryRun: boolean): Promise<"absent" | "readable" | "unreadable"> {
+  async deleteUnreadable(bucket: WatchCache, key: string, isDryRun: boolean): Promise<"absent" | "readable" | "unreadable"> {
     const at = this.key(bucket, key);
     for (;;) {
       const [kv] = (await this.#call(this.client.range(at))).kvs;
@@ -304,13 +297,13 @@ export class Storage {
     }
   }
 
-  /** Throws what the store says to a revision that it has compacted away, or not come to. */
+  /** Throws if the revision is compacted or in the future. */
   async checkRevision(revision: number): Promise<void> {
     await this.#call(this.client.range(Buffer.from(this.#prefix), { revision, keysOnly: true, serializable: true }));
   }
 
   /** Part of a collection as it was at a revision, ordered by key. `from` is the first key, inclusive. */
-  async rangeAt(bucket: Bucket, below: string, from: string, revision: number, limit: number) {
+  async rangeAt(bucket: WatchCache, below: string, from: string, revision: number, limit: number) {
     const start = `${this.#prefix}${bucket.prefix}/`;
     const result = await this.#call(
       this.client.range(Buffer.from(start + from), { end: prefixEnd(start + below), revision, ...(limit ? { limit } : {}) }),
@@ -320,10 +313,10 @@ export class Storage {
   }
 
   /**
-   * A write for another's transaction: of a key that is still as it was at a revision, 0 for absent,
-   * or that has the value of an object. Without an object it deletes.
+   * Builds a conditional put, or without an object a delete, for another object's transaction.
+   * @param before the key's expected revision (0 for absent) or value
    */
-  along(bucket: Bucket, key: string, before: number | KubeObject, object: KubeObject | undefined): TxnPart {
+  along(bucket: WatchCache, key: string, before: number | KubeObject, object: KubeObject | undefined): TxnPart {
     const at = this.key(bucket, key);
     return {
       compare: [
@@ -335,12 +328,19 @@ export class Storage {
     };
   }
 
-  #authorOps(bucket: Bucket, writer?: Writer): Op[] {
+  #authorOps(bucket: WatchCache, writer?: Writer): Op[] {
     return this.#authorKey && hasHistory(bucket.prefix) ? [authorOp(this.#authorKey, writer)] : [];
   }
 
-  /** Stores a new object. Returns undefined where the key is taken; throws Overtaken where what goes along can't be written. */
-  async create(bucket: Bucket, key: string, object: KubeObject, ttl?: number, along = noPart, writer?: Writer): Promise<Entry | undefined> {
+  /** Stores a new object. Returns undefined if the key exists. Throws `Overtaken` if a comparison in `along` fails. */
+  async create(
+    bucket: WatchCache,
+    key: string,
+    object: KubeObject,
+    ttl?: number,
+    along = noPart,
+    writer?: Writer,
+  ): Promise<Entry | undefined> {
     const storeKey = this.key(bucket, key);
     const value = this.#codec.encode(object);
     const lease = ttl ? await this.#leases.of(ttl) : undefined;
@@ -364,7 +364,7 @@ export class Storage {
   }
 
   /** Stores many new objects in as few transactions as the store takes; those that exist are left alone. */
-  async createAll(objects: { bucket: Bucket; key: string; object: KubeObject }[]): Promise<void> {
+  async createAll(objects: { bucket: WatchCache; key: string; object: KubeObject }[]): Promise<void> {
     // etcd takes 128 operations in a transaction unless told otherwise.
     for (let i = 0; i < objects.length; i += 100) {
       const part = objects
@@ -389,20 +389,18 @@ export class Storage {
     }
   }
 
-  /** `updateAs` the server itself. */
-  update(bucket: Bucket, key: string, change: Parameters<Storage["updateAs"]>[3]): ReturnType<Storage["updateAs"]> {
+  /** Like `updateAs`, with the server as the writer. */
+  update(bucket: WatchCache, key: string, change: Parameters<Storage["updateAs"]>[3]): ReturnType<Storage["updateAs"]> {
     return this.updateAs(undefined, bucket, key, change);
   }
 
   /**
-   * Reads, changes and writes a key until no other writer comes between.
-   * `change` may be called several times; it gets undefined where the key is
-   * absent, and what it throws ends the update. The first attempt starts from
-   * the cache, so a refusal is final only on the store's own state.
+   * A read-modify-write loop that retries on conflict (upstream's GuaranteedUpdate). `change` gets undefined for an
+   * absent key, and throws to abort. The first attempt uses the cache, so an error is final only on the store's state.
    */
   async updateAs(
     writer: Writer | undefined,
-    bucket: Bucket,
+    bucket: WatchCache,
     key: string,
     change: (current: Entry | undefined) => Change | Promise<Change>,
   ): Promise<{ entry: Entry | undefined; changed: boolean; deleted: boolean }> {
@@ -459,23 +457,22 @@ export class Storage {
       }
       const read = result.results[0];
       const kv = read?.type === "range" ? read.kvs[0] : undefined;
-      // The key is as it was, so it is what goes along that is not: the cache has to know before the next attempt.
+      // The key is unchanged, so a comparison in `along` failed. Let the cache catch up before retrying.
       if (along !== noPart && kv?.modRevision === current?.revision) await this.whole();
       current = kv && this.#entry(bucket, key, kv);
       certain = true;
     }
   }
 
-  /** What was written: the cache's own, mostly, so that it is encoded once for the writer and all who watch. */
-  #written(bucket: Bucket, key: string, value: Uint8Array, revision: number): Entry {
+  /** Prefers the cache's entry, so that the writer and the watchers share one encoding. */
+  #written(bucket: WatchCache, key: string, value: Uint8Array, revision: number): Entry {
     const cached = bucket.get(key);
     return cached?.revision === revision ? cached : new Entry(key, revision, this.#codec.decode({ value, modRevision: revision }));
   }
 
   /**
-   * A write is answered once the cache has it, so that admission and
-   * authorization, which ask the cache, know of it when the next request comes.
-   * A store whose watch is broken for the moment does not undo the write.
+   * Delays a write's response until the cache has it, so that the next request's admission and authorization see it. A
+   * broken watch does not fail the write.
    */
   async #seen(revision: number): Promise<void> {
     if (this.revision < revision && this.#ready && !this.#stopped) await this.#freshness.seen(revision).catch(() => {});
@@ -486,7 +483,7 @@ export class Storage {
     try {
       return await work;
     } catch (error) {
-      // It ran out, or belonged to a store that was restored: the next object gets another.
+      // The lease expired, or was lost in a restore.
       if (error instanceof StoreError && error.reason === "lease-not-found") this.#leases.forget();
       throw fromStore(error);
     }

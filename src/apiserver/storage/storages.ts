@@ -1,5 +1,4 @@
-// The stores of an apiserver: one for most resources, and those that hold what
-// --etcd-servers-overrides names.
+// The API server's etcd clusters: the main one, and those of --etcd-servers-overrides.
 
 import { resourceKinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -31,7 +30,7 @@ export class Storages {
     this.all = [...storages.values()];
   }
 
-  /** Where a collection lies; groups that share one share its store. */
+  /** The storage of a kind. Kinds that share a collection share their storage. */
   of(kind: Kind): Storage {
     return this.#byCollection.get((kind.storedAs ?? kind).collection) ?? this.main;
   }

@@ -1,6 +1,6 @@
 import type { Compare, Op } from "../../client/etcd.ts";
 
-/** What the store checks and writes together with an object, or not at all. */
+/** Extra comparisons and operations that commit atomically with an object. */
 export interface TxnPart {
   readonly compare: readonly Compare[];
   readonly ops: readonly Op[];

@@ -9,7 +9,7 @@ import { loopback } from "../model/request.ts";
 import { remove } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 import { create, update } from "../registry/write.ts";
-import type { Task } from "./upkeep.ts";
+import type { Task } from "./bootstrap-controller.ts";
 
 const NAMESPACE = "kube-system";
 const LABEL = "apiserver.kubernetes.io/identity";

@@ -21,7 +21,7 @@ import { objectKey } from "../storage/keys.ts";
 import type { VirtualResource } from "../verbs/virtual.ts";
 import { readPoints } from "./exposition.ts";
 import { type Points, podUsages, type Usage, usageOf } from "./history.ts";
-import { Looks } from "./looks.ts";
+import { Scraper } from "./scraper.ts";
 
 const log = logger("kube-apiserver");
 /** They have the same fields. */
@@ -74,9 +74,9 @@ function checkFields({ fieldSelector = "" }: ListOptions): void {
 }
 
 export function usage(resources: Resources, tls: TlsClientOptions): VirtualResource[] {
-  let made: Looks | undefined;
+  let made: Scraper | undefined;
   const looks = () => {
-    made ??= new Looks(reader(resources, tls));
+    made ??= new Scraper(reader(resources, tls));
     return made;
   };
   const listed = async (plural: string, options: ListOptions, namespace?: string) => {

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import { issue } from "../../platform/crypto/certificate.ts";
-import { Bucket } from "../storage/bucket.ts";
+import { WatchCache } from "../storage/watch-cache.ts";
 import { askWebhook } from "./client.ts";
 
 let server: Bun.Server<undefined>;
@@ -32,12 +32,12 @@ afterAll(() => server?.stop(true));
 /** A Service whose port 443 leads to a port of this machine. */
 function collections(ready = true) {
   const of = (name: string, object: object) => {
-    const bucket = new Bucket(name);
+    const bucket = new WatchCache(name);
     bucket.reset([], 1);
     bucket.apply("tools/hook", 2, { metadata: { name: "hook", namespace: "tools" }, ...object } as KubeObject, 0);
     return bucket;
   };
-  const buckets: Record<string, Bucket> = {
+  const buckets: Record<string, WatchCache> = {
     services: of("services", { spec: { ports: [{ name: "https", port: 443 }] } }),
     endpointslices: of("endpointslices", {
       metadata: { name: "hook", namespace: "tools", labels: { "kubernetes.io/service-name": "hook" } },

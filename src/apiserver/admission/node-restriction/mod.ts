@@ -9,10 +9,10 @@ import type * as resource from "../../../api/gen/resource/v1.ts";
 import { readRequest } from "../../../platform/crypto/certificate-request.ts";
 import { agentOf, nodeOf } from "../../auth/node-identity.ts";
 import type { MakePlugin } from "../model/admission.ts";
-import { type FromNode, type Rule, refusal } from "./asked.ts";
 import { notDeparted, ownNode } from "./nodes.ts";
 import { ownPodCertificate } from "./pod-certificates.ts";
 import { ownPod } from "./pods.ts";
+import { type NodeRequest, type Rule, refusal } from "./rule.ts";
 import { podToken } from "./tokens.ts";
 import { claimOfOwnVolume, ownVolume } from "./volumes.ts";
 
@@ -20,7 +20,7 @@ const LEASES = "kube-node-lease";
 const signers = ["kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet"];
 
 /** Of a claim a kubelet tells how large its volume has become. */
-function claimStatus(asked: FromNode): void {
+function claimStatus(asked: NodeRequest): void {
   const { node, request } = asked;
   if (request.subresource !== "status") throw refusal(asked, "may only update PVC status");
   if (request.operation !== "update") throw refusal(asked, `unexpected operation ${JSON.stringify(request.operation.toUpperCase())}`);
@@ -34,25 +34,25 @@ function claimStatus(asked: FromNode): void {
     throw refusal(asked, `node ${JSON.stringify(node)} is not allowed to update fields other than status.quantity and status.conditions`);
 }
 
-function ownLease(asked: FromNode): void {
+function ownLease(asked: NodeRequest): void {
   const { namespace, name } = asked.request.object.metadata;
   if (namespace !== LEASES) throw refusal(asked, `can only access leases in the ${JSON.stringify(LEASES)} system namespace`);
   if (name !== asked.node) throw refusal(asked, "can only access node lease with the same name as the requesting node");
 }
 
-function ownCsiNode(asked: FromNode): void {
+function ownCsiNode(asked: NodeRequest): void {
   if (asked.request.object.metadata.name !== asked.node)
     throw refusal(asked, "can only access CSINode with the same name as the requesting node");
 }
 
-function ownSlice(asked: FromNode): void {
+function ownSlice(asked: NodeRequest): void {
   const { operation, object } = asked.request;
   if (operation !== "create" && operation !== "delete") return;
   if ((object as unknown as resource.ResourceSlice).spec.nodeName !== asked.node)
     throw refusal(asked, `can only ${operation} ResourceSlice with the same NodeName as the requesting node`);
 }
 
-async function ownCertificate(asked: FromNode): Promise<void> {
+async function ownCertificate(asked: NodeRequest): Promise<void> {
   const { node, request, source } = asked;
   if (request.operation !== "create" || source.gates.enabled("AllowInsecureKubeletCertificateSigningRequests")) return;
   const { signerName, request: pem } = (request.object as unknown as certificates.CertificateSigningRequest).spec;

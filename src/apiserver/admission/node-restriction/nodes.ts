@@ -5,7 +5,7 @@ import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { departedConfigMap } from "../../../api/rules/node-join.ts";
 import { isReservedNodeLabel } from "../../../api/rules/node-labels.ts";
-import { type FromNode, refusal } from "./asked.ts";
+import { type NodeRequest, refusal } from "./rule.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -17,7 +17,7 @@ export const forbiddenLabels = (now: Labels = {}, before: Labels = {}): string[]
 
 const same = (a: readonly unknown[] = [], b: readonly unknown[] = []) => deepEqual(a, b);
 
-export function ownNode(asked: FromNode): void {
+export function ownNode(asked: NodeRequest): void {
   const { node, request } = asked;
   const refuse = (why: string) => refusal(asked, why);
   const who = `node ${JSON.stringify(node)}`;
@@ -41,7 +41,7 @@ export function ownNode(asked: FromNode): void {
 }
 
 /** Otherwise a node could shed its taints and labels by leaving the cluster and registering again. */
-export async function notDeparted(asked: FromNode): Promise<void> {
+export async function notDeparted(asked: NodeRequest): Promise<void> {
   if (asked.request.operation !== "create") return;
   const departed = (await asked.source.get("", "configmaps", departedConfigMap.namespace, departedConfigMap.name)) as
     | core.ConfigMap

@@ -2,11 +2,11 @@
 import type * as certificates from "../../../api/gen/certificates/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { isMirrorPod } from "../../../api/rules/pods.ts";
-import { type FromNode, needed, refusal } from "./asked.ts";
+import { type NodeRequest, needed, refusal } from "./rule.ts";
 
 const quote = JSON.stringify;
 
-export async function ownPodCertificate(asked: FromNode): Promise<void> {
+export async function ownPodCertificate(asked: NodeRequest): Promise<void> {
   const { node, request, source } = asked;
   const refuse = (why: string) => refusal(asked, why);
   if (request.operation !== "create") throw refuse(`unexpected operation ${request.operation.toUpperCase()}`);

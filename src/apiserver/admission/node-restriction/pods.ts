@@ -5,9 +5,9 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { apiReferenceOf } from "../../../api/rules/pod-references.ts";
 import { isMirrorPod } from "../../../api/rules/pods.ts";
 import { MIRROR_ANNOTATION } from "../../../api/rules/well-known.ts";
-import { type FromNode, needed, refusal } from "./asked.ts";
+import { type NodeRequest, needed, refusal } from "./rule.ts";
 
-export async function ownPod(asked: FromNode): Promise<void> {
+export async function ownPod(asked: NodeRequest): Promise<void> {
   const { node, request } = asked;
   const { operation, subresource = "" } = request;
   const who = `node ${JSON.stringify(node)}`;
@@ -35,7 +35,7 @@ export async function ownPod(asked: FromNode): Promise<void> {
   }
 }
 
-async function mirrorPod(asked: FromNode): Promise<void> {
+async function mirrorPod(asked: NodeRequest): Promise<void> {
   const { node, request, source } = asked;
   const who = `node ${JSON.stringify(node)}`;
   const refuse = (why: string) => refusal(asked, why);
@@ -55,7 +55,7 @@ async function mirrorPod(asked: FromNode): Promise<void> {
   if (reference) throw refuse(`${who} can not create pods that reference ${reference}`);
 }
 
-function podStatus(asked: FromNode): void {
+function podStatus(asked: NodeRequest): void {
   const { node, request } = asked;
   const [next, old] = [request.object as core.Pod, request.old as core.Pod];
   const who = `node ${JSON.stringify(node)}`;

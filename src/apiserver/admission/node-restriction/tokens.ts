@@ -5,9 +5,9 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type * as storage from "../../../api/gen/storage/v1.ts";
 import { claimOf } from "../../../api/rules/pod-references.ts";
 import type { AdmissionSource } from "../model/admission.ts";
-import { type FromNode, needed, refusal } from "./asked.ts";
+import { type NodeRequest, needed, refusal } from "./rule.ts";
 
-export async function podToken(asked: FromNode): Promise<void> {
+export async function podToken(asked: NodeRequest): Promise<void> {
   const { node, request, source } = asked;
   if (request.operation !== "create" || request.subresource !== "token") return;
   const refuse = (why: string) => refusal(asked, why);

@@ -2,15 +2,15 @@
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { volumeAnnotations } from "../../../api/rules/volumes.ts";
-import { type FromNode, needed, refusal } from "./asked.ts";
+import { type NodeRequest, needed, refusal } from "./rule.ts";
 
-function checkLocal(asked: FromNode, { spec }: core.PersistentVolume): void {
+function checkLocal(asked: NodeRequest, { spec }: core.PersistentVolume): void {
   const here = [{ matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: [asked.node] }] }];
   if (!spec.local || !deepEqual(spec.nodeAffinity?.required?.nodeSelectorTerms, here))
     throw refusal(asked, `node ${JSON.stringify(asked.node)} can only access its own local volumes`);
 }
 
-export async function ownVolume(asked: FromNode): Promise<void> {
+export async function ownVolume(asked: NodeRequest): Promise<void> {
   const { node, request, source } = asked;
   const volume = request.object as core.PersistentVolume;
   checkLocal(asked, volume);
@@ -25,7 +25,7 @@ export async function ownVolume(asked: FromNode): Promise<void> {
     throw refusal(asked, `can only create a volume for a claim that was scheduled to node ${JSON.stringify(node)}`);
 }
 
-export async function claimOfOwnVolume(asked: FromNode): Promise<void> {
+export async function claimOfOwnVolume(asked: NodeRequest): Promise<void> {
   const { volumeName } = (asked.request.old as core.PersistentVolumeClaim).spec;
   if (!volumeName) throw refusal(asked, "can only update a claim that is bound");
   checkLocal(asked, await needed<core.PersistentVolume>(asked.source, "persistentvolumes", undefined, volumeName));

@@ -1,7 +1,7 @@
 // The baseline standard: what lets a pod out of its own.
 import { APP_ARMOR_ANNOTATION } from "../../../api/rules/apparmor.ts";
+import { counted, forbiddenSetting, named, namesOf, quoted, setters, sorted } from "./messages.ts";
 import type { Check, Rule } from "./rule.ts";
-import { counted, forbiddenSetting, named, namesOf, quoted, setters, sorted } from "./words.ts";
 
 /** Of profiles of seccomp and AppArmor. */
 const isDefaultOrLocal = (type: string) => type === "RuntimeDefault" || type === "Localhost";

@@ -1,7 +1,7 @@
 // The restricted standard: what a hardened pod has to give up besides.
 import { procMount, seccomp, unlessOwnUsers } from "./baseline.ts";
+import { counted, forbiddenSetting, named, namesOf, quoted, sorted } from "./messages.ts";
 import type { Check, Rule } from "./rule.ts";
-import { counted, forbiddenSetting, named, namesOf, quoted, sorted } from "./words.ts";
 
 const escalation: Check = (pod) => {
   const containers = namesOf(pod, (c) => c.securityContext?.allowPrivilegeEscalation !== false);

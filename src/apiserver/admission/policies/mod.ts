@@ -1,7 +1,7 @@
 // MutatingAdmissionPolicy and ValidatingAdmissionPolicy: rules of the cluster's users, as expressions.
 import type { KubeObject } from "../../../api/object.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
-import type { Bucket } from "../../storage/bucket.ts";
+import type { WatchCache } from "../../storage/watch-cache.ts";
 import type { AdmissionSource, MakePlugin } from "../model/admission.ts";
 import type { Manifests } from "../model/configuration.ts";
 import type { PolicySet } from "./bound.ts";
@@ -11,7 +11,7 @@ const GROUP = "admissionregistration.k8s.io";
 /** Returns what finds the policies of a kind for a request: those from files, then those in the API. */
 function policySets(kind: string, source: AdmissionSource, manifests: Manifests | undefined): (request: AdmissionRequest) => PolicySet[] {
   const bucketOf = (name: string) => (source.ofKind(`${GROUP}/v1`, name) ?? source.ofKind(`${GROUP}/v1beta1`, name))?.bucket;
-  const objects = (bucket: Bucket): KubeObject[] => bucket.all().map(({ object }) => object);
+  const objects = (bucket: WatchCache): KubeObject[] => bucket.all().map(({ object }) => object);
   const [policies, bindings] = [bucketOf(kind), bucketOf(`${kind}Binding`)];
   return (request) => {
     const sets: PolicySet[] = [];

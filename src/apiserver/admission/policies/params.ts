@@ -3,7 +3,7 @@ import type { ParamKind, ParamRef } from "../../../api/gen/admissionregistration
 import type { KubeObject } from "../../../api/object.ts";
 import { labelSelectorAsSelector } from "../../../api/rules/selectors.ts";
 import { viewed } from "../../registry/view.ts";
-import { spanOf } from "../../storage/bucket.ts";
+import { spanOf } from "../../storage/watch-cache.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 
 /** Throws an Error that says what is wrong with the policy or its binding. */

@@ -4,8 +4,8 @@ import { badRequest, internalError } from "../../../api/status.ts";
 import { logger } from "../../../platform/log.ts";
 import type { RequestContext } from "../../model/request.ts";
 import type { AdmissionSource } from "../model/admission.ts";
-import { checkAnswer, denied, reviewVersion } from "./answer.ts";
 import type { Invocation } from "./hooks.ts";
+import { denied, reviewVersion, verifyResponse } from "./response.ts";
 
 const log = logger("kube-apiserver");
 
@@ -27,7 +27,7 @@ export async function call(
     const answer = await source.ask(clientConfig, review, timeoutSeconds).catch((error: Error) => {
       throw new Error(`failed to call webhook: ${error.message}`);
     });
-    response = checkAnswer(answer, apiVersion, question.uid, isMutating);
+    response = verifyResponse(answer, apiVersion, question.uid, isMutating);
   } catch (error) {
     const why = `failed calling webhook ${JSON.stringify(name)}: ${(error as Error).message}`;
     source.metrics.webhook(measured, failurePolicy === "Ignore" ? "ignored" : "failed", 503);

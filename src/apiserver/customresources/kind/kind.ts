@@ -119,10 +119,10 @@ function kindOf(
   const strategy: Strategy = {
     versions: versionsOf(definition, version.name, host.ask),
     ...(shared ? sharedStrategy(definition, schema) : {}),
-    validate(object, old, door, context, gates) {
-      const { errors, warnings } = checkObject(checks, object, old, door, gates);
+    validate(object, old, subresource, context, gates) {
+      const { errors, warnings } = checkObject(checks, object, old, subresource, gates);
       for (const text of warnings) context.warn?.(text);
-      if (shared && !door) for (const text of ignoredFields(schema, object, old)) context.warn?.(text);
+      if (shared && !subresource) for (const text of ignoredFields(schema, object, old)) context.warn?.(text);
       return errors;
     },
     guard({ object, old }) {

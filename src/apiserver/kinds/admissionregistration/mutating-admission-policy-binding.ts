@@ -3,7 +3,7 @@ import { checkStaticName } from "../../admission/model/reserved.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const mutatingAdmissionPolicyBinding: Strategy<MutatingAdmissionPolicyBinding> = {
-  async validate(binding, old, _door, context, gates) {
+  async validate(binding, old, _subresource, context, gates) {
     const { checkMutatingBinding } = await import("../../admission/policies/check.ts");
     return [...checkMutatingBinding(binding), ...checkStaticName(binding, old, context, gates)];
   },

@@ -3,7 +3,7 @@ import { checkStaticName } from "../../admission/model/reserved.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const mutatingAdmissionPolicy: Strategy<MutatingAdmissionPolicy> = {
-  async validate(policy, old, _door, context, gates) {
+  async validate(policy, old, _subresource, context, gates) {
     const { checkMutatingPolicy } = await import("../../admission/policies/check.ts");
     return [...checkMutatingPolicy(policy, old, gates), ...checkStaticName(policy, old, context, gates)];
   },

@@ -3,7 +3,7 @@ import { checkStaticName } from "../../admission/model/reserved.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const validatingAdmissionPolicyBinding: Strategy<ValidatingAdmissionPolicyBinding> = {
-  async validate(binding, old, _door, context, gates) {
+  async validate(binding, old, _subresource, context, gates) {
     const { checkBinding } = await import("../../admission/policies/check.ts");
     return [...checkBinding(binding), ...checkStaticName(binding, old, context, gates)];
   },

@@ -4,8 +4,8 @@ import type { Strategy } from "../../registry/registry.ts";
 
 export const validatingAdmissionPolicy: Strategy<ValidatingAdmissionPolicy> = {
   // Clusters without policies do without what checks them.
-  async validate(policy, old, door, context, gates) {
-    if (door === "status") return [];
+  async validate(policy, old, subresource, context, gates) {
+    if (subresource === "status") return [];
     const { checkPolicy } = await import("../../admission/policies/check.ts");
     return [...checkPolicy(policy, old, gates), ...checkStaticName(policy, old, context, gates)];
   },

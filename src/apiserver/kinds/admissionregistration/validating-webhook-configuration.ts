@@ -4,7 +4,7 @@ import type { Strategy } from "../../registry/registry.ts";
 
 export const validatingWebhookConfiguration: Strategy<ValidatingWebhookConfiguration> = {
   // Clusters without webhooks do without what checks them.
-  async validate(configuration, old, _door, context, gates) {
+  async validate(configuration, old, _subresource, context, gates) {
     const { checkWebhooks } = await import("../../admission/webhooks/check.ts");
     warnOfReviews(configuration.webhooks, context, gates);
     return [...checkWebhooks(configuration.webhooks, old?.webhooks, gates), ...checkStaticName(configuration, old, context, gates)];

@@ -60,13 +60,13 @@ export const customResourceDefinition: Strategy<Definition> = {
       return { settle: async () => {} };
     },
   }),
-  async validate(definition, old, door, { warn }, gates) {
+  async validate(definition, old, subresource, { warn }, gates) {
     // Clusters without definitions do without what checks them.
     const [{ checkDefinition, checkDefinitionStatus }, { schemaWarnings }] = await Promise.all([
       import("../../customresources/definition/validate.ts"),
       import("../../customresources/definition/warnings.ts"),
     ]);
-    if (door === "status") return checkDefinitionStatus(definition);
+    if (subresource === "status") return checkDefinitionStatus(definition);
     const errors = checkDefinition(definition, old, gates);
     if (warn && errors.length === 0) for (const text of schemaWarnings(definition, old, gates)) warn(text);
     return errors;

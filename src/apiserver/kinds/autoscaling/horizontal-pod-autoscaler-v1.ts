@@ -2,7 +2,7 @@ import type * as v1 from "../../../api/gen/autoscaling/v1.ts";
 import type * as v2 from "../../../api/gen/autoscaling/v2.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import type { Conversion } from "../../registry/versions.ts";
-import { fromGo, inGo, newerSpec, newerStatus, olderSpec, olderStatus } from "./older-metrics.ts";
+import { fromGoFieldNames, specToV1, specToV2, statusToV1, statusToV2, toGoFieldNames } from "./v1-conversion.ts";
 
 /** Where the older version keeps what it has no fields for. */
 const kept = {
@@ -39,10 +39,10 @@ const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutosca
     const notes = metadata.annotations ?? {};
     const others = Object.entries(notes).filter(([key]) => !(Object.values(kept) as string[]).includes(key));
     const metrics = [
-      ...(read(notes[kept.metrics], (list) => (list as v1.MetricSpec[]).map(newerSpec)) ?? []),
+      ...(read(notes[kept.metrics], (list) => (list as v1.MetricSpec[]).map(specToV2)) ?? []),
       ...(target === undefined ? [] : [cpu(target)]),
     ];
-    const behavior = read(notes[kept.behavior], (value) => fromGo(value) as v2.HorizontalPodAutoscalerBehavior);
+    const behavior = read(notes[kept.behavior], (value) => fromGoFieldNames(value) as v2.HorizontalPodAutoscalerBehavior);
     const conditions = read(notes[kept.conditions], (list) => [...(list as v2.HorizontalPodAutoscalerCondition[])]);
     const { annotations: _, ...meta } = metadata;
     return {
@@ -55,7 +55,7 @@ const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutosca
         ...(currentReplicas ? { currentReplicas } : {}),
         ...rest,
         currentMetrics:
-          read(notes[kept.currentMetrics], (list) => (list as v1.MetricStatus[]).map(newerStatus)) ??
+          read(notes[kept.currentMetrics], (list) => (list as v1.MetricStatus[]).map(statusToV2)) ??
           (current === undefined
             ? (null as never)
             : [{ type: "Resource", resource: { name: "cpu", current: { averageUtilization: current } } }]),
@@ -69,9 +69,9 @@ const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutosca
     const current = currentMetrics?.findLast((m) => m.resource?.name === "cpu" && m.resource.current.averageUtilization !== undefined);
     const others = (metrics ?? []).filter((m) => !isOfCpu(m));
     const notes = {
-      ...(others.length && { [kept.metrics]: JSON.stringify(others.map(olderSpec)) }),
-      ...(currentMetrics?.length && { [kept.currentMetrics]: JSON.stringify(currentMetrics.map(olderStatus)) }),
-      ...(behavior && { [kept.behavior]: JSON.stringify(inGo(behavior)) }),
+      ...(others.length && { [kept.metrics]: JSON.stringify(others.map(specToV1)) }),
+      ...(currentMetrics?.length && { [kept.currentMetrics]: JSON.stringify(currentMetrics.map(statusToV1)) }),
+      ...(behavior && { [kept.behavior]: JSON.stringify(toGoFieldNames(behavior)) }),
       ...(conditions?.length && { [kept.conditions]: JSON.stringify(conditions) }),
     };
     return {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { RangeOptions, RangeResult } from "../../client/etcd.ts";
-import { Freshness } from "./freshness.ts";
+import { ConsistentReader } from "./consistent-read.ts";
 
 const first = Buffer.from("a");
 const keys = ["a/1", "a/2", "a/3"];
@@ -21,7 +21,7 @@ class Pair {
   #heard = 0;
   /** Questions that the store has not answered yet. */
   readonly questions: (() => void)[] = [];
-  readonly freshness = new Freshness(
+  readonly freshness = new ConsistentReader(
     {
       range: (key, options) =>
         new Promise((resolve) => {

@@ -1,12 +1,12 @@
-// Which of a level's queues a flow may use: few of many, so that a flow that
-// floods its own leaves most others' alone (k8s.io/apiserver/pkg/util/shufflesharding).
+// Shuffle sharding gives each flow a few of a level's queues, so that a heavy flow rarely affects others
+// (k8s.io/apiserver/pkg/util/shufflesharding).
 import { createHash } from "node:crypto";
 
-/** Of a flow: what one schema takes together. */
+/** Hashes a flow's identifier. */
 export const flowHash = (schema: string, distinguisher: string): bigint =>
   createHash("sha256").update(schema).update("\0").update(distinguisher).digest().readBigUInt64LE();
 
-/** Deals a hand of a deck's cards, which are numbered from 0; the same for the same hash. */
+/** Deterministically picks `hand` distinct numbers below `deck`. */
 export function deal(hash: bigint, deck: number, hand: number): readonly number[] {
   const left: number[] = [];
   const cards: number[] = [];

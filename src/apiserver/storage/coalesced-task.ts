@@ -1,5 +1,5 @@
-/** Work that runs once at a time: calls that come while it does share one run after it. */
-export class Shared<T> {
+/** Runs a task serially. Calls during a run share a single following run. */
+export class CoalescedTask<T> {
   readonly #work: () => Promise<T>;
   #running: Promise<T> | undefined;
   #next: Promise<T> | undefined;

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { Shared } from "./shared.ts";
+import { CoalescedTask } from "./coalesced-task.ts";
 
 test("calls that come while the work runs share one run that begins after them", async () => {
   const runs: PromiseWithResolvers<number>[] = [];
-  const shared = new Shared(() => {
+  const shared = new CoalescedTask(() => {
     runs.push(Promise.withResolvers<number>());
     return runs.at(-1)!.promise;
   });

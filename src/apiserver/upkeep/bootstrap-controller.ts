@@ -1,7 +1,6 @@
-// Sees to the objects that the apiserver itself makes, for as long as it runs:
-// whoever deletes one of them by mistake has it again.
+// Periodically reconciles the API server's own objects, and recreates them if they are deleted.
 import { logger } from "../../platform/log.ts";
-import type { Bucket } from "../storage/bucket.ts";
+import type { WatchCache } from "../storage/watch-cache.ts";
 
 const log = logger("kube-apiserver");
 
@@ -14,12 +13,12 @@ export interface Task {
   /** Milliseconds between two runs. */
   readonly every: number;
   /** An object whose deletion or change brings the next run forward. */
-  readonly objects?: readonly { readonly bucket: Bucket; readonly key: string }[];
-  /** Makes what is missing, and changes nothing where all is as it has to be. */
+  readonly objects?: readonly { readonly bucket: WatchCache; readonly key: string }[];
+  /** Creates or updates the task's objects. Must be idempotent. */
   run(): Promise<void>;
 }
 
-export class Upkeep {
+export class BootstrapController {
   readonly #tasks: readonly Task[];
   readonly #timers = new Map<Task, ReturnType<typeof setTimeout>>();
   readonly #undo: (() => void)[] = [];
@@ -46,7 +45,7 @@ export class Upkeep {
 
   /** Brings the next run forward. */
   hasten(task: Task): void {
-    this.#plan(task, 0);
+    this.#schedule(task, 0);
   }
 
   async stop(): Promise<void> {
@@ -56,7 +55,7 @@ export class Upkeep {
     await Promise.all(this.#running);
   }
 
-  #plan(task: Task, delay: number): void {
+  #schedule(task: Task, delay: number): void {
     clearTimeout(this.#timers.get(task));
     if (this.#stopped) return;
     const timer = setTimeout(() => void this.#begin(task), delay);
@@ -71,8 +70,8 @@ export class Upkeep {
   }
 
   async #run(task: Task): Promise<void> {
-    // Planned first, as what happens to its objects during the run has to bring the next one forward.
-    this.#plan(task, task.every);
+    // Schedule first, so that a change during this run can bring the next one forward.
+    this.#schedule(task, task.every);
     try {
       await task.run();
       this.#errors.delete(task);
@@ -80,7 +79,7 @@ export class Upkeep {
       const err = error as Error;
       if (this.#errors.get(task) !== err.message) log.warn("Failed to reconcile a system object; retrying", { object: task.name, err });
       this.#errors.set(task, err.message);
-      this.#plan(task, RETRY);
+      this.#schedule(task, RETRY);
     }
   }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { podUsages } from "./history.ts";
-import { Looks } from "./looks.ts";
+import { Scraper } from "./scraper.ts";
 
 /** A node with a container that uses half a core, and a clock that moves when it is told to. */
 function nodeWith({ started = -3_600_000, answers = true } = {}) {
@@ -14,7 +14,7 @@ function nodeWith({ started = -3_600_000, answers = true } = {}) {
   const pass = async (milliseconds: number) => {
     now += milliseconds;
   };
-  const asked = new Looks(read, { now: () => now, delay: pass });
+  const asked = new Scraper(read, { now: () => now, delay: pass });
   const window = async () =>
     podUsages((await asked.of("n")) ?? new Map())
       .get("ns/p")

@@ -1,27 +1,27 @@
-// Looks at the counters of nodes, and only when somebody asks.
+// Scrapes the resource metrics of nodes on demand.
 import { setTimeout as delay } from "node:timers/promises";
 import { advance, type History, type Points, ripening } from "./history.ts";
 
-/** Milliseconds in which all who ask are told the same: metrics-server's --metric-resolution, as it is deployed. */
+/** Milliseconds for which a scrape is cached: the usual --metric-resolution of metrics-server. */
 const RESOLUTION = 15_000;
-/** After so many milliseconds without a question, an average since then would tell little of now. */
+/** Milliseconds after which a scrape is too old to compute a current rate from. */
 const STALE = 60_000;
-/** Milliseconds between two looks, where there is none from before to compare with. */
-const FIRST = 1000;
+/** Milliseconds between the first two scrapes of a node. */
+const INITIAL_WINDOW = 1000;
 
 type Clock = { now(): number; delay(milliseconds: number): Promise<unknown> };
 
 interface Node {
   readonly looked: number;
-  /** Until then another look would tell nothing else. */
+  /** When the cached result expires. */
   readonly until: number;
   readonly history?: History;
 }
 
-export class Looks {
+export class Scraper {
   readonly #read: (node: string) => Promise<Points | undefined>;
   readonly #clock: Clock;
-  /** Those that were looked at longest ago come first. */
+  /** Least recently scraped first. */
   readonly #nodes = new Map<string, Node>();
   readonly #running = new Map<string, Promise<History | undefined>>();
 
@@ -31,24 +31,24 @@ export class Looks {
     this.#clock = clock;
   }
 
-  /** What is known of a node; undefined when it does not answer. */
+  /** A node's samples, or undefined if it does not respond. */
   of(node: string): Promise<History | undefined> {
     let running = this.#running.get(node);
     if (!running) {
-      running = this.#ask(node).finally(() => this.#running.delete(node));
+      running = this.#refresh(node).finally(() => this.#running.delete(node));
       this.#running.set(node, running);
     }
     return running;
   }
 
-  async #ask(name: string): Promise<History | undefined> {
+  async #refresh(name: string): Promise<History | undefined> {
     this.#forget();
     const known = this.#nodes.get(name);
     if (known && this.#clock.now() < known.until) return known.history;
-    let history = await this.#look(name, known?.history);
+    let history = await this.#scrape(name, known?.history);
     if (history && !known?.history) {
-      await this.#clock.delay(FIRST);
-      history = await this.#look(name, history);
+      await this.#clock.delay(INITIAL_WINDOW);
+      history = await this.#scrape(name, history);
     }
     const looked = this.#clock.now();
     this.#nodes.delete(name);
@@ -63,7 +63,7 @@ export class Looks {
     }
   }
 
-  async #look(name: string, known: History | undefined): Promise<History | undefined> {
+  async #scrape(name: string, known: History | undefined): Promise<History | undefined> {
     const points = await this.#read(name);
     return points && advance(known, points);
   }

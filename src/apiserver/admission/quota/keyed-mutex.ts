@@ -1,8 +1,8 @@
-/** Lets one at a time through for each key, in the order in which they came. */
-export class Turns {
+/** A FIFO mutex for each key. */
+export class KeyedMutex {
   readonly #last = new Map<string, Promise<void>>();
 
-  /** Resolves when it is the caller's turn, with what ends it. */
+  /** Acquires the key's lock. Resolves with a function that releases it. */
   async take(key: string): Promise<() => void> {
     const before = this.#last.get(key);
     const { promise, resolve } = Promise.withResolvers<void>();

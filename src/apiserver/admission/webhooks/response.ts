@@ -1,18 +1,18 @@
-// What a webhook answers, held against what it may (k8s.io/apiserver/pkg/admission/plugin/webhook/request).
+// Verifies the responses of admission webhooks (k8s.io/apiserver/pkg/admission/plugin/webhook/request).
 import type { AdmissionResponse, AdmissionReview } from "../../../api/gen/admission/v1.ts";
 import { type Status, StatusError } from "../../../api/status.ts";
 
 const known = ["v1", "v1beta1"];
 
-/** The version in which a webhook is asked: the first of its own that is known here. */
+/** The first supported version in a webhook's admissionReviewVersions. */
 export function reviewVersion(versions: readonly string[]): string {
   const found = versions.find((v) => known.includes(v));
   if (!found) throw new Error("could not create admission objects: webhook does not accept known AdmissionReview versions (v1, v1beta1)");
   return `admission.k8s.io/${found}`;
 }
 
-/** Throws an Error that says why an answer is none. */
-export function checkAnswer(answer: unknown, apiVersion: string, uid: string, isMutating: boolean): AdmissionResponse {
+/** Throws if the response is invalid. */
+export function verifyResponse(answer: unknown, apiVersion: string, uid: string, isMutating: boolean): AdmissionResponse {
   const review = (answer ?? {}) as AdmissionReview;
   const { response } = review;
   const refuse = (why: string): never => {
@@ -20,7 +20,7 @@ export function checkAnswer(answer: unknown, apiVersion: string, uid: string, is
   };
   if (!response) return refuse("webhook response was absent");
   const { patch = "", patchType } = response;
-  // The older version did not ask for the rest.
+  // v1beta1 does not require the remaining checks.
   if (apiVersion.endsWith("/v1beta1")) return { ...response, patchType: "JSONPatch" };
   if (response.uid !== uid) refuse(`expected response.uid=${JSON.stringify(uid)}, got ${JSON.stringify(response.uid ?? "")}`);
   if (review.apiVersion !== apiVersion || review.kind !== "AdmissionReview")

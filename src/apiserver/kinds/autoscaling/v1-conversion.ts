@@ -1,10 +1,8 @@
-// What autoscaling/v2 says of metrics, in the words of its first versions. As
-// such it stands in the annotations of v1, which has no fields for it
-// (pkg/apis/autoscaling/v1/conversion.go).
+// Converts autoscaling/v2 metrics to and from the format of v1's annotations (pkg/apis/autoscaling/v1/conversion.go).
 import type * as v1 from "../../../api/gen/autoscaling/v1.ts";
 import type * as v2 from "../../../api/gen/autoscaling/v2.ts";
 
-/** Without fields that say nothing. */
+/** Drops undefined fields. */
 const some = <T extends object>(object: T): T => Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
 
 const target = (averageUtilization?: number, averageValue?: string, value?: string): v2.MetricTarget =>
@@ -17,7 +15,7 @@ const target = (averageUtilization?: number, averageValue?: string, value?: stri
 
 const NOTHING = "0";
 
-export function olderSpec({ type, resource, containerResource, pods, object, external }: v2.MetricSpec): v1.MetricSpec {
+export function specToV1({ type, resource, containerResource, pods, object, external }: v2.MetricSpec): v1.MetricSpec {
   const ofResource = ({ name, target: t }: v2.ResourceMetricSource) =>
     some({ name, targetAverageUtilization: t.averageUtilization, targetAverageValue: t.averageValue });
   return some<v1.MetricSpec>({
@@ -43,7 +41,7 @@ export function olderSpec({ type, resource, containerResource, pods, object, ext
   });
 }
 
-export function newerSpec({ type, resource, containerResource, pods, object, external }: v1.MetricSpec): v2.MetricSpec {
+export function specToV2({ type, resource, containerResource, pods, object, external }: v1.MetricSpec): v2.MetricSpec {
   const ofResource = ({ name, targetAverageUtilization, targetAverageValue }: v1.ResourceMetricSource) => ({
     name,
     target: target(targetAverageUtilization, targetAverageValue),
@@ -68,7 +66,7 @@ export function newerSpec({ type, resource, containerResource, pods, object, ext
   });
 }
 
-export function olderStatus({ type, resource, containerResource, pods, object, external }: v2.MetricStatus): v1.MetricStatus {
+export function statusToV1({ type, resource, containerResource, pods, object, external }: v2.MetricStatus): v1.MetricStatus {
   const ofResource = ({ name, current }: v2.ResourceMetricStatus) =>
     some({ name, currentAverageUtilization: current.averageUtilization, currentAverageValue: current.averageValue ?? NOTHING });
   return some<v1.MetricStatus>({
@@ -94,7 +92,7 @@ export function olderStatus({ type, resource, containerResource, pods, object, e
   });
 }
 
-export function newerStatus({ type, resource, containerResource, pods, object, external }: v1.MetricStatus): v2.MetricStatus {
+export function statusToV2({ type, resource, containerResource, pods, object, external }: v1.MetricStatus): v2.MetricStatus {
   const ofResource = ({ name, currentAverageUtilization, currentAverageValue }: v1.ResourceMetricStatus) => ({
     name,
     current: some({ averageValue: currentAverageValue, averageUtilization: currentAverageUtilization }),
@@ -116,9 +114,9 @@ export function newerStatus({ type, resource, containerResource, pods, object, e
   });
 }
 
-/** Field names of Go's own types, which is how behavior stands there. */
-export const inGo = (value: unknown): unknown => renamed(value, (key) => key[0]!.toUpperCase() + key.slice(1));
-export const fromGo = (value: unknown): unknown => renamed(value, (key) => key[0]!.toLowerCase() + key.slice(1));
+/** The behavior annotation uses Go's capitalized field names. */
+export const toGoFieldNames = (value: unknown): unknown => renamed(value, (key) => key[0]!.toUpperCase() + key.slice(1));
+export const fromGoFieldNames = (value: unknown): unknown => renamed(value, (key) => key[0]!.toLowerCase() + key.slice(1));
 
 function renamed(value: unknown, name: (key: string) => string): unknown {
   if (Array.isArray(value)) return value.map((v) => renamed(v, name));

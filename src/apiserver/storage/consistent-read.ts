@@ -1,25 +1,24 @@
-// When a read may be answered from the cache: once that holds all that was
-// acknowledged before the read began.
+// Consistent reads from the cache: a read waits until the cache has every write that was acknowledged before it began.
 import type { RangeOptions, RangeResult } from "../../client/etcd.ts";
+import { CoalescedTask } from "./coalesced-task.ts";
 import { tooLarge } from "./errors.ts";
-import { Shared } from "./shared.ts";
 
 /** Milliseconds that a read waits for the cache. */
-const PATIENCE = 3000;
-/** Milliseconds after which the store is asked how far the cache is, where that costs it more than it does to wait. */
-const ASK_AFTER = 50;
+const BLOCK_TIMEOUT = 3000;
+/** Milliseconds to wait for events before a progress request, on stores where that request is expensive. */
+const PROGRESS_REQUEST_DELAY = 50;
 
-/** What freshness is judged by. */
+/** The storage operations that consistent reads need. */
 export interface Feed {
   /** A read of the store; throws the API's errors. */
   range(key: Uint8Array, options: RangeOptions): Promise<RangeResult>;
-  /** Has the cache told how far it is, also where nothing changes. */
+  /** Requests a progress notification for the cache's watch. */
   askProgress(): void;
-  /** Whether that is answered at once. */
+  /** Whether the store answers progress requests immediately. */
   readonly progressAtOnce: boolean;
 }
 
-/** Keys that lie together, and how many of them the cache has. */
+/** A key range, and the number of its keys in the cache. */
 export interface Part {
   readonly key: Uint8Array;
   readonly end: Uint8Array;
@@ -27,19 +26,19 @@ export interface Part {
 }
 
 interface Waiter {
-  /** Whether it may go on, asked whenever the cache has moved. */
+  /** Whether the wait is over. Checked whenever the cache advances. */
   due(): boolean;
   go(): void;
 }
 
-export class Freshness {
+export class ConsistentReader {
   readonly #feed: Feed;
   readonly #everything: Pick<Part, "key">;
   #revision = 0;
   #ended = false;
   #waiters: Waiter[] = [];
   #read: Promise<number> | undefined;
-  readonly #looks = new Map<string, Shared<RangeResult>>();
+  readonly #changeQueries = new Map<string, CoalescedTask<RangeResult>>();
 
   /** `everything` begins with the first key of the cache. */
   constructor(feed: Feed, everything: Pick<Part, "key">) {
@@ -52,7 +51,7 @@ export class Freshness {
     return this.#revision;
   }
 
-  /** The cache has come to a revision. */
+  /** Records the cache's new revision, and wakes waiters. */
   advance(revision: number): void {
     this.#revision = revision;
     if (this.#waiters.length === 0) return;
@@ -62,12 +61,12 @@ export class Freshness {
     for (const w of due) w.go();
   }
 
-  /** Starts from nothing: what the cache held is of no use. */
+  /** Resets the revision when the cache is discarded. */
   reset(): void {
     this.#revision = 0;
   }
 
-  /** Nothing comes any more: who waits goes on with what there is. */
+  /** Releases all waiters at shutdown. */
   end(): void {
     this.#ended = true;
     for (const w of this.#waiters.splice(0)) w.go();
@@ -91,10 +90,8 @@ export class Freshness {
   }
 
   /**
-   * What `read` makes of the cache at a moment when its part of it is what the
-   * store held at one between the call and now. `read` is called once, and has
-   * to take what it wants without waiting. `direct` answers from the store, where
-   * that is the smaller effort than to find out how far the cache is.
+   * Calls `read` once, when the cached range equals the store's at some time since this call. `read` must be
+   * synchronous. `direct` reads from the store instead, if that is cheaper than waiting for the cache.
    */
   async fresh<T>(part: Part, read: () => T, direct?: () => Promise<T>): Promise<T> {
     const now = await this.#now();
@@ -121,21 +118,17 @@ export class Freshness {
   }
 
   /**
-   * A store that can't say at once how far the cache is can still be compared
-   * with it. Let the store be asked at revision S which keys of the part have
-   * changed since the cache's revision, and how many keys there are, and M be
-   * the newest change in the answer. A cache at a revision from M to S has every
-   * key of the answer as it was at S, for none of those changed later; it can
-   * only have more, which were deleted meanwhile. So where it has as many, it is
-   * the same. Every change of the part reaches the cache as an event, so it
-   * comes to that without being told anything else.
+   * A consistent read without progress notifications. At revision S, the store returns the range's key count and the
+   * keys that changed since the cache's revision, the newest at revision M. A cache between M and S has all keys as
+   * they were at S, plus possibly some that were deleted since. So it equals the store once the counts match, which
+   * ordinary watch events bring about.
    */
   async #compared<T>(part: Part, read: () => T): Promise<T> {
     const { revision, kvs, count } = await this.#changes(part);
     const newest = kvs.reduce((most, kv) => Math.max(most, kv.modRevision), 0);
     const same = () => this.#revision >= revision || (this.#revision >= newest && this.#revision > 0 && part.size() === count);
     if (same()) return read();
-    const timer = setTimeout(() => this.#feed.askProgress(), ASK_AFTER);
+    const timer = setTimeout(() => this.#feed.askProgress(), PROGRESS_REQUEST_DELAY);
     let taken: { value: T } | undefined;
     try {
       // Read in the same turn: the next event may bring a key that was deleted before this call.
@@ -148,13 +141,13 @@ export class Freshness {
     return taken ? taken.value : read();
   }
 
-  /** Keys that changed since some revision that the cache had come to when the question was sent. */
+  /** Queries the keys that changed since the cache's revision. Concurrent callers share a query. */
   #changes(part: Part): Promise<RangeResult> {
     const name = Buffer.from(part.key).toString("latin1");
-    let look = this.#looks.get(name);
+    let look = this.#changeQueries.get(name);
     if (!look) {
-      look = new Shared(() => this.#feed.range(part.key, { end: part.end, keysOnly: true, minModRevision: this.#revision + 1 }));
-      this.#looks.set(name, look);
+      look = new CoalescedTask(() => this.#feed.range(part.key, { end: part.end, keysOnly: true, minModRevision: this.#revision + 1 }));
+      this.#changeQueries.set(name, look);
     }
     return look.call();
   }
@@ -177,7 +170,7 @@ export class Freshness {
     const timer = setTimeout(() => {
       this.#waiters = this.#waiters.filter((w) => w !== waiter);
       resolve(false);
-    }, PATIENCE);
+    }, BLOCK_TIMEOUT);
     try {
       if (!(await promise) && !this.#ended) throw tooLarge(revision, this.#revision);
     } finally {

@@ -1,33 +1,33 @@
-// The way to the API servers that stand behind Services.
+// Resolves APIServices to the endpoints of aggregated API servers.
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { type Collections, endpointOf } from "../webhooks/client.ts";
 
-/** The certificate by which other API servers know this one. */
+/** The client certificate that this server presents to other API servers. */
 export type ProxyClient = Pick<TlsClientOptions, "cert" | "key">;
 
-/** An APIService that a Service stands behind. */
+/** An APIService that is backed by a Service. */
 export type RemoteService = APIService & { readonly spec: { readonly service: { readonly namespace: string; readonly name: string } } };
 
 export const isRemote = (service: APIService | undefined): service is RemoteService => service?.spec.service !== undefined;
 
-/** Who serves a version, where that is another server. */
+/** The APIService of a group version, if it is aggregated. */
 export function remoteServiceOf(collections: Collections, group: string, version: string): RemoteService | undefined {
   const { bucket } = collections.need("apiregistration.k8s.io", "v1", "apiservices");
   const service = bucket.get(`${version}.${group}`)?.object as APIService | undefined;
   return isRemote(service) ? service : undefined;
 }
 
-export interface Place {
+export interface Backend {
   readonly origin: string;
   readonly tls: TlsClientOptions;
 }
 
 /**
- * Where one of its servers is, and how it is to be trusted.
- * @throws {Error} where there is none
+ * An endpoint of the APIService, with its TLS settings.
+ * @throws {Error} if no endpoint is ready
  */
-export async function placeOf(collections: Collections, { spec }: RemoteService, client: ProxyClient): Promise<Place> {
+export async function placeOf(collections: Collections, { spec }: RemoteService, client: ProxyClient): Promise<Backend> {
   const { origin, serverName } = await endpointOf(collections, spec.service);
   const ca = Buffer.from(spec.caBundle ?? "", "base64")
     .toString()

@@ -1,4 +1,4 @@
-// How the rules of this folder name what is wrong.
+// Helpers that format Pod Security violations.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { Check, Subject, Violation } from "./rule.ts";
 
@@ -11,16 +11,16 @@ export const sorted = (values: Iterable<string>): string[] => [...new Set(values
 /** `containers "a", "b"` */
 export const named = (kind: string, names: readonly string[]): string => `${counted(kind, names.length)} ${quoted(names)}`;
 
-/** Names of the containers of which something holds. */
+/** The names of the containers that match a predicate. */
 export const namesOf = (pod: Subject, holds: (c: Container) => boolean): string[] => pod.containers.filter(holds).map((c) => c.name);
 
-/** What pods and containers can both set. */
+/** The securityContext fields that pods and containers share. */
 export type Settings = Pick<
   core.SecurityContext,
   "appArmorProfile" | "runAsNonRoot" | "runAsUser" | "seccompProfile" | "seLinuxOptions" | "windowsOptions"
 >;
 
-/** Who sets a thing as it may not be, as `pod and container "a"`, and to what. */
+/** The forbidden values of a setting, and where they are set, such as `pod and container "a"`. */
 export function setters<T>(pod: Subject, pick: (s: Settings) => T | undefined, isBad: (value: T) => boolean): { who: string; values: T[] } {
   const values: T[] = [];
   const sets = (settings: Settings | undefined) => {

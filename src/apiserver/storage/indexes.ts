@@ -1,42 +1,41 @@
-// Objects by what a field or a label of theirs says, so that a selector costs
-// no more than what it may select.
+// Indexes objects by field and label values, so that a selector scans only its candidates.
 import type { Entry } from "./entry.ts";
 import { type Row, Rows } from "./rows.ts";
 
 export type Index = (entry: Entry) => string | undefined;
 
-/** What an object has to have to be selected. */
-export interface Trait {
-  /** The same for the same `of`: "spec.nodeName". */
+/** A value that an object must have in an index. */
+export interface IndexTerm {
+  /** Identifies the index function `of`, such as "spec.nodeName". */
   readonly name: string;
   readonly of: Index;
   readonly value: string;
 }
 
-/** Lookups that are kept beside those that were declared, and milliseconds that they are without use. */
-const KEEP_AT_MOST = 16;
-const KEEP_UNUSED = 300_000;
+/** The number of on-demand indexes, and the milliseconds for which an unused one is kept. */
+const MAX_ON_DEMAND = 16;
+const IDLE_TTL = 300_000;
 
 const none = new Rows();
 
 interface Lookup {
   readonly of: Index;
-  /** A row stands under each value that it has, or had in the history that is remembered. */
+  /** A row is listed under its current value and all values in its retained history. */
   readonly rows: Map<string, Rows>;
-  /** Milliseconds on a monotonic clock; undefined where it stays. */
+  /** The last use, in milliseconds on a monotonic clock. Undefined for a permanent index. */
   used: number | undefined;
 }
 
 export class Lookups {
   readonly #all = new Map<string, Lookup>();
 
-  /** @param declared those that are kept up from the start */
+  /** @param declared the permanent indexes */
   constructor(declared: Readonly<Record<string, Index>>) {
     for (const [name, of] of Object.entries(declared)) this.#all.set(name, { of, rows: new Map(), used: undefined });
   }
 
-  /** Rows that may have a trait. The first who asks for one of its kind has all rows looked at. */
-  find({ name, of, value }: Trait, all: Iterable<Row>, now: number): Rows {
+  /** The candidate rows for a term. The first use of an index builds it from all rows. */
+  find({ name, of, value }: IndexTerm, all: Iterable<Row>, now: number): Rows {
     let lookup = this.#all.get(name);
     if (!lookup) {
       lookup = { of, rows: new Map(), used: now };
@@ -63,7 +62,7 @@ export class Lookups {
     }
   }
 
-  /** A row has a new state. */
+  /** Indexes a row's new state. */
   changed(row: Row, now: Entry, before: Entry | undefined): void {
     for (const lookup of this.#all.values()) {
       const value = lookup.of(now);
@@ -71,7 +70,7 @@ export class Lookups {
     }
   }
 
-  /** A row has lost a state of the past. */
+  /** Unindexes a state that was evicted from a row's history. */
   forgotten(row: Row, state: Entry): void {
     for (const { of, rows } of this.#all.values()) {
       const value = of(state);
@@ -82,14 +81,14 @@ export class Lookups {
     }
   }
 
-  /** Lets go of lookups that nobody uses any more. */
+  /** Drops idle on-demand indexes. */
   expire(now: number): void {
-    for (const [name, { used }] of this.#all) if (used !== undefined && now - used > KEEP_UNUSED) this.#all.delete(name);
+    for (const [name, { used }] of this.#all) if (used !== undefined && now - used > IDLE_TTL) this.#all.delete(name);
   }
 
   #shrink(): void {
     const made = [...this.#all].filter(([, { used }]) => used !== undefined);
-    if (made.length <= KEEP_AT_MOST) return;
+    if (made.length <= MAX_ON_DEMAND) return;
     const [oldest] = made.reduce((a, b) => (b[1].used! < a[1].used! ? b : a));
     this.#all.delete(oldest);
   }

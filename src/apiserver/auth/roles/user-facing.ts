@@ -1,4 +1,4 @@
-// What people may do in a namespace.
+// The rules of the user-facing roles admin, edit and view.
 import { ALL, READ, type Rules, rule, WRITE } from "./rule.ts";
 
 export const people: Rules = {

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
-import { askedTimeout, inTime } from "./asked-timeout.ts";
+import { requestedTimeout, withRequestDeadline } from "./request-deadline.ts";
 
 test("a request's own timeout is a duration, and nothing or zero leaves it to the server", () => {
-  const asked = (text: string) => askedTimeout(new URLSearchParams(text));
+  const asked = (text: string) => requestedTimeout(new URLSearchParams(text));
   expect(["", "timeout=", "timeout=0s", "timeout=1.5s", "timeout=3m"].map(asked)).toEqual([undefined, undefined, undefined, 1500, 180_000]);
   expect(() => asked("timeout=invalid")).toThrow('invalid timeout specified in the request URL - time: invalid duration "invalid"');
 });
 
 test("an answer counts that comes in time", async () => {
-  expect(await inTime(10_000, Promise.resolve("there"))).toBe("there");
-  expect(inTime(1, new Promise(() => {}))).rejects.toThrow("request did not complete within the allotted timeout");
+  expect(await withRequestDeadline(10_000, Promise.resolve("there"))).toBe("there");
+  expect(withRequestDeadline(1, new Promise(() => {}))).rejects.toThrow("request did not complete within the allotted timeout");
 });

@@ -1,43 +1,41 @@
-// One collection's part of the watch cache: the current objects, indexed, and
-// the recent changes, from which a watch can start and a list can be as of an
-// earlier revision. No I/O and no clock of its own: it is fed with changes in
-// the order of their revisions.
+// The watch cache of one collection (a "bucket"): its indexed objects, and the recent changes that serve watches and
+// lists from earlier revisions. It has no I/O or clock. The caller applies changes in revision order.
 
 import { internalError } from "../../api/status.ts";
 import type { KeyValue } from "../../client/etcd.ts";
 import { decryptionErrorOf } from "./codec.ts";
 import { type Change, Entry } from "./entry.ts";
-import { type Concern, type Listener, Listeners } from "./listeners.ts";
-import { type Index, Lookups, type Trait } from "./lookups.ts";
+import { type Index, type IndexTerm, Lookups } from "./indexes.ts";
+import { type ChangeFilter, type Listener, Listeners } from "./listeners.ts";
 import { type Recorded, Row, Rows, type Span } from "./rows.ts";
 
-/** Changes younger than this stay, so that a client that lost its connection can go on. */
+/** How long changes are kept, so that a disconnected client can resume its watch. */
 const KEEP_MILLISECONDS = 75_000;
-const KEEP_AT_LEAST = 100;
-const KEEP_AT_MOST = 50_000;
-/** An object's encoded forms are several times its size. They go once nobody has read them for one such period, or two at most. */
+const MIN_HISTORY = 100;
+const MAX_HISTORY = 50_000;
+/** Cached encodings are several times an object's size. They are dropped after one to two such periods without a read. */
 const UNREAD_MILLISECONDS = 120_000;
 
-/** Stands in the ring where a change was. */
+/** A placeholder for evicted slots of the ring. */
 const forgotten: Recorded = { revision: 0, type: "DELETED", entry: new Entry("", 0, { metadata: {} }), at: 0 };
 
-/** Part of a collection, as it was at a revision; without one, as it is. */
+/** A key range at a revision, by default the latest. */
 export interface Part extends Span {
   readonly revision?: number;
-  /** Only objects that may have these; the rarest decides how many are looked at. */
-  readonly traits?: readonly Trait[];
+  /** Index values to narrow the scan. The most selective one is used. */
+  readonly traits?: readonly IndexTerm[];
 }
 
 export const spanOf = (namespace: string | undefined): Span =>
   namespace === undefined ? { from: "" } : { from: `${namespace}/`, end: `${namespace}0` };
 
-export class Bucket {
+export class WatchCache {
   readonly prefix: string;
   /** Keys whose values could not be decoded, and that lists therefore lack. */
   readonly unreadable = new Set<string>();
   /** Values that cannot be decrypted at the moment, by key. Their entries are missing or outdated. */
   readonly undecrypted = new Map<string, KeyValue>();
-  /** The object of the last new key, with which the next shares what is equal. */
+  /** The most recently added object. The next one shares equal subtrees with it. */
   newest: Entry["object"] | undefined;
   readonly #rows = new Map<string, Row>();
   readonly #sorted = new Rows();
@@ -55,7 +53,7 @@ export class Bucket {
   #now = 0;
   #aged = 0;
 
-  /** `indexes` name what is looked up all the time. */
+  /** @param indexes the permanent indexes */
   constructor(prefix: string, indexes: Record<string, Index> = {}) {
     this.prefix = prefix;
     this.#lookups = new Lookups(indexes);
@@ -65,12 +63,12 @@ export class Bucket {
     return this.#size;
   }
 
-  /** Another number after any change: what was computed from the entries is of no use any more. */
+  /** Increases with every change, to invalidate derived data. */
   get generation(): number {
     return this.#generation;
   }
 
-  /** How many objects visit() has looked at so far. */
+  /** The number of objects that visit() has scanned. */
   get looked(): number {
     return this.#looked;
   }
@@ -111,7 +109,7 @@ export class Bucket {
     return found;
   }
 
-  /** Visits the entries of a part in the order of their keys, until `visit` answers false. Its revision has to be remembered. */
+  /** Visits entries in key order until `visit` returns false. The revision must be within the history. */
   visit({ traits = [], revision, ...span }: Part, visit: (entry: Entry) => boolean | void): void {
     let rows = this.#sorted;
     let least = traits.length > 0 ? rows.count(span) : 0;
@@ -129,7 +127,7 @@ export class Bucket {
     });
   }
 
-  /** How many entries a part has, traits aside. */
+  /** The number of entries in the range, ignoring `traits`. */
   count({ revision = Number.POSITIVE_INFINITY, ...span }: Part): number {
     const { from, end } = span;
     let count = this.#sorted.count(span) - this.#gone.count(span);
@@ -140,7 +138,7 @@ export class Bucket {
     return count;
   }
 
-  /** Takes over what the store held at a revision; history starts after it. */
+  /** Replaces the contents with a snapshot. The history starts after its revision. */
   reset(entries: Iterable<Entry>, revision: number): void {
     this.#generation++;
     this.undecrypted.clear();
@@ -155,7 +153,7 @@ export class Bucket {
     for (const entry of entries) this.#put(entry);
   }
 
-  /** Puts or, without an object, deletes a key; tells every listener that it concerns. */
+  /** Puts a key, or deletes it if there is no object, and notifies the matching listeners. */
   apply(key: string, revision: number, object: Entry["object"] | undefined, at: number): Change | undefined {
     const row = this.#rows.get(key);
     const before = row?.entry;
@@ -180,7 +178,7 @@ export class Bucket {
     return change;
   }
 
-  /** The oldest revision that a watch can start from, and that a list can be of. */
+  /** The oldest revision that is available to watches and lists. */
   get since(): number {
     return this.#since;
   }
@@ -198,8 +196,8 @@ export class Bucket {
     return this.#ring.slice(low);
   }
 
-  /** Hears the changes that concern it. Returns what ends it. */
-  listen(listener: Listener, concern: Concern = {}): () => void {
+  /** Subscribes to matching changes. Returns a function that unsubscribes. */
+  listen(listener: Listener, concern: ChangeFilter = {}): () => void {
     return this.#listeners.add(listener, concern);
   }
 
@@ -227,12 +225,12 @@ export class Bucket {
     this.#ring.push(change);
   }
 
-  /** Lets go of changes that are too old to be started from, also where no new ones come. */
+  /** Evicts old changes from the history. */
   expire(now: number): void {
     this.#now = now;
     const ring = this.#ring;
     let head = this.#head;
-    while (ring.length - head > KEEP_AT_LEAST && (now - ring[head]!.at > KEEP_MILLISECONDS || ring.length - head > KEEP_AT_MOST)) {
+    while (ring.length - head > MIN_HISTORY && (now - ring[head]!.at > KEEP_MILLISECONDS || ring.length - head > MAX_HISTORY)) {
       this.#since = ring[head]!.revision;
       this.#forget(ring[head]!);
       // The slot stays until the array is cut, and must not hold on to the objects.
@@ -266,7 +264,7 @@ export class Bucket {
     this.#gone.delete(row.key);
   }
 
-  /** Drops what can be made again and hardly anybody asks for any more: encoded forms that are past or unread, and lookups. */
+  /** Frees unused encodings and indexes, which can be rebuilt. */
   slim(now: number): void {
     this.#lookups.expire(now);
     for (let i = this.#head; i < this.#ring.length; i++) {

@@ -1,5 +1,4 @@
-// What a request asks for, by its method and target, and under which labels
-// the metrics count it.
+// Derives a request's RequestInfo, authorization attributes and metric labels from its method and URL.
 import { fieldRequirements } from "../../api/rules/selectors.ts";
 import { badRequest } from "../../api/status.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
@@ -8,22 +7,22 @@ import type { RequestLabels } from "./metrics.ts";
 import { decodePath, decodeQuery, isOldWatch, type ResourcePath, resourcePath } from "./path.ts";
 import { wantsWatch } from "./query.ts";
 
-export interface Asked {
-  /** Without escapes. */
+export interface RequestInfo {
+  /** Percent-decoded. */
   readonly path: string;
   readonly query: URLSearchParams;
-  /** Absent: a path that is no resource. */
+  /** Undefined for a non-resource URL. */
   readonly target: ResourcePath | undefined;
   readonly watch: boolean;
 }
 
 const noQuery = new URLSearchParams();
 
-/** HEAD is GET whose body stays away. */
+/** HEAD is handled as a GET without a response body. */
 export const isRead = (method: string): boolean => method === "GET" || method === "HEAD";
 
-/** @throws {StatusError} 400 for a target that can't be read */
-export function ask(incoming: Incoming): Asked {
+/** @throws {StatusError} 400 for a malformed URL */
+export function parseRequestInfo(incoming: Incoming): RequestInfo {
   const { target: text } = incoming;
   const at = text.indexOf("?");
   const raw = at < 0 ? text : text.slice(0, at);
@@ -34,16 +33,16 @@ export function ask(incoming: Incoming): Asked {
   return { path, query, target, watch };
 }
 
-/** Collections are asked for again and again, each object of one for its own sake. */
+/** Caches the parsed paths of collections. Paths of single objects repeat too rarely. */
 const collections = new Map<string, ResourcePath>();
-const MOST_COLLECTIONS = 1000;
+const MAX_CACHED_PATHS = 1000;
 
 function targetOf(path: string, raw: string): ResourcePath | undefined {
   const known = collections.get(path);
   if (known) return known;
   const target = resourcePath(path, raw);
   if (target && target.name === undefined) {
-    if (collections.size >= MOST_COLLECTIONS) collections.clear();
+    if (collections.size >= MAX_CACHED_PATHS) collections.clear();
     collections.set(path, Object.freeze(target));
   }
   return target;
@@ -66,15 +65,15 @@ const verbs: Readonly<Record<string, string>> = {
   DELETE: "delete",
 };
 
-/** What a request does with a resource, in the words of rules; undefined for methods that do nothing with one. */
+/** The RBAC verb of a resource request, or undefined if the method has none. */
 export function resourceVerb(method: string, { name }: ResourcePath, watch: boolean): string | undefined {
   if (watch) return "watch";
   if (name === undefined && isRead(method)) return "list";
   return name === undefined && method === "DELETE" ? "deletecollection" : verbs[method];
 }
 
-/** The request as rules see it, before anybody has looked whether there is such a resource. */
-export function attributesOf({ path, query, target, watch }: Asked, method: string, user: UserInfo): Attributes {
+/** The authorization attributes of a request. The resource need not exist. */
+export function attributesOf({ path, query, target, watch }: RequestInfo, method: string, user: UserInfo): Attributes {
   const plain = method.toLowerCase();
   if (!target) return { user, verb: plain, path };
   const verb = resourceVerb(method, target, watch) ?? plain;
@@ -82,7 +81,7 @@ export function attributesOf({ path, query, target, watch }: Asked, method: stri
   const selects = verb === "list" || verb === "watch";
   const selector = selects ? fieldRequirements(query.get("fieldSelector") ?? "") : [];
   const name = target.name ?? selector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
-  // A namespace is in itself.
+  // A Namespace is authorized within its own namespace.
   const home = namespace ?? (group === "" && resource === "namespaces" ? target.name : undefined);
   const more = { ...(subresource && { subresource }), ...(home && { namespace: home }), ...(name && { name }) };
   return { user, verb, path, resource: { group, version, resource, ...more } };
@@ -91,11 +90,10 @@ export function attributesOf({ path, query, target, watch }: Asked, method: stri
 const methods = new Set(["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNECT", "OPTIONS", "TRACE"]);
 
 /**
- * The labels of a request: what only a client has thought of is not among
- * them, or anybody could make series without end.
- * @param asked undefined where it could not be read, or names nothing that is served
+ * The metric labels of a request. They contain no client-chosen values, which bounds their cardinality.
+ * @param asked undefined if the URL is malformed or its resource is not served
  */
-export function labelsOf(incoming: Incoming, asked: Asked | undefined): RequestLabels {
+export function labelsOf(incoming: Incoming, asked: RequestInfo | undefined): RequestLabels {
   const { group = "", version = "", resource = "", subresource = "", name, namespace } = asked?.target ?? {};
   return {
     verb: verbOf(incoming, asked),
@@ -108,14 +106,14 @@ export function labelsOf(incoming: Incoming, asked: Asked | undefined): RequestL
 }
 
 /** The label `dry_run`. */
-export function dryRunOf(asked: Asked | undefined): string {
+export function dryRunOf(asked: RequestInfo | undefined): string {
   if (!asked?.query.has("dryRun")) return "";
   return asked.query.getAll("dryRun").every((value) => value === "All") ? "All" : "invalid";
 }
 
 const connections = new Set<string | undefined>(["log", "exec", "portforward", "attach", "proxy"]);
 
-function verbOf(incoming: Incoming, asked: Asked | undefined): string {
+function verbOf(incoming: Incoming, asked: RequestInfo | undefined): string {
   const { method } = incoming;
   if (asked?.watch) return "WATCH";
   if (connections.has(asked?.target?.subresource) || (incoming.unhurried && incoming.header("upgrade"))) return "CONNECT";
@@ -130,6 +128,6 @@ function scopeOf(resource: string, isSingle: boolean, namespace: string | undefi
   return isSingle ? "resource" : namespace ? "namespace" : "cluster";
 }
 
-/** Whether a watch or a log is asked for as messages of a WebSocket. */
-export const wantsMessages = (incoming: Incoming, { target, watch }: Asked): boolean =>
+/** Whether the client requests a watch or a log over a WebSocket. */
+export const wantsMessages = (incoming: Incoming, { target, watch }: RequestInfo): boolean =>
   (watch || (target?.resource === "pods" && target.subresource === "log")) && incoming.header("upgrade")?.toLowerCase() === "websocket";

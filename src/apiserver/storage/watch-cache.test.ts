@@ -2,16 +2,16 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { KubeObject } from "../../api/object.ts";
 import { messageSchema } from "../../api/schema.ts";
-import { Bucket, type Part, spanOf } from "./bucket.ts";
 import { type Change, Entry } from "./entry.ts";
-import type { Concern } from "./listeners.ts";
-import type { Trait } from "./lookups.ts";
+import type { IndexTerm } from "./indexes.ts";
+import type { ChangeFilter } from "./listeners.ts";
+import { type Part, spanOf, WatchCache } from "./watch-cache.ts";
 
 const pod = (namespace: string, name: string, node: string, rv: number) =>
   ({ metadata: { namespace, name, resourceVersion: String(rv) }, spec: { nodeName: node } }) as unknown as KubeObject;
 const nodeOf = (e: Entry) => (e.object as unknown as { spec: { nodeName: string } }).spec.nodeName;
-const on = (node: string): Trait => ({ name: "spec.nodeName", of: nodeOf, value: node });
-const bucket = () => new Bucket("pods", { "spec.nodeName": nodeOf });
+const on = (node: string): IndexTerm => ({ name: "spec.nodeName", of: nodeOf, value: node });
+const bucket = () => new WatchCache("pods", { "spec.nodeName": nodeOf });
 
 const schema = messageSchema("k8s.io.api.core.v1.ConfigMap");
 
@@ -19,7 +19,7 @@ test("a change is told to those who listen to its namespace, its old and its new
   const b = bucket();
   b.reset([new Entry("a/x", 1, pod("a", "x", "n1", 1))], 1);
   const heard: string[] = [];
-  const listen = (what: string, concern: Concern) => b.listen((c) => heard.push(`${what} ${c.type}`), concern);
+  const listen = (what: string, concern: ChangeFilter) => b.listen((c) => heard.push(`${what} ${c.type}`), concern);
   for (const namespace of ["a", "b"]) {
     listen(`in ${namespace}`, { namespace });
     for (const node of ["n1", "n2", "n3"]) listen(`on ${node} in ${namespace}`, { namespace, trait: on(node) });
@@ -139,7 +139,7 @@ test("a current state keeps its encoded forms only while they are read", () => {
   formsOf(unread).forEach((form, i) => expect(form).not.toBe(dropped[i]!));
 });
 
-const visited = (b: Bucket, part: Part) => {
+const visited = (b: WatchCache, part: Part) => {
   const found: Entry[] = [];
   b.visit(part, (e) => void found.push(e));
   return found;
@@ -153,7 +153,7 @@ test("every revision that is remembered can be listed, from any key on and by wh
     gone: fc.boolean(),
   });
   // The second lookup is made by whoever asks first, at some time.
-  const made = (node: string): Trait => ({ ...on(node), name: "made" });
+  const made = (node: string): IndexTerm => ({ ...on(node), name: "made" });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 250 }), fc.nat(), (steps, first) => {
       const b = bucket();
