@@ -1,4 +1,4 @@
-// What a start adds to a store that an older version filled.
+// Reconciliation of bootstrap objects that an earlier release stored.
 import { afterEach, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import type * as rbac from "../api/gen/rbac/v1.ts";
@@ -49,7 +49,7 @@ test("a start adds to a stored role what it lacks, and leaves what an administra
   expect((await after.get<rbac.ClusterRoleBinding>({ ...bindings, name: "system:kube-scheduler" })).subjects).toEqual(bound.subjects!);
 });
 
-test("a rule that earlier versions gave by mistake is taken back, and nobody edits endpoints by it", async () => {
+test("the Endpoints write permission of earlier releases is removed", async () => {
   const store = new MemoryStore();
   const before = await start(store);
   const writes = (role: rbac.ClusterRole) => role.rules!.filter((r) => r.resources?.includes("endpoints") && r.verbs.includes("update"));
@@ -66,7 +66,7 @@ test("a rule that earlier versions gave by mistake is taken back, and nobody edi
   }
 });
 
-test("a role for people that was whole becomes one of parts, and keeps what an administrator added", async () => {
+test("a user-facing role becomes aggregated, and keeps an administrator's additions", async () => {
   const store = new MemoryStore();
   const before = await start(store);
   const target = { ...roles, name: "view" };
@@ -80,7 +80,7 @@ test("a role for people that was whole becomes one of parts, and keeps what an a
   expect((await after.get<rbac.ClusterRole>({ ...roles, name: "system:aggregate-to-view" })).rules).toContainEqual(own);
 });
 
-test("a role that is taken out of the updates stays as it is, and a start with nothing to add writes nothing", async () => {
+test("a role that opts out is unchanged, and an up-to-date start writes nothing", async () => {
   const store = new MemoryStore();
   const before = await start(store);
   const target = { ...roles, name: "view" };

@@ -1,4 +1,4 @@
-// Feature gates as clients of an apiserver meet them.
+// The effect of feature gates on API clients.
 import { expect, test } from "bun:test";
 import { MemoryStore } from "../store/memory.ts";
 import { startApiServer } from "../testing/api-server.ts";

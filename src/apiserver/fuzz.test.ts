@@ -1,5 +1,4 @@
-// Good objects in which something is wrong, through every way in: whatever a client
-// sends is taken or refused in words, and no server fails of it.
+// Sends corrupted objects through every write path. Each must be accepted or rejected, without a server error.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +8,7 @@ import { rounds, seed, seeded } from "../testing/seed.ts";
 
 type Json = Record<string, unknown>;
 
-/** What stands in the place of a good value. */
+/** Replacements for valid values. */
 const odd = [null, null, null, "", "x", "x".repeat(300), 0, -1, 1.5, 2 ** 53, true, {}, { a: null }, [], [null], [{}], ["x"]];
 
 const definition: Json = {
@@ -62,18 +61,18 @@ function pathOf({ apiVersion, kind }: Json): string {
   return `${group ? `/apis/${group}` : "/api"}/${version}${namespaced ? "/namespaces/default" : ""}/${plural}`;
 }
 
-/** Every place in a value that has one of its own, as what it is in and its name there. */
+/** Every nested value, as its parent and key. */
 function places(value: unknown): [within: Json, name: string][] {
   if (typeof value !== "object" || value === null) return [];
   return Object.entries(value).flatMap(([name, below]) => [[value as Json, name], ...places(below)]);
 }
 
-test("an object in which something is wrong is taken or refused, whatever it is", async () => {
+test("a corrupted object never causes a server error", async () => {
   const random = seeded();
   const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)]!;
   await using server = await startApiServer();
   const make = (path: string, object: Json) => server.call("POST", `/api/v1/namespaces/default/${path}`, { apiVersion: "v1", ...object });
-  // With these, more looks at a pod before it is checked.
+  // These make more admission plugins process a pod before validation.
   await make("serviceaccounts", { kind: "ServiceAccount", metadata: { name: "default" } });
   const limits = [
     { type: "Container", default: { memory: "1Gi" } },

@@ -75,7 +75,7 @@ test("a running apiserver holds a lease of its own, and gives it back at its end
 
 const trust = { group: "", version: "v1", resource: "configmaps", namespace: "kube-system", name: "extension-apiserver-authentication" };
 
-test("servers with different authorities tell all of them, and leave each other's alone", async () => {
+test("servers with different CAs publish their union", async () => {
   const store = new MemoryStore();
   const [old, next, proxies, ended] = [authority("old"), authority("next"), authority("proxies"), authority("ended", -1)];
   const tls = (clientCa: string) => ({ cert: "", key: "", clientCa });
@@ -93,7 +93,7 @@ test("servers with different authorities tell all of them, and leave each other'
   expect(await three.admin.get(trust)).toEqual(told);
 });
 
-test("a server without any authority writes no more after the first time", async () => {
+test("a server without a CA writes the ConfigMap only once", async () => {
   const store = new MemoryStore();
   const tls = { cert: "", key: "", clientCa: "" };
   await using one = await started({ store, tls });

@@ -19,7 +19,7 @@ import { create } from "./registry/write.ts";
 import { Chains } from "./storage/chain.ts";
 import { objectKey } from "./storage/keys.ts";
 import { spanOf } from "./storage/watch-cache.ts";
-import { askWebhook } from "./webhooks/client.ts";
+import { callWebhook } from "./webhooks/client.ts";
 
 const RBAC_GROUP = "rbac.authorization.k8s.io";
 
@@ -132,7 +132,7 @@ export function admissionSource(
         if (!isAlreadyExists(error)) throw error;
       });
     },
-    ask: (...question) => askWebhook(resources, ...question),
+    ask: (...question) => callWebhook(resources, ...question),
     allowed: authorizer.allowed,
   };
 }

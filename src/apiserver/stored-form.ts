@@ -1,4 +1,4 @@
-// Upstream's form of stored objects: protobuf, but for kinds that it keeps as JSON.
+// Upstream's storage encoding: protobuf, except for the kinds that it stores as JSON.
 import { decodeJson } from "../api/codec/json.ts";
 import { builtinSchema, decodeProtobuf } from "../api/codec/protobuf-decode.ts";
 import { encodeProtobuf } from "../api/codec/protobuf-encode.ts";

@@ -13,7 +13,7 @@ import type { Checker } from "./registry/checks.ts";
 import type { Strategy } from "./registry/registry.ts";
 import type { TaskMessage, TaskResult } from "./registry/tasks.ts";
 
-/** More than a response has room for. */
+/** More warnings than fit in a response. */
 const MAX_WARNINGS = 1000;
 /** Milliseconds of work that leave tens of MiB of garbage, and beside which a collection costs little. */
 const LONG_TASK = 50;

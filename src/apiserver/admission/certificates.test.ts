@@ -1,4 +1,4 @@
-// Who may decide on a request for a certificate, and what stays decided.
+// Authorization for approving and signing CSRs.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { CertificateSigningRequest } from "../../api/gen/certificates/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -53,7 +53,7 @@ const conditions = async (name: string) =>
     (c: { type: string }) => c.type,
   );
 
-test("approval needs a right to the signer, besides one to the door", async () => {
+test("approval needs permission for both the signer and the subresource", async () => {
   for (const [name, signer] of [
     ["foreign", "other.org/x"],
     ["own", "example.com/x"],
@@ -66,7 +66,7 @@ test("approval needs a right to the signer, besides one to the door", async () =
   expect(await decide("own", "approval", { conditions: [approved] })).toBe("done");
 });
 
-test("approval comes through its own door, and stays", async () => {
+test("approval goes through its subresource, and is final", async () => {
   expect(await ask("kept", "example.com/x")).toBe("made");
   expect(await decide("kept", "status", { conditions: [approved] })).toContain('updates may not add a condition of type "Approved"');
   expect(await decide("kept", "approval", { conditions: [approved] })).toBe("done");
@@ -80,7 +80,7 @@ test("approval comes through its own door, and stays", async () => {
   expect(await conditions("kept")).toEqual(["Approved"]);
 });
 
-test("only who may sign for a signer issues its certificates, and once", async () => {
+test("issuing a certificate needs the sign permission, and happens once", async () => {
   const [first, second] = [btoa(testPki().ca), btoa(testPki().ca)];
   for (const name of ["mine", "x"]) expect(await ask(`sign-${name}`, `example.com/${name}`)).toBe("made");
   expect(await decide("sign-x", "status", { certificate: first })).toContain(
@@ -95,7 +95,7 @@ test("only who may sign for a signer issues its certificates, and once", async (
   expect((await jane.get<{ status: object }>({ ...requests, name: "sign-mine" })).status).toEqual({ certificate: first });
 });
 
-test("nobody gets a certificate for the group that may do anything", async () => {
+test("a CSR for system:masters is rejected", async () => {
   expect(await ask("root", CLIENT_SIGNER, "CN=me, O=people, O=system:masters")).toContain(
     `use of ${CLIENT_SIGNER} signer with system:masters group is not allowed`,
   );
@@ -108,7 +108,7 @@ test("nobody gets a certificate for the group that may do anything", async () =>
   ]);
 });
 
-test("annotations can come along with a decision, and conditions get the time that they lack", async () => {
+test("an approval can set annotations, and conditions get default timestamps", async () => {
   expect(await ask("dated", "example.com/x")).toBe("made");
   const at = { ...requests, name: "dated" };
   const metadata = { annotations: { why: "tested" } };
@@ -119,7 +119,7 @@ test("annotations can come along with a decision, and conditions get the time th
   const dated = { ...approved, lastUpdateTime: time, lastTransitionTime: time };
   const read = await jane.get<CertificateSigningRequest>(at);
   expect(read.status!.conditions).toEqual([dated]);
-  // A signer that lost what the decision says changes nothing of it.
+  // A signer's status update cannot remove the approval.
   const found = { type: "Found", status: "True", lastTransitionTime: "2001-02-03T04:05:06Z" };
   expect(await decide("dated", "status", { conditions: [{ type: "Approved", status: "True" }, found] })).toBe("done");
   expect((await jane.get<CertificateSigningRequest>(at)).status!.conditions).toEqual([

@@ -1,6 +1,4 @@
-// Who may approve and sign requests for certificates, and what nobody may ask
-// for: the plugins CertificateApproval, CertificateSigning,
-// ClusterTrustBundleAttest and CertificateSubjectRestriction.
+// The admission plugins CertificateApproval, CertificateSigning, ClusterTrustBundleAttest and CertificateSubjectRestriction.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
@@ -41,7 +39,7 @@ export const certificateSigning: MakePlugin = (source) => ({
   },
 });
 
-/** Without what the garbage collector changes, which needs no permission for the signer. */
+/** Omits the fields that the garbage collector changes, which need no permission for the signer. */
 function attested({ metadata, spec }: certificates.ClusterTrustBundle): object {
   const { ownerReferences: _o, finalizers: _f, managedFields: _m, ...rest } = metadata;
   return { metadata: rest, spec };

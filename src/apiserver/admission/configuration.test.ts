@@ -6,7 +6,7 @@ import { startApiServer, type TestApiServer } from "../../testing/api-server.ts"
 import { readAdmissionConfig } from "./configuration.ts";
 import { Buckets } from "./event-rate-limit.ts";
 
-/** What the image policy webhook was asked, and says of an image. */
+/** The requests that the image policy webhook received. */
 const asked: { containers: { image: string }[] }[] = [];
 const webhook = Bun.serve({
   port: 0,
@@ -84,13 +84,13 @@ const pod = async (name: string, spec: object = {}, namespace?: string) => {
   return code === 201 ? (body as { spec: { nodeSelector?: object } }).spec : (body as { message: string }).message;
 };
 
-test("a namespace that is not there is made for its first object, and not for a dry run", async () => {
+test("a missing namespace is created for its first object, except in a dry run", async () => {
   expect((await make("configmaps?dryRun=All", { metadata: { name: "a" } }, "later")).code).toBe(404);
   expect((await make("configmaps", { metadata: { name: "a" } }, "later")).code).toBe(201);
   expect((await s.call("GET", "/api/v1/namespaces/later")).body).toMatchObject({ status: { phase: "Active" } });
 });
 
-test("events of a namespace come as fast as its limit says", async () => {
+test("events are rate limited per namespace", async () => {
   const event = (name: string) => ({ metadata: { name }, involvedObject: { namespace: "default" } });
   const codes: number[] = [];
   for (const name of ["a", "b", "c"]) codes.push((await make("events", event(name))).code);
@@ -98,7 +98,7 @@ test("events of a namespace come as fast as its limit says", async () => {
   expect((await make("events", { metadata: { name: "a" }, involvedObject: { namespace: "free" } }, "free")).code).toBe(201);
 });
 
-test("a bucket fills up with time, up to its size, and one that is forgotten is full", () => {
+test("a token bucket refills up to its burst, and an evicted one starts full", () => {
   const buckets = new Buckets({ type: "User", qps: 2, burst: 2, cacheSize: 1 });
   const takes = (...times: number[]) => times.map((now) => buckets.take("jane", now));
   expect(takes(0, 0, 0, 400, 500, 500)).toEqual([true, true, false, false, true, false]);
@@ -107,7 +107,7 @@ test("a bucket fills up with time, up to its size, and one that is forgotten is 
   expect(takes(60_000)).toEqual([true]);
 });
 
-test("images run where the webhook lets them, which is asked once", async () => {
+test("the image policy webhook decides on images, and its response is cached", async () => {
   expect(await pod("good")).toMatchObject({ containers: [{ image: "good/a" }] });
   await pod("good-too");
   expect(asked.filter(({ containers }) => containers[0]!.image === "good/a")).toHaveLength(1);
@@ -116,17 +116,17 @@ test("images run where the webhook lets them, which is asked once", async () => 
   );
 });
 
-test("pods go where the cluster's selector says, and a namespace's list allows", async () => {
+test("pods get the default node selector, and must match the namespace's allowlist", async () => {
   expect(await pod("placed")).toMatchObject({ nodeSelector: { pool: "b" } });
   expect(await pod("lost", { nodeSelector: { disk: "ssd" } }, "picky")).toContain("labels conflict with its namespace whitelist");
 });
 
-test("namespaces without labels are held to the cluster's security level, but for those that are exempt", async () => {
+test("unlabeled namespaces get the default Pod Security level, unless exempt", async () => {
   expect(await pod("host", { hostNetwork: true })).toContain('violates PodSecurity "baseline:latest"');
   expect(await pod("host", { hostNetwork: true }, "free")).toMatchObject({ hostNetwork: true });
 });
 
-test("what is limited needs a quota", async () => {
+test("a limited resource needs a covering quota", async () => {
   expect(await pod("vital", { priorityClassName: "system-cluster-critical" })).toContain(
     "insufficient quota to match these scopes: [{PriorityClass In [system-cluster-critical]}]",
   );
@@ -135,7 +135,7 @@ test("what is limited needs a quota", async () => {
   });
 });
 
-describe("a file says what is wrong with it", () => {
+describe("an invalid configuration file is rejected with the reason", () => {
   const rows: [plugin: string, why: string][] = [
     ["- { name: Priority, configuration: {} }", 'plugin "Priority" has no configuration in kubun'],
     [

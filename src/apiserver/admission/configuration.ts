@@ -33,7 +33,7 @@ const file: ConfigKind = {
 const texts: Shape = ["string"];
 const tolerations: Shape = [{ key: "string", operator: "string", value: "string", effect: "string", tolerationSeconds: "number" }];
 
-/** Throws an Error with all that was found. */
+/** Throws an Error that lists all validation errors. */
 function check(errors: Errors): void {
   const found = errors.list.map(({ field, message }) => `${field}: ${message}`);
   if (found.length) throw new Error(found.length === 1 ? found[0] : `[${found.join(", ")}]`);
@@ -80,7 +80,7 @@ async function imagePolicy(text: string, folder: string): Promise<ImagePolicy> {
   });
   const { kubeConfigFile, defaultAllow = false } = given;
   if (!kubeConfigFile) throw new Error("imagePolicy.kubeConfigFile: Required value");
-  /** 0 is the default, and -1 is none at all. */
+  /** 0 selects the default, and -1 disables the setting. */
   const milliseconds = (key: "allowTTL" | "denyTTL" | "retryBackoff", unit: number, most: number, fallback: number) => {
     const value = given[key] ?? 0;
     if (value === -1) return 0;
@@ -194,8 +194,8 @@ const readers: { readonly [K in keyof PluginConfigurations]-?: Reader } = {
 };
 
 /**
- * Reads the file and those that it names, whose paths begin at its folder.
- * @throws {Error} that says which plugin's part is wrong, and how
+ * Reads the file and the files that it references, relative to its directory.
+ * @throws {Error} that names the plugin with an invalid configuration
  */
 export async function readAdmissionConfig(
   path: string,

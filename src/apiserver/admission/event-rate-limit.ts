@@ -1,5 +1,4 @@
-// EventRateLimit: who writes too many events is told to wait, before the store
-// is full of them.
+// The EventRateLimit plugin, which keeps floods of Events out of etcd.
 import type * as core from "../../api/gen/core/v1.ts";
 import { tooManyRequests } from "../../api/status.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
@@ -9,7 +8,7 @@ import type { MakePlugin } from "./model/admission.ts";
 import type { EventLimit } from "./model/configuration.ts";
 
 const CACHE_SIZE = 4096;
-/** Seconds after which a client that was refused may ask again. */
+/** The Retry-After value, in seconds. */
 const RETRY = 1;
 
 const keys: Readonly<Record<EventLimit["type"], (request: AdmissionRequest) => string>> = {
@@ -22,7 +21,7 @@ const keys: Readonly<Record<EventLimit["type"], (request: AdmissionRequest) => s
   },
 };
 
-/** Buckets of tokens: an event takes one, and they fill up again with time. */
+/** One token bucket per key. */
 export class Buckets {
   readonly #limit: EventLimit;
   readonly #buckets: LruCache<TokenBucket>;

@@ -1,4 +1,4 @@
-// ImagePolicyWebhook: somebody else says which images may run.
+// The ImagePolicyWebhook plugin, which lets an external service allow or deny images.
 import type * as core from "../../api/gen/core/v1.ts";
 import { forbidden } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
@@ -8,15 +8,15 @@ import type { ImagePolicy } from "./model/configuration.ts";
 
 const log = logger("kube-apiserver");
 const AUDIT = "imagepolicywebhook.image-policy.k8s.io/";
-const MOST_CACHED = 1024;
+const MAX_CACHED = 1024;
 
 type Verdict = Awaited<ReturnType<ImagePolicy["review"]>>;
 
 export const imagePolicyWebhook: MakePlugin = (_source, _settings, { ImagePolicyWebhook: policy }) => {
   if (!policy) return {};
-  const cache = new LruCache<Verdict>(MOST_CACHED);
+  const cache = new LruCache<Verdict>(MAX_CACHED);
 
-  /** Undefined where the webhook can't be asked, and need not be. */
+  /** Returns undefined if the webhook fails and defaultAllow is set. */
   async function verdictOn(spec: object): Promise<Verdict | undefined> {
     const key = JSON.stringify(spec);
     const cached = cache.get(key);

@@ -23,7 +23,7 @@ async function limited(name: string, ...limits: object[]) {
   };
 }
 
-test("a container gets what it does not say, and an annotation tells", async () => {
+test("a container gets default resources, which an annotation records", async () => {
   const range = { type: "Container", default: { cpu: "500m", memory: "1Gi" }, defaultRequest: { cpu: "100m" } };
   const { pod } = await limited("defaults", range);
   const { body } = await pod([{}, { resources: { requests: { cpu: "200m" }, limits: { memory: "2Gi" } } }], {
@@ -41,7 +41,7 @@ test("a container gets what it does not say, and an annotation tells", async () 
   );
 });
 
-test("a container outside the bounds is refused in upstream's words, with all that is wrong", async () => {
+test("a container outside the range is rejected with all of upstream's errors", async () => {
   const { pod } = await limited("bounds", {
     type: "Container",
     min: { cpu: "100m" },
@@ -62,7 +62,7 @@ test("a container outside the bounds is refused in upstream's words, with all th
   );
 });
 
-test("a pod's bounds hold for all its containers together, or for what it says as a whole", async () => {
+test("pod limits apply to the containers' sum, or to pod-level resources", async () => {
   const { pod } = await limited("pods", { type: "Pod", max: { cpu: "1" } });
   const half = { resources: { requests: { cpu: "600m" }, limits: { cpu: "600m" } } };
   expect((await pod([half, half])).body.message).toBe('pods "o" is forbidden: maximum cpu usage per Pod is 1, but limit is 1200m');
@@ -70,7 +70,7 @@ test("a pod's bounds hold for all its containers together, or for what it says a
   expect((await pod([{}], { resources: { limits: { cpu: "1" } } })).code).toBe(201);
 });
 
-test("a claim has to ask for as much storage as the namespace allows", async () => {
+test("a PVC's storage request must be within the range", async () => {
   const { claim } = await limited("claims", { type: "PersistentVolumeClaim", min: { storage: "1Gi" }, max: { storage: "5Gi" } });
   const said = async (storage: string) => (await claim(storage)).body.message;
   expect(await said("512Mi")).toContain("minimum storage usage per PersistentVolumeClaim is 1Gi, but request is 512Mi");

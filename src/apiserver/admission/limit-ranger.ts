@@ -1,5 +1,4 @@
-// What a namespace's LimitRanges give containers that say nothing, and refuse
-// of pods and claims (k8s.io/kubernetes/plugin/pkg/admission/limitranger).
+// Applies the defaults and constraints of LimitRanges to pods and PVCs (k8s.io/kubernetes/plugin/pkg/admission/limitranger).
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { formatQuantity, parseQuantity, thousandths } from "../../api/quantity.ts";
@@ -10,7 +9,7 @@ import type { MakePlugin } from "./model/admission.ts";
 
 const ANNOTATION = "kubernetes.io/limit-ranger";
 
-/** What is limited: pods when they are made or resized, claims whenever they are written. */
+/** Pods are checked on create and resize, and PVCs on every write. */
 function isLimited({ operation, kind, subresource, old }: AdmissionRequest): boolean {
   if (kind.group !== "" || (operation !== "create" && operation !== "update") || old?.metadata.deletionTimestamp) return false;
   if (kind.kind === "Pod") return operation === "create" ? !subresource : subresource === "resize";
@@ -23,7 +22,7 @@ export const limitRanger: MakePlugin = (source) => {
   return {
     admit(request) {
       if (!isLimited(request) || request.kind.kind !== "Pod") return;
-      for (const range of rangesOf(request)) fillIn(request.object as core.Pod, range);
+      for (const range of rangesOf(request)) applyDefaults(request.object as core.Pod, range);
     },
     validate(request) {
       if (!isLimited(request)) return;
@@ -31,7 +30,7 @@ export const limitRanger: MakePlugin = (source) => {
       for (const { spec } of rangesOf(request)) {
         const limits = spec?.limits ?? [];
         const wrong =
-          kind.kind === "Pod" ? podFaults(object as core.Pod, limits) : claimFaults(object as core.PersistentVolumeClaim, limits);
+          kind.kind === "Pod" ? podViolations(object as core.Pod, limits) : claimViolations(object as core.PersistentVolumeClaim, limits);
         const sentences = [...new Set(wrong)];
         if (sentences.length === 0) continue;
         const why = sentences.length === 1 ? sentences[0]! : `[${sentences.join(", ")}]`;
@@ -41,8 +40,8 @@ export const limitRanger: MakePlugin = (source) => {
   };
 };
 
-/** Gives containers the range's defaults, and says so in an annotation. */
-function fillIn({ metadata, spec }: core.Pod, range: core.LimitRange): void {
+/** Applies the range's defaults to containers, and records them in an annotation. */
+function applyDefaults({ metadata, spec }: core.Pod, range: core.LimitRange): void {
   const defaults = { requests: {} as Record<string, string>, limits: {} as Record<string, string> };
   for (const item of range.spec?.limits ?? []) {
     if (item.type !== "Container") continue;
@@ -64,9 +63,9 @@ function fillIn({ metadata, spec }: core.Pod, range: core.LimitRange): void {
   if (set.length > 0) metadata.annotations = { ...metadata.annotations, [ANNOTATION]: `LimitRanger plugin set: ${set.join("; ")}` };
 }
 
-type Faults = Iterable<string>;
+type Violations = Iterable<string>;
 
-function* podFaults({ spec }: core.Pod, limits: readonly core.LimitRangeItem[]): Faults {
+function* podViolations({ spec }: core.Pod, limits: readonly core.LimitRangeItem[]): Violations {
   for (const item of limits) {
     if (item.type === "Container")
       for (const { resources } of [...spec.containers, ...(spec.initContainers ?? [])])
@@ -86,12 +85,12 @@ function asWhole(sum: Quantities, own: Readonly<Record<string, string>> | undefi
   return sum;
 }
 
-/** Of a claim only requests count. */
-function* claimFaults({ spec }: core.PersistentVolumeClaim, limits: readonly core.LimitRangeItem[]): Faults {
+/** Only a PVC's requests are checked. */
+function* claimViolations({ spec }: core.PersistentVolumeClaim, limits: readonly core.LimitRangeItem[]): Violations {
   const requests = quantities(spec?.resources?.requests);
   for (const { type, min, max } of limits) {
     if (type !== "PersistentVolumeClaim") continue;
-    yield* tooLittle({ type, min }, requests, new Map());
+    yield* minViolations({ type, min }, requests, new Map());
     for (const [name, most] of byName(max)) {
       const bound = `maximum ${name} usage per ${type} is ${most}`;
       const request = requests.get(name);
@@ -101,9 +100,9 @@ function* claimFaults({ spec }: core.PersistentVolumeClaim, limits: readonly cor
   }
 }
 
-function* faults(item: core.LimitRangeItem, requests: Quantities, limits: Quantities): Faults {
+function* faults(item: core.LimitRangeItem, requests: Quantities, limits: Quantities): Violations {
   const { type, max, maxLimitRequestRatio } = item;
-  yield* tooLittle(item, requests, limits);
+  yield* minViolations(item, requests, limits);
   for (const [name, most] of byName(max)) {
     const bound = `maximum ${name} usage per ${type} is ${most}`;
     const [request, limit, enforced] = [requests.get(name), limits.get(name), thousandths(parseQuantity(most))];
@@ -123,7 +122,7 @@ function* faults(item: core.LimitRangeItem, requests: Quantities, limits: Quanti
   }
 }
 
-function* tooLittle({ type, min }: core.LimitRangeItem, requests: Quantities, limits: Quantities): Faults {
+function* minViolations({ type, min }: core.LimitRangeItem, requests: Quantities, limits: Quantities): Violations {
   for (const [name, least] of byName(min)) {
     const bound = `minimum ${name} usage per ${type} is ${least}`;
     const [request, limit, enforced] = [requests.get(name), limits.get(name), thousandths(parseQuantity(least))];

@@ -1,5 +1,4 @@
-// Admission: what is changed in, or refused of, a request that is allowed and
-// well formed, before it is stored.
+// Admission control mutates or rejects authorized requests before they are stored. Start with the table of plugins below.
 
 import type { ApiServerSettings } from "../model/settings.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
@@ -77,7 +76,6 @@ const table: Readonly<Record<string, MakePlugin>> = {
   AlwaysDeny: alwaysDeny,
 };
 
-/** Those that have to be asked for. */
 const offByDefault: readonly string[] = [
   ...["AlwaysAdmit", "AlwaysDeny", "AlwaysPullImages", "DenyServiceExternalIPs", "ExtendedResourceToleration"],
   ...["EventRateLimit", "ImagePolicyWebhook", "LimitPodHardAntiAffinityTopology", "NamespaceAutoProvision", "NamespaceExists"],
@@ -90,7 +88,7 @@ export class Admission {
   readonly #mutating: Chain;
   readonly #validating: Chain;
 
-  /** Beside the plugins that are on by default, there are those `enabled`, and not those `disabled`. */
+  /** Runs the default plugins plus `enabled`, minus `disabled`. */
   constructor(
     source: AdmissionSource,
     settings: ApiServerSettings,
@@ -111,7 +109,7 @@ export class Admission {
     if (!request.context.admitted) await this.#mutating.run(request);
   }
 
-  /** The validating phase: the last word on an object that is well formed and about to be stored. Throws a StatusError to refuse. */
+  /** The validating phase, which sees the final object. Throws a StatusError to deny. */
   async validate(request: AdmissionRequest): Promise<void> {
     if (!request.context.admitted) await this.#validating.run(request);
   }

@@ -1,5 +1,4 @@
-// Nothing is made in a namespace that is not there, or on its way out; and the
-// namespaces that the cluster needs can't be deleted.
+// NamespaceLifecycle rejects new objects in missing or terminating namespaces, and the deletion of system namespaces.
 import type * as core from "../../api/gen/core/v1.ts";
 import { forbidden, notFound, StatusError } from "../../api/status.ts";
 import type { MakePlugin } from "./model/admission.ts";

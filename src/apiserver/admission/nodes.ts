@@ -1,5 +1,4 @@
-// A new node takes no pods until somebody has seen that it is ready: the node
-// lifecycle controller takes the taint away.
+// TaintNodesByCondition taints new nodes as not ready. The node lifecycle controller removes the taint.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";

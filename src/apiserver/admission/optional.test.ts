@@ -35,7 +35,7 @@ let made = 0;
 const pod = (spec: object = {}) =>
   make("pods", { metadata: { name: `p${made++}` }, spec: { containers: [{ name: "c", image: "c:1" }], ...spec } });
 
-test("pods get what their namespace says, and pull their images", async () => {
+test("pods get their namespace's defaults, and always pull images", async () => {
   const requests = { "acme.io/gpu": "1" };
   const found = await pod({ containers: [{ name: "c", image: "c:1", resources: { requests, limits: requests } }] });
   expect(found.spec.containers[0].imagePullPolicy).toBe("Always");
@@ -47,12 +47,12 @@ test("pods get what their namespace says, and pull their images", async () => {
   expect(await pod({ affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution } } })).toContain("TopologyKey zone");
 });
 
-test("a Service takes no addresses of the outside", async () => {
+test("a Service cannot set externalIPs", async () => {
   const service = { metadata: { name: "s" }, spec: { ports: [{ port: 80 }], externalIPs: ["192.0.2.9"] } };
   expect(await make("services", service)).toContain("Use of external IPs is denied by admission control");
 });
 
-test("a claim gets the default class, is kept while in use, and grows only where its class lets it", async () => {
+test("a PVC gets the default class and a finalizer, and expands only if its class allows", async () => {
   const classes = "/apis/storage.k8s.io/v1";
   const isDefault = { "storageclass.kubernetes.io/is-default-class": "true" };
   await make("storageclasses", { metadata: { name: "main", annotations: isDefault }, provisioner: "a.com/b" }, classes);
@@ -70,7 +70,7 @@ test("a claim gets the default class, is kept while in use, and grows only where
   expect((await grow()).spec.resources.requests.storage).toBe("2Gi");
 });
 
-test("whoever blocks the end of an owner may change its finalizers", async () => {
+test("blockOwnerDeletion needs permission to update the owner's finalizers", async () => {
   const rules = [{ apiGroups: [""], resources: ["configmaps"], verbs: ["create"] }];
   const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
   await make("roles", { metadata: { name: "r" }, rules }, rbac);

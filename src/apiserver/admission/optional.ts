@@ -1,4 +1,4 @@
-// Plugins that upstream leaves off unless they are asked for.
+// Admission plugins that are disabled by default.
 import type * as core from "../../api/gen/core/v1.ts";
 import { allContainers } from "../../api/rules/pods.ts";
 import { qosClass } from "../../api/rules/qos.ts";
@@ -23,7 +23,7 @@ export const alwaysDeny: MakePlugin = () => ({
   },
 });
 
-/** So that nobody runs an image of a node that he could not pull. */
+/** Keeps users from running cached images for which they have no pull credentials. */
 export const alwaysPullImages: MakePlugin = () => ({
   admit(request) {
     if (!isPod(request) || request.operation === "delete") return;
@@ -59,7 +59,7 @@ export const denyServiceExternalIPs: MakePlugin = () => ({
   },
 });
 
-/** Nodes with devices are often tainted with their name, so that only pods that use them come. */
+/** Tolerates taints that are named after the pod's extended resources. */
 export const extendedResourceToleration: MakePlugin = () => ({
   admit(request) {
     if (!isPod(request) || request.operation === "delete") return;
@@ -75,7 +75,7 @@ export const extendedResourceToleration: MakePlugin = () => ({
   },
 });
 
-/** Whoever may make an object may have its namespace made for it. */
+/** Creates an object's namespace if it does not exist. */
 export const namespaceAutoProvision: MakePlugin = (source) => ({
   async admit({ kind, operation, object, context }) {
     const { namespace } = object.metadata;
@@ -129,7 +129,7 @@ const isWithin = (t: core.Toleration, by: core.Toleration): boolean =>
   (by.operator === "Exists" || (t.operator !== "Exists" && (by.value ?? "") === (t.value ?? ""))) &&
   (by.tolerationSeconds === undefined || (t.tolerationSeconds !== undefined && t.tolerationSeconds <= by.tolerationSeconds));
 
-/** Pods of a namespace get the tolerations of its annotation, and may have no others than another one lists. */
+/** Adds the namespace's default tolerations to pods, and enforces its allowlist. */
 export const podTolerationRestriction: MakePlugin = (source, _settings, { PodTolerationRestriction: general }) => {
   const listed = async (pod: core.Pod, key: string, otherwise: readonly core.Toleration[] = []): Promise<core.Toleration[]> => {
     const namespace = await source.get("", "namespaces", undefined, pod.metadata.namespace!);

@@ -1,11 +1,11 @@
-// Who makes an object depend on another has to have a say in both.
+// OwnerReferencesPermissionEnforcement requires permissions on the dependent and the owner to change ownerReferences.
 import { deepEqual } from "../../api/equal.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { forbidden } from "../../api/status.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import type { MakePlugin } from "./model/admission.ts";
 
-/** Those that keep their owner from going before them, and did not before. */
+/** The references that newly set blockOwnerDeletion. */
 function newlyBlocking({ object, old }: AdmissionRequest): metaV1.OwnerReference[] {
   const before = new Set((old?.metadata.ownerReferences ?? []).filter((o) => o.blockOwnerDeletion).map((o) => o.uid));
   return (object.metadata.ownerReferences ?? []).filter((o) => o.blockOwnerDeletion && !before.has(o.uid));
@@ -14,7 +14,7 @@ function newlyBlocking({ object, old }: AdmissionRequest): metaV1.OwnerReference
 export const ownerReferencesPermissionEnforcement: MakePlugin = (source) => ({
   async validate(request) {
     const { operation, kind, object, old, subresource, context } = request;
-    // A status changes nothing of it, and pods get theirs from controllers.
+    // pods/status is exempt, because it cannot change ownerReferences.
     if (operation === "delete" || (kind.group === "" && kind.kind === "Pod" && subresource === "status")) return;
     if (deepEqual(object.metadata.ownerReferences ?? [], old?.metadata.ownerReferences ?? [])) return;
     const { user } = context;

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
 
-test("a pod that is written without what it was given keeps it", async () => {
+test("an update keeps the fields that admission added to a pod", async () => {
   await using s = await startApiServer();
   const pods = "/api/v1/namespaces/default/pods";
   await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
@@ -15,7 +15,7 @@ test("a pod that is written without what it was given keeps it", async () => {
   expect(body.metadata.generation).toBe(2);
 });
 
-test("a pod preempts as its class does, whatever it says itself", async () => {
+test("a pod cannot override its class's preemption policy", async () => {
   await using s = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
   await s.call("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", { metadata: { name: "polite" }, value: 9, preemptionPolicy: "Never" });
   const create = (preemptionPolicy?: string) => {

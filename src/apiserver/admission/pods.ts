@@ -9,7 +9,7 @@ import { nodeTaints } from "../../api/rules/well-known.ts";
 import { forbidden } from "../../api/status.ts";
 import { isPodCreate, isPodWrite, type MakePlugin } from "./model/admission.ts";
 
-/** A pod stays for some minutes on a node that is lost, unless it says otherwise. */
+/** Adds default tolerations for the not-ready and unreachable taints. */
 export const defaultTolerationSeconds: MakePlugin = (_, { notReadyToleration, unreachableToleration }) => ({
   admit(request) {
     if (!isPodWrite(request)) return;
@@ -24,7 +24,7 @@ export const defaultTolerationSeconds: MakePlugin = (_, { notReadyToleration, un
   },
 });
 
-/** The class of pods that name none. Two can have become that at the same time. */
+/** The default PriorityClass. A race can leave more than one. */
 function defaultClass(source: Parameters<MakePlugin>[0]): scheduling.PriorityClass | undefined {
   let found: scheduling.PriorityClass | undefined;
   for (const c of source.list("scheduling.k8s.io", "priorityclasses") as Iterable<scheduling.PriorityClass>)
@@ -38,7 +38,7 @@ export const priority: MakePlugin = (source) => ({
     if (!isPodWrite(request)) return;
     const pod = request.object as unknown as core.Pod;
     if (request.old) {
-      // What it was given stays, also where a client writes the pod without it.
+      // Keep the resolved values if an update omits them.
       const { priority, preemptionPolicy } = (request.old as unknown as core.Pod).spec;
       if (priority !== undefined) pod.spec.priority ??= priority;
       if (preemptionPolicy !== undefined) pod.spec.preemptionPolicy ??= preemptionPolicy;
@@ -68,7 +68,7 @@ export const priority: MakePlugin = (source) => ({
       );
     }
     pod.spec.priority = value;
-    // Or a pod could take the place of others although its class may not.
+    // A pod must not override its class's preemption policy.
     const policy = found?.preemptionPolicy ?? "PreemptLowerPriority";
     pod.spec.preemptionPolicy ??= policy;
     if (pod.spec.preemptionPolicy !== policy)
@@ -102,9 +102,9 @@ async function classOf(source: Parameters<MakePlugin>[0], pod: core.Pod): Promis
   return found;
 }
 
-/** Adds what a runtime class asks of the pods that use it. */
+/** Applies a RuntimeClass's overhead and scheduling constraints to its pods. */
 export const runtimeClass: MakePlugin = (source) => ({
-  /** By then whatever else is wrong with the pod has been said. */
+  /** Checked in the validating phase, so that other errors are reported first. */
   async validate(request) {
     if (!isPodCreate(request)) return;
     const pod = request.object as unknown as core.Pod;
@@ -139,7 +139,7 @@ export const runtimeClass: MakePlugin = (source) => ({
       pod.spec.nodeSelector = { ...pod.spec.nodeSelector, [key]: value };
     }
     const own = pod.spec.tolerations ?? [];
-    // A pod that comes by again has them already.
+    // On reinvocation, the pod has them already.
     const missing = (found.scheduling?.tolerations ?? []).filter((t) => !own.some((o) => deepEqual(o, t)));
     if (missing.length > 0) pod.spec.tolerations = [...own, ...missing.map((t) => ({ ...t }))];
   },

@@ -10,10 +10,10 @@ import { isPodCreate, type MakePlugin } from "./model/admission.ts";
 
 const MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount";
 const NAME_PREFIX = "kube-api-access-";
-/** An hour and seven seconds: by the odd number a token made here is told from others. */
+/** As upstream, this unusual lifetime identifies automatically mounted tokens. */
 const EXPIRATION_SECONDS = 3607;
 
-/** One for all pods. */
+/** Shared by all pods. */
 const projected: core.ProjectedVolumeSource = deepFreeze({
   defaultMode: 0o644,
   sources: [
@@ -41,7 +41,7 @@ export const serviceAccount: MakePlugin = (source) => ({
   async admit(request) {
     if (!isPodCreate(request)) return;
     const pod = request.object as unknown as core.Pod;
-    // A mirror pod shows what a kubelet runs by itself; it gets nothing from the API.
+    // Mirror pods must not reference API objects.
     if (isMirrorPod(pod)) return;
     pod.spec.serviceAccountName ||= "default";
     pod.spec.serviceAccount = pod.spec.serviceAccountName;

@@ -1,4 +1,4 @@
-// What claims and volumes get, and may become.
+// Admission plugins for PVCs and PersistentVolumes.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { compareQuantity } from "../../api/quantity.ts";
@@ -12,7 +12,7 @@ const CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class";
 
 const isClaim = ({ kind, subresource }: AdmissionRequest) => kind.group === "" && kind.kind === "PersistentVolumeClaim" && !subresource;
 
-/** A claim that names no class is of the default one; of several the newest. */
+/** Assigns the default StorageClass to a PVC without one. The newest default wins. */
 export const defaultStorageClass: MakePlugin = (source) => ({
   admit(request) {
     if (!isClaim(request) || request.operation !== "create") return;
@@ -28,7 +28,7 @@ export const defaultStorageClass: MakePlugin = (source) => ({
 
 const classOf = ({ metadata, spec }: core.PersistentVolumeClaim) => metadata.annotations?.[CLASS_ANNOTATION] ?? spec.storageClassName ?? "";
 
-/** A claim grows only where its class says that its volume can. */
+/** A PVC may grow only if its StorageClass allows volume expansion. */
 export const persistentVolumeClaimResize: MakePlugin = (source) => ({
   async validate(request) {
     if (!isClaim(request) || request.operation !== "update" || !request.old) return;
@@ -47,7 +47,7 @@ export const persistentVolumeClaimResize: MakePlugin = (source) => ({
   },
 });
 
-/** Keeps a claim and a volume until nobody uses them: controllers then take the finalizer away. */
+/** Adds the finalizers that protect PVCs and PersistentVolumes while they are in use. */
 export const storageObjectInUseProtection: MakePlugin = () => ({
   admit({ operation, kind, subresource, object }) {
     const finalizer = storageFinalizers[kind.plural as keyof typeof storageFinalizers];

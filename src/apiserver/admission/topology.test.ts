@@ -13,7 +13,7 @@ afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
 });
 
-test("a pod has the zone and region of its node, by whatever way it got there", async () => {
+test("a pod gets its node's zone and region, on create or on binding", async () => {
   const pod = (name: string, nodeName?: string) => ({ metadata: { name }, spec: { nodeName, containers: [{ name: "c", image: "c" }] } });
   expect((await s.call("POST", `${CORE}/pods`, pod("placed", "n"))).body.metadata.labels).toEqual(zone);
   expect((await s.call("POST", `${CORE}/pods`, pod("bound"))).body.metadata.labels).toBeUndefined();
@@ -35,7 +35,7 @@ test("an Ingress that names no class gets the default one", async () => {
   expect(await make("own", { ingressClassName: "other" })).toBe("other");
 });
 
-test("whoever makes an object owns what it sent, and not what the cluster filled in", async () => {
+test("the creator manages the fields that it sent, but not those from admission", async () => {
   const pod = { metadata: { name: "plain" }, spec: { containers: [{ name: "c", image: "c" }] } };
   const made = (await s.call("POST", `${CORE}/pods?fieldManager=maker`, pod)).body;
   const [{ fieldsV1 }] = made.metadata.managedFields;
@@ -47,7 +47,7 @@ test("whoever makes an object owns what it sent, and not what the cluster filled
   expect(namespace.metadata.managedFields[0].fieldsV1).toEqual({
     "f:metadata": { "f:labels": { ".": {}, "f:a": {}, "f:kubernetes.io/metadata.name": {} } },
   });
-  // What was not sent again is nobody's, and writing the same once more changes nothing.
+  // Repeating the same write changes nothing.
   const again = { ...pod, metadata: { name: "plain", labels: { a: "b" } } };
   const labelled = await s.call(
     "PATCH",
@@ -64,7 +64,7 @@ test("whoever makes an object owns what it sent, and not what the cluster filled
   expect(repeated.body.metadata.resourceVersion).toBe(labelled.body.metadata.resourceVersion);
 });
 
-test("a node that says only what it has can give all of it out", async () => {
+test("a node's allocatable defaults to its capacity", async () => {
   const capacity = { cpu: "4", memory: "8Gi", pods: "110" };
   expect((await s.call("POST", "/api/v1/nodes", { metadata: { name: "fake" }, status: { capacity } })).body.status.allocatable).toEqual(
     capacity,

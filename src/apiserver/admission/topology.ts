@@ -1,4 +1,4 @@
-// What a pod and an Ingress get from where they are, and from the cluster's choice.
+// The PodTopologyLabels and DefaultIngressClass plugins.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
@@ -8,11 +8,11 @@ import { isPodCreate, type MakePlugin } from "./model/admission.ts";
 
 const shared = [REGION_LABEL, ZONE_LABEL];
 
-/** The labels of a node that its pods have too, so that a program knows its zone without a right to see nodes. */
+/** The node labels that are copied to pods, so that a pod can learn its zone without access to Nodes. */
 export const topologyLabels = (node: { metadata: { labels?: Record<string, string> } } | undefined): Record<string, string> =>
   Object.fromEntries(shared.flatMap((key) => (node?.metadata.labels?.[key] === undefined ? [] : [[key, node.metadata.labels[key]]])));
 
-/** For a pod that is made on its node; others get the labels when they are bound. */
+/** Handles pods that are created with a nodeName. Others get the labels when they are bound. */
 export const podTopologyLabels: MakePlugin = (source) => ({
   async admit(request) {
     const { metadata, spec } = request.object as core.Pod;
@@ -24,7 +24,7 @@ export const podTopologyLabels: MakePlugin = (source) => ({
 
 const IS_DEFAULT = "ingressclass.kubernetes.io/is-default-class";
 
-/** Of the classes that one of the annotations makes the default, the newest. */
+/** The newest class that is annotated as the default. */
 export const newestDefault = (classes: Iterable<KubeObject>, annotations: readonly string[]): KubeObject | undefined =>
   [...classes]
     .filter((c) => annotations.some((key) => c.metadata.annotations?.[key] === "true"))
@@ -34,7 +34,7 @@ export const newestDefault = (classes: Iterable<KubeObject>, annotations: readon
         (a.metadata.name ?? "").localeCompare(b.metadata.name ?? ""),
     )[0];
 
-/** An Ingress that names no class is of the default one; of several the newest. */
+/** Assigns the default IngressClass to an Ingress without one. */
 export const defaultIngressClass: MakePlugin = (source) => ({
   admit({ operation, kind, subresource, object }) {
     if (operation !== "create" || subresource || kind.group !== "networking.k8s.io" || kind.kind !== "Ingress") return;

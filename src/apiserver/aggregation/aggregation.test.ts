@@ -1,5 +1,4 @@
-// Requests through the apiserver to another one behind a Service, which is told
-// who asks.
+// Proxying to an aggregated API server.
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -39,7 +38,7 @@ async function answer(request: Incoming): Promise<Response> {
   if (!request.certificate || subjectOf(request.certificate).commonName !== "front-proxy-client") return json(401, {});
   if (target === GROUP) return json(200, { kind: "APIResourceList", apiVersion: "v1", groupVersion: "other.example.com/v1", resources });
   if (target === "/openapi/v3") return json(200, { paths: { [GROUP.slice(1)]: { serverRelativeURL: `/openapi/v3${GROUP}?hash=A1` } } });
-  // What is served is asked for from time to time.
+  // Periodic discovery requests are not recorded.
   seen.push({ request, body: new TextDecoder().decode(await request.body(1000)) });
   if (target.endsWith("/away")) return new Reply(302, { location: "https://elsewhere.example.com/" });
   return json(request.method === "POST" ? 201 : 200, { kind: "Thing", apiVersion: "other.example.com/v1", metadata: { name: "a" } });
@@ -118,7 +117,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-test("a request goes to the server behind the Service, which is told who asks", async () => {
+test("a request reaches the aggregated server with the user's identity", async () => {
   const { code, body } = await s.call("POST", `${GROUP}/namespaces/default/things?fieldManager=me`, { kind: "Thing" });
   expect([code, body.kind]).toEqual([201, "Thing"]);
   const { request, body: sent } = seen.at(-1)!;
@@ -132,12 +131,12 @@ test("a request goes to the server behind the Service, which is told who asks", 
   expect(headersOf("x-remote-group")).toEqual(["system:masters", "system:authenticated"]);
 });
 
-test("both servers tell of a request under one id", async () => {
+test("both servers use the same audit ID", async () => {
   const { headers } = await s.call("GET", `${GROUP}/namespaces/default/things/a`);
   expect(headersOf("audit-id")).toEqual([headers.get("audit-id")!]);
 });
 
-test("nobody can say by a header who they are", async () => {
+test("clients cannot spoof identity headers", async () => {
   const headers = { "x-remote-user": "root", "x-remote-group": "all", "x-remote-extra-a": "b", authorization: "Basic YTpi" };
   const tls = { ca: s.ca, cert: s.admin.cert, key: s.admin.key };
   await fetch(`${s.server}${GROUP}/namespaces/default/things/a`, { headers, tls });
@@ -146,7 +145,7 @@ test("nobody can say by a header who they are", async () => {
   expect([...headersOf("x-remote-extra-a"), ...headersOf("authorization")]).toEqual([]);
 });
 
-test("who may not do it here does not get there", async () => {
+test("an unauthorized request is not forwarded", async () => {
   const before = seen.length;
   for (const path of ["things", "things/a", "things/a/sub/and/more"]) {
     const response = await fetch(`${s.server}${GROUP}/namespaces/default/${path}`, { tls: { ca: s.ca } });
@@ -160,7 +159,7 @@ test("a redirect is not passed on", async () => {
   expect([response.status, await response.text()]).toEqual([502, "the backend attempted to redirect this request, which is not permitted"]);
 });
 
-test("a watch is sent on as it comes", async () => {
+test("a watch is streamed", async () => {
   const ending = new AbortController();
   const tls = { ca: s.ca, cert: s.admin.cert, key: s.admin.key };
   const response = await fetch(`${s.server}${GROUP}/things?watch=1`, { tls, signal: ending.signal });
@@ -186,7 +185,7 @@ test("an upgraded connection is joined to the server's", async () => {
   expect([...headersOf("x-remote-user"), ...headersOf("sec-websocket-key")]).toEqual(["kubernetes-admin", "eA=="]);
 });
 
-test("servers behind this one can read how to know its users", async () => {
+test("aggregated servers can read the authentication ConfigMap", async () => {
   const { code, body } = await s.call("GET", "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication");
   expect([code, body.data]).toEqual([
     200,
@@ -214,7 +213,7 @@ test("a server is asked directly where the environment names a proxy", async () 
   }
 });
 
-test("discovery tells of what the other server serves, in both forms", async () => {
+test("both discovery formats include the aggregated resources", async () => {
   const { body } = await s.call("GET", "/apis");
   const version = { groupVersion: "other.example.com/v1", version: "v1" };
   const found = body.groups.at(-1);
@@ -260,7 +259,7 @@ test("controllers of this process reach the other server's resources", async () 
   }
 });
 
-test("OpenAPI documents of the other server stand in the index, and come from there", async () => {
+test("aggregated OpenAPI documents are indexed and proxied", async () => {
   const { paths } = (await s.call("GET", "/openapi/v3")).body;
   expect(paths["apis/apps/v1"]).toBeDefined();
   expect(paths["apis/other.example.com/v1"]).toEqual({ serverRelativeURL: `/openapi/v3${GROUP}?hash=A1` });
@@ -268,7 +267,7 @@ test("OpenAPI documents of the other server stand in the index, and come from th
   expect(seen.at(-1)!.request.target).toBe(`/openapi/v3${GROUP}?hash=A1`);
 });
 
-test("a server with a certificate of somebody else's is not asked, unless that does not matter", async () => {
+test("an untrusted certificate is rejected, unless verification is skipped", async () => {
   const path = "/apis/apiregistration.k8s.io/v1/apiservices/v1.other.example.com";
   const patch = (spec: object) => s.call("PATCH", path, { spec }, "application/merge-patch+json");
   await patch({ caBundle: Buffer.from(s.ca).toString("base64") });
@@ -285,7 +284,7 @@ test("a server with a certificate of somebody else's is not asked, unless that d
   expect((await s.call("GET", `${GROUP}/things`)).code).toBe(200);
 });
 
-test("a name that is no ASCII arrives as UTF-8", async () => {
+test("a non-ASCII user name arrives as UTF-8", async () => {
   await s.api
     .transport({ name: "zoë", groups: ["system:masters"] })
     .raw(`${GROUP}/things/a`)

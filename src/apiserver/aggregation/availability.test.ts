@@ -24,7 +24,7 @@ function problem(spec: object | undefined, slice?: object) {
 const ports = [{ name: "https", port: 443 }];
 const endpoints = [{ addresses: ["10.0.0.1"] }];
 
-test("what stands in the way of a Service is told in upstream's words", () => {
+test("Service problems are reported with upstream's messages", () => {
   expect(problem(undefined)).toMatchObject({ reason: "ServiceNotFound", message: 'service/other in "tools" is not present' });
   expect(problem({ ports: [{ port: 80 }] })).toMatchObject({
     reason: "ServicePortError",
@@ -46,7 +46,7 @@ test("what stands in the way of a Service is told in upstream's words", () => {
   expect(problem({ type: "ExternalName", externalName: "a.example.com" })).toBeUndefined();
 });
 
-test("the time of the condition is that of its last change between true and false", () => {
+test("lastTransitionTime changes only with the status", () => {
   const first = withAvailable([], failedCheck("no"), "2026-01-01T00:00:00Z");
   expect(withAvailable(first, failedCheck("no"), "2026-01-02T00:00:00Z")).toBe(first);
   const [other] = withAvailable(first, failedCheck("not now"), "2026-01-02T00:00:00Z");

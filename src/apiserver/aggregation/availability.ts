@@ -1,4 +1,4 @@
-// Whether an API server behind this one can be asked, in upstream's words.
+// Computes the Available condition of an APIService, with upstream's messages.
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
@@ -8,17 +8,17 @@ import type { Collections } from "../webhooks/client.ts";
 import type { RemoteService } from "./service-resolver.ts";
 
 type Condition = apiregistration.APIServiceCondition;
-export type Said = Omit<Condition, "type" | "lastTransitionTime">;
+export type Availability = Omit<Condition, "type" | "lastTransitionTime">;
 
-export const local: Said = { status: "True", reason: "Local", message: "Local APIServices are always available" };
-export const passed: Said = { status: "True", reason: "Passed", message: "all checks passed" };
+export const local: Availability = { status: "True", reason: "Local", message: "Local APIServices are always available" };
+export const passed: Availability = { status: "True", reason: "Passed", message: "all checks passed" };
 
-const no = (reason: string, message: string): Said => ({ status: "False", reason, message });
+const no = (reason: string, message: string): Availability => ({ status: "False", reason, message });
 
-export const failedCheck = (why: string): Said => no("FailedDiscoveryCheck", why);
+export const failedCheck = (why: string): Availability => no("FailedDiscoveryCheck", why);
 
-/** What is wrong with the Service, before anybody is asked. */
-export function serviceProblem(collections: Collections, { spec }: RemoteService): Said | undefined {
+/** Checks the Service and its endpoints, before any request is sent. */
+export function serviceProblem(collections: Collections, { spec }: RemoteService): Availability | undefined {
   const { namespace, name, port = 443 } = spec.service;
   const where = `service/${name} in ${JSON.stringify(namespace)}`;
   const found = collections.need("", "v1", "services").bucket.get(objectKey(namespace, name))?.object as core.Service | undefined;
@@ -33,15 +33,15 @@ export function serviceProblem(collections: Collections, { spec }: RemoteService
     .filter((slice) => serviceOf(slice) === `${namespace}/${name}`);
   if (slices.length === 0) return no("EndpointsNotFound", `cannot find endpointslices for ${where}`);
   const portName = wanted.name ?? "";
-  const isThere = (slice: discovery.EndpointSlice) =>
+  const hasEndpoints = (slice: discovery.EndpointSlice) =>
     slice.endpoints?.some((e) => e.conditions?.ready !== false) &&
     slice.ports?.some((p) => (p.name ?? "") === portName && p.port !== undefined);
-  if (slices.some(isThere)) return undefined;
+  if (slices.some(hasEndpoints)) return undefined;
   return no("MissingEndpoints", `endpointslices for ${where} have no addresses with port name ${JSON.stringify(portName)}`);
 }
 
-/** The conditions with Available as it is said; the same ones where nothing is new. */
-export function withAvailable(conditions: readonly Condition[], said: Said, now: string): readonly Condition[] {
+/** Sets the Available condition. Returns the same array if nothing changes. */
+export function withAvailable(conditions: readonly Condition[], said: Availability, now: string): readonly Condition[] {
   const before = conditions.find((c) => c.type === "Available");
   if (before?.status === said.status && before.reason === said.reason && before.message === said.message) return conditions;
   const lastTransitionTime = before?.status === said.status ? (before.lastTransitionTime ?? now) : now;

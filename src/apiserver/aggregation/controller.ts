@@ -1,5 +1,4 @@
-// Says of each APIService whether its server can be asked, and keeps what that
-// server says it serves.
+// Checks the availability of each APIService, and caches its discovery document.
 
 import type { RemoteVersion } from "../../api/discovery/remote-discovery.ts";
 import { deepEqual } from "../../api/equal.ts";
@@ -14,20 +13,20 @@ import { loopback, type RequestContext } from "../model/request.ts";
 import { fresh } from "../registry/patch.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
-import { failedCheck, local, passed, type Said, serviceProblem, withAvailable } from "./availability.ts";
+import { type Availability, failedCheck, local, passed, serviceProblem, withAvailable } from "./availability.ts";
 import { identityHeaders } from "./headers.ts";
 import { ask } from "./relay.ts";
 import { type Backend, isRemote, type ProxyClient, placeOf, type RemoteService } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
 const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
-/** Whoever may do anything is always told what there is. */
-const asker = { name: "system:kube-aggregator", groups: ["system:masters"] };
+/** Members of system:masters can always read discovery. */
+const aggregatorUser = { name: "system:kube-aggregator", groups: ["system:masters"] };
 
-/** Milliseconds after which a server that answers is asked again. */
+/** Milliseconds between checks of an available server. */
 const INTERVAL = 30_000;
-/** Those that it has to answer. */
-const PATIENCE = 5000;
+/** Milliseconds that a check may take. */
+const CHECK_TIMEOUT = 5000;
 
 export class AvailabilityController {
   readonly #registry: Registry;
@@ -37,12 +36,12 @@ export class AvailabilityController {
   readonly #queue: WorkQueue;
   readonly #retries = new ExponentialLimiter(100, INTERVAL);
   readonly #lists = new Map<string, metaV1.APIResourceList>();
-  /** Where each has its OpenAPI document. */
+  /** OpenAPI document URLs by APIService. */
   readonly #openapi = new Map<string, string>();
   readonly #ending = new AbortController();
   readonly #undo: (() => void)[] = [];
 
-  /** @param changed hears that other versions are served, or other resources */
+  /** @param changed called when the served versions or resources change */
   constructor(registry: Registry, client: ProxyClient, changed: () => void) {
     this.#registry = registry;
     this.#client = client;
@@ -72,7 +71,7 @@ export class AvailabilityController {
     });
   }
 
-  /** The cache is loaded. */
+  /** The cache must be loaded. */
   start(): void {
     const { bucket, storage } = this.#resource;
     const all = () => {
@@ -116,18 +115,18 @@ export class AvailabilityController {
     if (!isRemote(service)) {
       this.#lists.delete(name);
       this.#openapi.delete(name);
-      if (service) await this.#say(name, local);
+      if (service) await this.#updateCondition(name, local);
       return;
     }
     const said = serviceProblem(this.#registry.resources, service) ?? (await this.#check(name, service));
     if (this.#ending.signal.aborted) return;
-    await this.#say(name, said);
+    await this.#updateCondition(name, said);
     if (said.status !== "True") return { requeueAfter: this.#retries.when(name) };
     this.#retries.forget(name);
     return { requeueAfter: INTERVAL };
   }
 
-  async #check(name: string, service: RemoteService): Promise<Said> {
+  async #check(name: string, service: RemoteService): Promise<Availability> {
     const { group, version } = service.spec;
     const path = `/apis/${group}/${version}`;
     let url = path;
@@ -136,14 +135,14 @@ export class AvailabilityController {
       url = place.origin + path;
       const { code, body } = await this.#get(place, path);
       if (code < 200 || code > 299) throw new Error(`bad status from ${url}: ${code}`);
-      // Not every server has documents, and all that is lost without them is help.
+      // OpenAPI is optional, and does not affect availability.
       const index = await this.#get(place, "/openapi/v3").catch(() => undefined);
       const before = this.#openapi.get(name);
       const document = index?.code === 200 ? documentOf(index.body.toString(), path.slice(1)) : undefined;
       if (document) this.#openapi.set(name, document);
       else this.#openapi.delete(name);
       if (document !== before) this.#changed();
-      this.#learn(name, body.toString());
+      this.#cacheDiscovery(name, body.toString());
       return passed;
     } catch (error) {
       return failedCheck(`failing or missing response from ${url}: ${(error as Error).message}`);
@@ -151,14 +150,14 @@ export class AvailabilityController {
   }
 
   async #get(place: Backend, path: string): Promise<{ code: number; body: Buffer }> {
-    const signal = AbortSignal.any([this.#ending.signal, AbortSignal.timeout(PATIENCE)]);
-    const headers = [["accept", "application/json"] as const, ...identityHeaders(asker)];
+    const signal = AbortSignal.any([this.#ending.signal, AbortSignal.timeout(CHECK_TIMEOUT)]);
+    const headers = [["accept", "application/json"] as const, ...identityHeaders(aggregatorUser)];
     const { status, body } = await ask({ ...place, method: "GET", path, headers }, signal);
     return { code: status, body: Buffer.from(await new Response(body).arrayBuffer()) };
   }
 
-  /** Keeps a list of resources; a server that answers with something else is there all the same. */
-  #learn(name: string, text: string): void {
+  /** A server with an invalid discovery document still counts as available. */
+  #cacheDiscovery(name: string, text: string): void {
     let list: metaV1.APIResourceList;
     try {
       list = JSON.parse(text) as metaV1.APIResourceList;
@@ -171,7 +170,7 @@ export class AvailabilityController {
     this.#changed();
   }
 
-  async #say(name: string, said: Said): Promise<void> {
+  async #updateCondition(name: string, said: Availability): Promise<void> {
     const now = timestamp(this.#registry.now());
     const next = ({ status }: apiregistration.APIService) => withAvailable(status?.conditions ?? [], said, now);
     const known = this.#resource.bucket.get(name)?.object as apiregistration.APIService | undefined;
@@ -194,21 +193,21 @@ export class AvailabilityController {
         { subresource: "status" },
       );
     } catch (error) {
-      // Whoever was faster makes this be called again.
+      // The concurrent write triggers another sync.
       if (!isConflict(error) && !isNotFound(error)) throw error;
     }
   }
 }
 
-/** What the index of a server's OpenAPI documents says of a version. */
+/** A group version's URL in a server's OpenAPI index. */
 function documentOf(index: string, path: string): string | undefined {
   try {
     const { paths } = JSON.parse(index) as { paths?: Record<string, { serverRelativeURL?: string } | undefined> };
     const url = paths?.[path]?.serverRelativeURL;
-    // Only what is below is passed on to that server.
+    // Only this path is proxied to that server.
     return url?.split("?")[0] === `/openapi/v3/${path}` ? url : undefined;
   } catch {
-    // It is no index, so there are no documents.
+    // An invalid index lists no documents.
     return undefined;
   }
 }

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { Incoming } from "../http/incoming.ts";
 import { identityHeaders, passedOn } from "./headers.ts";
 
-test("each group and each value has a header of its own, and names are written so that a header can have them", () => {
+test("each group and extra value gets a header, with an escaped name", () => {
   const user = { name: "zoë", uid: "7", groups: ["a", "b, c"], extra: { "example.com/scopes": ["x", "y"], "50%": ["z"] } };
   expect(identityHeaders(user)).toEqual([
     ["X-Remote-User", Buffer.from("zoë").toString("latin1")],
@@ -15,7 +15,7 @@ test("each group and each value has a header of its own, and names are written s
   ]);
 });
 
-test("what says who the client is, or is of its connection, is not passed on", () => {
+test("identity and hop-by-hop headers are not forwarded", () => {
   const kept = ["accept", "application/json", "x-more", "1", "x-more", "2"];
   const dropped = ["x-remote-user", "x-remote-extra-a", "impersonate-user", "authorization", "host", "connection", "te", "upgrade"];
   const fields = [":method", "GET", ":path", "/", ...dropped.flatMap((name) => [name, "root"]), ...kept];

@@ -1,21 +1,20 @@
-// What another API server is told in headers: all that the client said, but
-// who asks as it was found out here.
+// The headers for aggregated API servers: the client's own, with the authenticated identity in place of its credentials.
 import { badRequest } from "../../api/status.ts";
 import { ipOf } from "../../rpc/model/peer.ts";
 import { readRequest } from "../../rpc/proxy/request.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { UserInfo } from "../model/request.ts";
 
-/** Names as they go into a message, and their values; a name may stand several times. */
+/** Header names and values. A name may repeat. */
 export type Fields = readonly (readonly [name: string, value: string])[];
 
-/** The names of the headers, as kube-system/extension-apiserver-authentication tells them. */
+/** The header names that kube-system/extension-apiserver-authentication publishes. */
 export const identityNames = { user: "X-Remote-User", uid: "X-Remote-Uid", group: "X-Remote-Group", extra: "X-Remote-Extra-" } as const;
 
-/** For this server, or this connection, alone. */
+/** Credentials and hop-by-hop headers, which are not forwarded. */
 const own = new Set(["authorization", "connection", "te", "upgrade"]);
 
-/** The client's headers, without those by which it could be somebody else. */
+/** The client's headers, without any that could spoof an identity. */
 export function passedOn({ fields, remote }: Incoming): Fields {
   const { headers } = readRequest(fields) ?? {};
   if (!headers) throw badRequest("the request cannot be passed on: its method, path or a header is malformed");
@@ -28,7 +27,7 @@ export function passedOn({ fields, remote }: Incoming): Fields {
   return from ? [...kept, ["x-forwarded-for", from]] : kept;
 }
 
-/** What a header's name can't have, and the percent sign that stands for it. */
+/** Characters that are invalid in header names, and the percent sign. */
 const UNFIT = /[^!#$&'*+\-.^_`|~0-9A-Za-z]/gu;
 
 const escapeName = (key: string): string =>
@@ -40,6 +39,6 @@ export function identityHeaders({ name, uid, groups, extra = {} }: UserInfo): Fi
   if (uid) fields.push([identityNames.uid, uid]);
   for (const group of groups) fields.push([identityNames.group, group]);
   for (const [key, values] of Object.entries(extra)) for (const v of values) fields.push([identityNames.extra + escapeName(key), v]);
-  // Fields are bytes; what is no ASCII goes as UTF-8.
+  // Header values are byte strings, so non-ASCII text is encoded as UTF-8.
   return fields.map(([field, value]) => [field, Buffer.from(value).toString("latin1")]);
 }

@@ -1,5 +1,4 @@
-// Passes requests of the groups that other API servers serve on to them, with
-// who asks in headers that the front proxy's certificate vouches for.
+// Proxies requests to aggregated API servers, with identity headers and the front proxy client certificate.
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { badRequest, methodNotAllowed } from "../../api/status.ts";
@@ -19,13 +18,13 @@ import { type Backend, type ProxyClient, placeOf, type RemoteService, remoteServ
 
 const log = logger("kube-apiserver");
 
-/** Milliseconds for a version's list of resources, which clients wait for before all else. */
+/** Milliseconds for a discovery request, which blocks clients at startup. */
 const DISCOVERY_TIMEOUT = 5000;
 
 /** Marks a request that a peer has forwarded, so that it is not forwarded again. */
 const PEER_PROXIED = "x-kubernetes-peer-proxied";
 
-const endless = new Set(["attach", "exec", "log", "portforward", "proxy"]);
+const longRunningSubresources = new Set(["attach", "exec", "log", "portforward", "proxy"]);
 
 export interface Forwarded extends RequestInfo {
   readonly incoming: Incoming;
@@ -48,7 +47,7 @@ export class AggregationProxy {
     this.#client = client;
   }
 
-  /** Who serves a path, where that is another server. */
+  /** The APIService of a path, if it is aggregated. */
   serverOf(path: string): RemoteService | undefined {
     const [, group, version] = /^(?:\/openapi\/v3)?\/apis\/([^/]+)\/([^/]+)/.exec(path) ?? [];
     if (!group || !version) return undefined;
@@ -80,9 +79,9 @@ export class AggregationProxy {
     });
   }
 
-  /** Whether a request may take as long as it likes, as upstream has it by the subresource's name. */
+  /** Whether a request is long-running. As upstream, the subresource's name decides. */
   takesLong({ path, target }: RequestInfo): boolean {
-    return endless.has(target?.subresource ?? "") && this.serverOf(path) !== undefined;
+    return longRunningSubresources.has(target?.subresource ?? "") && this.serverOf(path) !== undefined;
   }
 
   /** Which APIServices are not available, for /metrics. */
@@ -118,7 +117,7 @@ export class AggregationProxy {
       }
       const reply = replyOf(answer);
       if (!isDiscovery) return reply;
-      // Controllers in this process read it, who take no streams.
+      // In-process controllers read discovery, and cannot consume streams.
       const { "content-length": _, ...fields } = reply.fields;
       return new Reply(reply.code, fields, await new Response(answer.body).bytes());
     } catch (error) {
@@ -148,13 +147,13 @@ export class AggregationProxy {
     }
   }
 
-  /** Our rules hold before those of the other server. */
+  /** This server authorizes the request before the aggregated server does. */
   async #authorize({ incoming, user, path, target: asked, watch }: Forwarded): Promise<void> {
-    // Whoever reads the path further on may take it for another than the one that was allowed.
+    // The backend could resolve dot segments to a path that was not authorized.
     if (path.split("/").some((part) => part === "." || part === ".."))
       throw badRequest("the path has a segment that consists only of dots");
     const target = asked ?? longestTarget(path);
-    // Documents have been asked for, which the path's own rules have allowed.
+    // Non-resource URLs have been authorized already.
     if (!target) return;
     const verb = resourceVerb(incoming.method, target, watch);
     if (!verb) throw methodNotAllowed();
@@ -162,7 +161,7 @@ export class AggregationProxy {
   }
 }
 
-/** The resource of a path that goes on behind it, as only other servers' do. */
+/** The resource of a path with trailing segments, which only aggregated APIs have. */
 function longestTarget(path: string): ResourcePath | undefined {
   const parts = path.split("/");
   for (let length = parts.length - 1; length > 4; length--) {
@@ -172,14 +171,14 @@ function longestTarget(path: string): ResourcePath | undefined {
   return undefined;
 }
 
-/** By this the other server's audit log tells of the request under the same id. One that the client gave is passed on already. */
-const sameRecord = (incoming: Incoming): [string, string][] =>
+/** Makes both audit logs use one ID. An ID from the client is forwarded with its other headers. */
+const auditIdHeader = (incoming: Incoming): [string, string][] =>
   incoming.audit && !incoming.header("audit-id") ? [["Audit-Id", incoming.audit.id]] : [];
 
-/** The path that was allowed, and the query as it came. */
+/** The authorized path, with the raw query. */
 function pathOf({ incoming, path }: Forwarded): string {
   const at = incoming.target.indexOf("?");
   return path.split("/").map(encodeURIComponent).join("/") + (at < 0 ? "" : incoming.target.slice(at));
 }
 
-const headersOf = ({ incoming, user }: Forwarded): Fields => [...passedOn(incoming), ...identityHeaders(user), ...sameRecord(incoming)];
+const headersOf = ({ incoming, user }: Forwarded): Fields => [...passedOn(incoming), ...identityHeaders(user), ...auditIdHeader(incoming)];

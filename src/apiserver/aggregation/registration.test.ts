@@ -10,7 +10,7 @@ beforeAll(async () => {
 });
 afterAll(() => s?.[Symbol.asyncDispose]());
 
-/** Resolves when the APIService is there, or not there. */
+/** Waits until a GET of the APIService returns this code. */
 async function until(name: string, code: number) {
   for (let left = 200; left > 0; left--) {
     const answer = await s.call("GET", `${SERVICES}/${name}`);
@@ -22,7 +22,7 @@ async function until(name: string, code: number) {
 
 const available = [expect.objectContaining({ type: "Available", status: "True", reason: "Local" })];
 
-test("what comes with Kubernetes has an APIService that is served here", async () => {
+test("built-in group versions have local APIServices", async () => {
   const { body } = await s.call("GET", `${SERVICES}/v1.apps`);
   expect(body).toMatchObject({
     metadata: { labels: { "kube-aggregator.kubernetes.io/automanaged": "onstart" } },
@@ -32,7 +32,7 @@ test("what comes with Kubernetes has an APIService that is served here", async (
   expect((await s.call("GET", `${SERVICES}/v1.`)).code).toBe(200);
 });
 
-test("the APIService of a definition comes and goes with it, and one that somebody made stays", async () => {
+test("a CRD's APIService is created and deleted with it, and a user's is kept", async () => {
   const group = "shop.example.com";
   const names = { plural: "orders", singular: "order", kind: "Order", listKind: "OrderList" };
   const schema = { openAPIV3Schema: { type: "object" } };
@@ -57,7 +57,7 @@ test("the APIService of a definition comes and goes with it, and one that somebo
   expect((await until(`v2.${group}`, 200)).spec).toEqual(own);
 });
 
-test("an APIService that can't be right is refused", async () => {
+test("an invalid APIService is rejected", async () => {
   const spec = { group: "a.example.com", version: "v1", groupPriorityMinimum: 0, versionPriority: 1001, insecureSkipTLSVerify: true };
   const { code, body } = await s.call("POST", SERVICES, {
     apiVersion: "apiregistration.k8s.io/v1",

@@ -1,6 +1,4 @@
-// The APIServices of what this server serves itself: those of Kubernetes' own
-// versions are made once, and those of CustomResourceDefinitions come and go
-// with them.
+// Registers local APIServices for built-in group versions and CRDs.
 
 import { customPriority } from "../../api/discovery/remote-discovery.ts";
 import type * as apiextensions from "../../api/gen/apiextensions/v1.ts";
@@ -20,7 +18,7 @@ import { create } from "../registry/write.ts";
 import { local, withAvailable } from "./availability.ts";
 import { priorities } from "./priorities.ts";
 
-/** Says that the server looks after an APIService: since it started ("onstart"), or always ("true"). */
+/** Marks an APIService that the server syncs at startup ("onstart") or continuously ("true"). */
 const MANAGED = "kube-aggregator.kubernetes.io/automanaged";
 const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
 
@@ -31,7 +29,7 @@ const localService = (group: string, version: string, how: "onstart" | "true", p
   spec: { group, version, groupPriorityMinimum: priority.group, versionPriority: priority.version },
 });
 
-/** Those that a new store has to hold. */
+/** The APIServices of the built-in group versions. */
 export function builtinServices(now: number, off: ReadonlySet<Kind>): KubeObject[] {
   const served = new Set(resourceKinds.flatMap((kind) => (off.has(kind) ? [] : [`${kind.group}/${kind.version}`])));
   const status = { conditions: withAvailable([], local, timestamp(now)) };
@@ -59,7 +57,7 @@ export class Registration {
     });
   }
 
-  /** The cache is loaded. */
+  /** The cache must be loaded. */
   start(): void {
     const look = (object: KubeObject | undefined) => {
       const { group, versions = [] } = (object as apiextensions.CustomResourceDefinition | undefined)?.spec ?? {};

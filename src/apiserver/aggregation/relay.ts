@@ -8,7 +8,7 @@ import { isRead } from "../http/request-info.ts";
 
 const proxy = () => import("../../rpc/proxy/relay.ts");
 
-/** A body that has come whole is no larger than what a client may send unasked. */
+/** An upper bound for a body that arrived within the initial flow control window. */
 const MAX_WHOLE_BODY = 4 * 1024 * 1024;
 
 /** Resolves with the head of the response. */
@@ -16,7 +16,7 @@ export async function ask(request: Relayed, signal: AbortSignal, body?: AsyncIte
   return (await proxy()).relay(request, body, signal);
 }
 
-/** The same with the method and the body of a client's request. */
+/** Forwards the method and body of a client's request. */
 export async function passOn(incoming: Incoming, to: Omit<Relayed, "method">, signal = incoming.signal): Promise<RelayedResponse> {
   const request = { ...to, method: incoming.method };
   if (isRead(incoming.method) && !incoming.length) return ask(request, signal);

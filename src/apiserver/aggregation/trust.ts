@@ -1,12 +1,11 @@
-// What API servers behind this one read to know its users: whose certificates
-// to trust, and in which headers the front proxy says who asks.
+// Publishes the CAs and request headers with which aggregated API servers authenticate users.
 
 import type { KubeObject } from "../../api/object.ts";
 import { certificatesIn } from "../../platform/crypto/certificate.ts";
 import { endOf } from "../../platform/crypto/certificate-request.ts";
 import type { RequestHeaders } from "../model/request-headers.ts";
 
-/** Those that the proxy here sends. */
+/** The headers that this server's proxy sends. */
 export const proxiedHeaders: Omit<RequestHeaders, "clientCa" | "allowedNames"> = {
   usernameHeaders: ["X-Remote-User"],
   uidHeaders: ["X-Remote-Uid"],
@@ -14,19 +13,19 @@ export const proxiedHeaders: Omit<RequestHeaders, "clientCa" | "allowedNames"> =
   extraHeadersPrefix: ["X-Remote-Extra-"],
 };
 
-/** Milliseconds after its end that an authority stays, for servers whose clocks differ. */
-const SLACK = 300_000;
+/** Milliseconds for which an expired CA is kept. */
+const CLOCK_SKEW = 300_000;
 
 type Data = Readonly<Record<string, string | undefined>>;
 
-/** The certificates of all of them that have not ended, each once. */
+/** Merges PEM bundles, without expired and duplicate certificates. */
 function bundle(pems: readonly (string | undefined)[], now: number): string {
   const all = new Map(pems.flatMap((pem) => certificatesIn(pem ?? "")).map((pem) => [pem.replace(/\s/g, ""), pem]));
-  const holds = (pem: string) => (endOf(pem)?.getTime() ?? 0) > now - SLACK;
+  const holds = (pem: string) => (endOf(pem)?.getTime() ?? 0) > now - CLOCK_SKEW;
   return [...all.values().filter(holds)].map((pem) => `${pem}\n`).join("");
 }
 
-/** Nothing where somebody wrote another thing there than a list. */
+/** Parses a JSON list of strings. Anything else counts as empty. */
 function listIn(json = "[]"): string[] {
   try {
     const value: unknown = JSON.parse(json);
@@ -37,8 +36,8 @@ function listIn(json = "[]"): string[] {
 }
 
 /**
- * kube-system/extension-apiserver-authentication. A server adds what it trusts to what is there: while an authority
- * is replaced, the servers of a cluster differ, and each would otherwise undo the others' writes for ever.
+ * Builds kube-system/extension-apiserver-authentication by merging into the stored data. During a CA rotation the API
+ * servers differ, and would otherwise keep overwriting each other.
  */
 export function authenticationConfig(
   clientCa: string,
@@ -66,6 +65,6 @@ export function authenticationConfig(
     }),
   };
   const metadata = { name: "extension-apiserver-authentication", namespace: "kube-system" };
-  // An empty map is not stored, and would differ from what is each time.
+  // An empty map is not stored, so it would always count as a change.
   return { apiVersion: "v1", kind: "ConfigMap", metadata, data: Object.keys(data).length > 0 ? data : undefined };
 }

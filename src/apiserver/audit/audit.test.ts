@@ -1,4 +1,4 @@
-// The audit log of a server: what it keeps of requests, as its policy says.
+// Audit logging in a running server.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -47,10 +47,10 @@ const all = () =>
     .trimEnd()
     .split("\n")
     .map((line) => JSON.parse(line) as Event);
-/** What the log has of requests to a path. */
+/** The logged events for a request URI. */
 const of = (uri: string) => all().filter((e) => e.requestURI === uri);
 
-test("a request is told of with who sent it, what came of it, and why it was allowed", async () => {
+test("an event has the user, the response and the authorization reason", async () => {
   const uri = "/api/v1/namespaces/default/secrets";
   const { headers } = await s.call("POST", uri, { metadata: { name: "key" }, stringData: { a: "secret" } });
   const [event, ...others] = of(uri);
@@ -74,7 +74,7 @@ test("a request is told of with who sent it, what came of it, and why it was all
   expect(readFileSync(path, "utf8")).not.toContain("c2VjcmV0");
 });
 
-test.skipIf(lacks("kubectl"))("bodies are kept where the policy wants them, without who set which fields", async () => {
+test.skipIf(lacks("kubectl"))("bodies are logged according to the policy, without managedFields", async () => {
   const uri = "/api/v1/namespaces/team/configmaps";
   await s.call("POST", uri, { metadata: { name: "c" }, data: { a: "1" } });
   await s.call("PATCH", `${uri}/c`, { data: { a: "2" } }, "application/merge-patch+json");
@@ -92,7 +92,7 @@ test.skipIf(lacks("kubectl"))("bodies are kept where the policy wants them, with
   expect(of(`${uri}?limit=500`)[0]).toMatchObject({ verb: "list", responseObject: { kind: "Table" } });
 });
 
-test("a token is told of by what its user will be known by", async () => {
+test("an issued token's credential ID is logged", async () => {
   const uri = "/api/v1/namespaces/team/serviceaccounts/default/token";
   const { body } = await s.call("POST", uri, { spec: {} });
   const { jti } = JSON.parse(Buffer.from(body.status.token.split(".")[1], "base64url").toString());
@@ -100,7 +100,7 @@ test("a token is told of by what its user will be known by", async () => {
   expect(Object.keys(body.status).sort()).toEqual(["expirationTimestamp", "token"]);
 });
 
-test.skipIf(lacks("kubectl"))("what is refused is told of with its reason", async () => {
+test.skipIf(lacks("kubectl"))("a denial is logged with its reason", async () => {
   const jane = await s.kubeconfigFor("jane");
   await s.kubectl(["get", "secrets", "key", "-n", "default"], { kubeconfig: jane, fails: true });
   expect(of("/api/v1/namespaces/default/secrets/key")[0]).toMatchObject({
@@ -113,7 +113,7 @@ test.skipIf(lacks("kubectl"))("what is refused is told of with its reason", asyn
   ]);
 });
 
-test.skipIf(lacks("kubectl"))("somebody who acts as another is told of with both", async () => {
+test.skipIf(lacks("kubectl"))("an impersonated request is logged with both users", async () => {
   await s.kubectl(["get", "nodes", "one", "--as=jane", "--as-group=ops"], { fails: true });
   expect(of("/api/v1/nodes/one")[0]).toMatchObject({
     user: { username: "kubernetes-admin" },
@@ -121,7 +121,7 @@ test.skipIf(lacks("kubectl"))("somebody who acts as another is told of with both
   });
 });
 
-test("a watch is told of when it begins, and when it has ended", async () => {
+test("a watch is logged at its start and its end", async () => {
   const uri = "/api/v1/services?watch=true";
   const client = new AbortController();
   await fetch(s.server + uri, { tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key }, signal: client.signal });
@@ -131,7 +131,7 @@ test("a watch is told of when it begins, and when it has ended", async () => {
   expect(of(uri).map((e) => e.stage)).toEqual(["ResponseStarted", "ResponseComplete"]);
 });
 
-test("paths and resources of level None are not in it", async () => {
+test("requests at level None are not logged", async () => {
   await fetch(`${s.server}/healthz/ping`, { tls: { ca: s.ca } });
   await s.call("GET", "/api/v1/events");
   await s.call("GET", "/version");
@@ -139,7 +139,7 @@ test("paths and resources of level None are not in it", async () => {
   expect(of("/version")[0]).toMatchObject({ verb: "get", responseStatus: { code: 200 } });
 });
 
-test("policies and pod security say in it what they found", async () => {
+test("policies and Pod Security add audit annotations", async () => {
   const group = "/apis/admissionregistration.k8s.io/v1";
   const rule = { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] };
   await s.call("POST", `${group}/validatingadmissionpolicies`, {

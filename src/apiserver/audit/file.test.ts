@@ -17,7 +17,7 @@ const open = (options: Partial<LogFileOptions> = {}) =>
   new LogFile({ path: join(folder, "audit.log"), maxSize: 10, maxAge: 0, maxBackups: 0, compress: false, now: () => now, ...options });
 const read = (name: string) => readFileSync(join(folder, name), "utf8");
 
-test("a full file gets the time in its name, and a new one begins, also after a restart", () => {
+test("a full file is rotated with a timestamp, including after a restart", () => {
   const first = open();
   first.write("12345\n");
   first.close();
@@ -29,7 +29,7 @@ test("a full file gets the time in its name, and a new one begins, also after a 
   expect(statSync(join(folder, "audit.log")).mode & 0o777).toBe(0o600);
 });
 
-test("as many old files stay as are wanted, and none that are too old", () => {
+test("backups are limited by count and age", () => {
   const file = open({ maxBackups: 2, maxAge: 60_000 });
   for (const seconds of [0, 1, 2, 3]) {
     now += seconds * 1000;
@@ -42,7 +42,7 @@ test("as many old files stay as are wanted, and none that are too old", () => {
   expect(readdirSync(folder).length).toBe(2);
 });
 
-test("old files are packed where that is wanted", () => {
+test("backups can be compressed", () => {
   const file = open({ compress: true });
   file.write("123456789\n");
   file.write("next\n");

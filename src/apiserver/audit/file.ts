@@ -1,5 +1,4 @@
-// A log file that begins anew when it is full, and keeps some of those before:
-// names, sizes and ages as of upstream's (gopkg.in/natefinch/lumberjack.v2).
+// A rotating log file, with the same file names and limits as upstream's (gopkg.in/natefinch/lumberjack.v2).
 import {
   closeSync,
   fstatSync,
@@ -23,22 +22,22 @@ export interface LogFileOptions {
   readonly maxAge: number;
   /** Old files that are kept; 0 for all. */
   readonly maxBackups: number;
-  /** Old files are packed with gzip. */
+  /** Whether rotated files are compressed with gzip. */
   readonly compress: boolean;
   readonly now?: () => number;
 }
 
-const PACKED = ".gz";
+const GZIP_SUFFIX = ".gz";
 
 export class LogFile {
-  readonly #o: LogFileOptions;
+  readonly #options: LogFileOptions;
   readonly #now: () => number;
   #fd: number;
   #size: number;
 
-  /** Throws what the system says where the file can't be written. */
+  /** Throws if the file cannot be opened for writing. */
   constructor(options: LogFileOptions) {
-    this.#o = options;
+    this.#options = options;
     this.#now = options.now ?? Date.now;
     mkdirSync(dirname(options.path), { recursive: true, mode: 0o700 });
     [this.#fd, this.#size] = this.#open();
@@ -46,14 +45,14 @@ export class LogFile {
   }
 
   #open(): [fd: number, size: number] {
-    const fd = openSync(this.#o.path, "a", 0o600);
+    const fd = openSync(this.#options.path, "a", 0o600);
     return [fd, fstatSync(fd).size];
   }
 
-  /** Writes a line, whole and at once. */
+  /** Writes a line synchronously. */
   write(line: string): void {
     const bytes = Buffer.from(line);
-    if (this.#size > 0 && this.#size + bytes.length > this.#o.maxSize) this.#rotate();
+    if (this.#size > 0 && this.#size + bytes.length > this.#options.maxSize) this.#rotate();
     for (let at = 0; at < bytes.length; ) at += writeSync(this.#fd, bytes, at);
     this.#size += bytes.length;
   }
@@ -64,7 +63,7 @@ export class LogFile {
 
   /** "audit-2026-01-31T10-20-30.400.log" */
   #backup(at: number): string {
-    const { path } = this.#o;
+    const { path } = this.#options;
     const ending = extname(path);
     const time = new Date(at).toISOString().slice(0, -1).replaceAll(":", "-");
     return join(dirname(path), `${basename(path, ending)}-${time}${ending}`);
@@ -72,24 +71,24 @@ export class LogFile {
 
   #rotate(): void {
     const old = this.#backup(this.#now());
-    renameSync(this.#o.path, old);
+    renameSync(this.#options.path, old);
     closeSync(this.#fd);
     [this.#fd, this.#size] = this.#open();
-    if (this.#o.compress) {
-      writeFileSync(old + PACKED, gzipSync(readFileSync(old)), { mode: 0o600 });
+    if (this.#options.compress) {
+      writeFileSync(old + GZIP_SUFFIX, gzipSync(readFileSync(old)), { mode: 0o600 });
       rmSync(old);
     }
     this.#tidy();
   }
 
   #tidy(): void {
-    const { path, maxBackups, maxAge } = this.#o;
+    const { path, maxBackups, maxAge } = this.#options;
     if (maxBackups === 0 && maxAge === 0) return;
     const [folder, ending] = [dirname(path), extname(path)];
     const start = `${basename(path, ending)}-`;
     const oldest = maxAge > 0 ? this.#now() - maxAge : Number.NEGATIVE_INFINITY;
     const backups = readdirSync(folder).flatMap((name) => {
-      const plain = name.endsWith(PACKED) ? name.slice(0, -PACKED.length) : name;
+      const plain = name.endsWith(GZIP_SUFFIX) ? name.slice(0, -PACKED.length) : name;
       const time = plain.startsWith(start) && plain.endsWith(ending) ? plain.slice(start.length, plain.length - ending.length) : "";
       const m = /^(\d{4}-\d\d-\d\dT\d\d)-(\d\d)-(\d\d\.\d{3})$/.exec(time);
       return m ? [{ name, at: Date.parse(`${m[1]}:${m[2]}:${m[3]}Z`) }] : [];

@@ -1,12 +1,11 @@
-// The audit log: who asked for what, and what came of it, as far as a policy
-// wants it kept.
+// Audit logging: applies the policy, and sends events to the log and webhook backends.
 import { internalError } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { labelText, MetricSet } from "../../platform/metrics.ts";
 import { waitAtMost } from "../../platform/wait.ts";
 import { LogFile, type LogFileOptions } from "./file.ts";
 import { legacyLine } from "./legacy.ts";
-import { keptOf, type Policy } from "./policy.ts";
+import { evaluatePolicy, type Policy } from "./policy.ts";
 import { AuditRecord, type Event, type Received } from "./record.ts";
 import { AuditWebhook, type AuditWebhookOptions } from "./webhook.ts";
 
@@ -14,20 +13,20 @@ export { parsePolicy } from "./policy.ts";
 export type { AuditRecord, Received } from "./record.ts";
 
 const log = logger("kube-apiserver");
-/** Milliseconds that the last events may take when the server ends. */
-const PATIENCE = 5000;
+/** Milliseconds to send buffered events at shutdown. */
+const FLUSH_TIMEOUT = 5000;
 const logLabels = labelText({ plugin: "log" });
 const webhookLabels = labelText({ plugin: "webhook" });
 
 export interface AuditOptions extends LogFileOptions {
   readonly policy: Policy;
-  /** A file, "-" for the standard output, or nothing where only the webhook is told. */
+  /** A file, "-" for standard output, or empty to use only the webhook. */
   readonly path: string;
   readonly webhook?: AuditWebhookOptions | undefined;
-  /** Bytes of an event from where on its bodies are left out, in the log and for the webhook; none by default. */
+  /** Per backend, the event size in bytes above which bodies are omitted. Unlimited by default. */
   readonly largest?: { readonly log?: number | undefined; readonly webhook?: number | undefined };
   readonly format: "json" | "legacy";
-  /** Requests that can't be told of are refused. */
+  /** Rejects requests that cannot be audited. */
   readonly strict: boolean;
 }
 
@@ -35,7 +34,7 @@ export class Audit {
   readonly #options: AuditOptions;
   readonly #file: LogFile | undefined;
   readonly #webhook: AuditWebhook | undefined;
-  /** Whether the webhook has taken that a request has come. */
+  /** Whether the webhook accepted each request's RequestReceived event. */
   readonly #deliveries = new WeakMap<AuditRecord, Promise<boolean>>();
   readonly #metrics = new MetricSet();
   readonly #events = this.#metrics.counter(
@@ -52,25 +51,25 @@ export class Audit {
     "Number of requests rejected because of an error in the audit backend.",
   );
 
-  /** Throws what the system says where the file can't be written. */
+  /** Throws if the log file cannot be opened. */
   constructor(options: AuditOptions) {
     this.#options = options;
     if (options.path && options.path !== "-") this.#file = new LogFile(options);
     if (options.webhook) this.#webhook = new AuditWebhook(options.webhook, (events) => this.#errors.inc(events, webhookLabels));
   }
 
-  /** A request that is to be told of, which has been received; undefined for others. */
+  /** Starts a request's record. Returns undefined if the policy does not audit it. */
   begin(received: Received): AuditRecord | undefined {
-    const kept = keptOf(this.#options.policy, received.attributes);
+    const kept = evaluatePolicy(this.#options.policy, received.attributes);
     this.#levels.inc(1, labelText({ level: kept.level }));
     if (kept.level === "None") return undefined;
     const record: AuditRecord = new AuditRecord(received, kept, (event) => this.#write(event, record));
-    // Whoever is not known has no request worked on.
+    // Unauthenticated requests are rejected anyway.
     if (received.isUnknown || record.reach("RequestReceived") || !this.#options.strict) return record;
     throw this.#refusal();
   }
 
-  /** Where a request has to wait until the webhook has been told of it: rejects where that fails. */
+  /** In strict mode, resolves once the webhook has the RequestReceived event, and rejects if delivery fails. */
   confirmed(record: AuditRecord): Promise<void> | undefined {
     return this.#deliveries.get(record)?.then((isTaken) => {
       if (!isTaken) throw this.#refusal();
@@ -115,14 +114,14 @@ export class Audit {
     }
   }
 
-  /** Resolves when the webhook has been told of all, or takes too long. */
+  /** Closes the file, and flushes the webhook with a timeout. */
   async close(): Promise<void> {
     this.#file?.close();
-    if (this.#webhook) await waitAtMost(this.#webhook.flush(), PATIENCE);
+    if (this.#webhook) await waitAtMost(this.#webhook.flush(), FLUSH_TIMEOUT);
   }
 }
 
-/** The event's line, without bodies where it would be too long with them; undefined where it is even so. */
+/** Drops the bodies of an oversized event. Returns undefined if it is still too large. */
 function shortened({ json, fields }: Event, most = Number.POSITIVE_INFINITY): string | undefined {
   if (json.length <= most) return json;
   const annotations = { ...(fields.annotations as object | undefined), "audit.k8s.io/truncated": "true" };

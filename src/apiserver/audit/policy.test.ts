@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { FeatureGates } from "../../api/features/gates.ts";
 import type { Attributes } from "../model/request.ts";
-import { keptOf, parsePolicy } from "./policy.ts";
+import { evaluatePolicy, parsePolicy } from "./policy.ts";
 
 const HEAD = "apiVersion: audit.k8s.io/v1\nkind: Policy\n";
 const read = (rules: string, warn: (text: string) => void = () => {}) => parsePolicy(`${HEAD}rules:\n${rules}`, warn);
@@ -17,7 +17,7 @@ const asked = (text: string, user = "jane", ...groups: string[]): Attributes => 
   return { ...who, resource: { group: "", version: "v1", resource, ...more } };
 };
 
-test("the first rule that fits says what is kept", () => {
+test("the first matching rule sets the level", () => {
   const policy = read(`
 - { level: None, users: [robot] }
 - { level: Request, userGroups: [ops], verbs: [delete] }
@@ -26,7 +26,7 @@ test("the first rule that fits says what is kept", () => {
 - { level: None, resources: [{ group: apps }], omitManagedFields: true }
 - { level: Metadata, nonResourceURLs: ["/metrics", "/health*"] }
 `);
-  const level = (...of: Parameters<typeof asked>) => keptOf(policy, asked(...of)).level;
+  const level = (...of: Parameters<typeof asked>) => evaluatePolicy(policy, asked(...of)).level;
   expect(level("get secrets team/a", "robot")).toBe("None");
   expect(level("delete secrets team/a", "jane", "ops")).toBe("Request");
   expect(level("get pods/log team/web")).toBe("Metadata");
@@ -40,13 +40,13 @@ test("the first rule that fits says what is kept", () => {
 
 test("stages that the policy omits add to those of a rule", () => {
   const policy = parsePolicy(`${HEAD}omitStages: [RequestReceived]\nrules: [{ level: Metadata, omitStages: [Panic] }]`, () => {});
-  expect(keptOf(policy, asked("get pods"))).toEqual({
+  expect(evaluatePolicy(policy, asked("get pods"))).toEqual({
     ...{ level: "Metadata", omitManagedFields: false },
     omitStages: ["RequestReceived", "Panic"],
   });
 });
 
-test("a policy that is wrong is refused with what and where", () => {
+test("an invalid policy is rejected with the field and reason", () => {
   expect(() => parsePolicy("rules: []", () => {})).toThrow("must be a Policy of audit.k8s.io/v1");
   expect(() => parsePolicy(`${HEAD}rules: []`, () => {})).toThrow("0 rules");
   expect(() => read("- { level: Some }")).toThrow('rules[0].level: Unsupported value: "Some": supported values: "None", "Metadata"');
@@ -63,5 +63,8 @@ test("from 1.36 the group * matches every API group", () => {
   const text = `${HEAD}rules:\n- { level: Request, resources: [{ group: "*", resources: [pods] }] }`;
   expect(() => parsePolicy(text, () => {})).toThrow("rules[0].resources.group");
   const policy = parsePolicy(text, () => {}, new FeatureGates({}, "1.36"));
-  expect([keptOf(policy, asked("get pods"))?.level, keptOf(policy, asked("get nodes"))?.level ?? "None"]).toEqual(["Request", "None"]);
+  expect([evaluatePolicy(policy, asked("get pods"))?.level, evaluatePolicy(policy, asked("get nodes"))?.level ?? "None"]).toEqual([
+    "Request",
+    "None",
+  ]);
 });

@@ -37,18 +37,18 @@ export interface Policy {
   readonly omitManagedFields?: boolean;
 }
 
-/** What is kept of one request. */
-export interface Kept {
+/** The policy's result for one request. */
+export interface AuditConfig {
   readonly level: AuditLevel;
   readonly omitStages: readonly Stage[];
   readonly omitManagedFields: boolean;
 }
 
-const nothing: Kept = { level: "None", omitStages: [], omitManagedFields: false };
+const nothing: AuditConfig = { level: "None", omitStages: [], omitManagedFields: false };
 
-/** The first rule that fits says it; a request that none fits is not kept. */
-export function keptOf({ rules, omitStages = [], omitManagedFields = false }: Policy, attributes: Attributes): Kept {
-  const rule = rules.find((r) => fits(r, attributes));
+/** The first matching rule wins. A request that matches none is not audited. */
+export function evaluatePolicy({ rules, omitStages = [], omitManagedFields = false }: Policy, attributes: Attributes): AuditConfig {
+  const rule = rules.find((r) => ruleMatches(r, attributes));
   if (!rule) return nothing;
   return {
     level: rule.level,
@@ -57,10 +57,10 @@ export function keptOf({ rules, omitStages = [], omitManagedFields = false }: Po
   };
 }
 
-/** An empty list leaves it open. */
+/** An empty list matches everything. */
 const among = (list: readonly string[] | undefined, ...values: readonly string[]) => !list?.length || values.some((v) => list.includes(v));
 
-function fits(rule: Rule, { user, verb, resource, path }: Attributes): boolean {
+function ruleMatches(rule: Rule, { user, verb, resource, path }: Attributes): boolean {
   if (!among(rule.users, user.name) || !among(rule.userGroups, ...user.groups) || !among(rule.verbs, verb)) return false;
   if (rule.namespaces?.length || rule.resources?.length) {
     if (!resource || !among(rule.namespaces, resource.namespace ?? "")) return false;
@@ -104,8 +104,8 @@ const policyShape: Shape = {
 };
 
 /**
- * Reads a policy from YAML or JSON. Throws an Error that says what is wrong with it.
- * @param warn hears of fields that are not known, and have no effect
+ * Parses a policy from YAML or JSON. Throws if it is invalid.
+ * @param warn called for unknown fields, which are ignored
  */
 export function parsePolicy(text: string, warn: (text: string) => void, gates?: FeatureGates): Policy {
   const value = parseDocument(text);

@@ -1,14 +1,13 @@
-// One request as the audit log tells of it: an Event of audit.k8s.io/v1 at each
-// stage (k8s.io/apiserver/pkg/audit).
+// Collects a request's audit data, and emits an audit.k8s.io/v1 Event at each stage (k8s.io/apiserver/pkg/audit).
 import { parseJsonStrict } from "../../api/codec/strict.ts";
 import { apiVersion, type GroupVersionKind, type KubeObject } from "../../api/object.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
 import type { Status } from "../../api/status.ts";
 import { type Audited, type AuditLevel, auditLevels } from "../model/audit.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
-import type { Kept, Stage } from "./policy.ts";
+import type { AuditConfig, Stage } from "./policy.ts";
 
-/** What is known of a request before anybody works on it. */
+/** The data that is available when a request arrives. */
 export interface Received {
   readonly id: string;
   readonly attributes: Attributes;
@@ -16,18 +15,18 @@ export interface Received {
   readonly uri: string;
   readonly userAgent: string;
   readonly sourceIPs: readonly string[];
-  /** Nobody knows who sent it. */
+  /** Authentication failed. */
   readonly isUnknown?: boolean;
 }
 
-/** An event: its fields in the order that they are written in, bodies apart. */
+/** An audit event. `fields` is in output order, and excludes the bodies. */
 export interface Event {
   readonly fields: Readonly<Record<string, unknown>>;
   /** The line of the JSON format. */
   readonly json: string;
 }
 
-const LONGEST_AGENT = 1024;
+const MAX_USER_AGENT_LENGTH = 1024;
 
 const userOf = ({ name, uid, groups, extra }: UserInfo) => ({
   username: name,
@@ -38,7 +37,7 @@ const userOf = ({ name, uid, groups, extra }: UserInfo) => ({
 
 type Part = { metadata?: { managedFields?: unknown } } | undefined;
 
-/** An object, a list or a table without who set which fields. */
+/** Removes managedFields from an object, list or table. */
 function withoutManagedFields(json: string): string {
   const value = parseJsonStrict(json).value as { items?: Part[]; rows?: { object?: Part }[] } & NonNullable<Part>;
   for (const part of [value, ...(value.items ?? []), ...(value.rows ?? []).map((r) => r.object)]) delete part?.metadata?.managedFields;
@@ -47,7 +46,7 @@ function withoutManagedFields(json: string): string {
 
 export class AuditRecord implements Audited {
   readonly #received: Received;
-  readonly #kept: Kept;
+  readonly #kept: AuditConfig;
   readonly #write: (event: Event) => boolean;
   readonly #at = Date.now();
   readonly #annotations = new Map<string, string>();
@@ -60,8 +59,8 @@ export class AuditRecord implements Audited {
   #hasBegun = false;
   #isOver = false;
 
-  /** @param write resolves with whether the event is kept */
-  constructor(received: Received, kept: Kept, write: (event: Event) => boolean) {
+  /** @param write returns whether the event was recorded */
+  constructor(received: Received, kept: AuditConfig, write: (event: Event) => boolean) {
     this.#received = received;
     this.#kept = kept;
     this.#write = write;
@@ -71,7 +70,7 @@ export class AuditRecord implements Audited {
     return this.#received.id;
   }
 
-  /** Of a request of somebody unknown the answer's beginning is told, and nothing else. */
+  /** An unauthenticated request is audited only at ResponseStarted. */
   get isUnknown(): boolean {
     return this.#received.isUnknown === true;
   }
@@ -119,12 +118,12 @@ export class AuditRecord implements Audited {
     return this.#kept.omitManagedFields ? withoutManagedFields(json) : json;
   }
 
-  /** The answer has a code; it is on its way, or, for one that lasts, begins. */
+  /** Records the response code. */
   responded(code: number): void {
     this.#status = { ...this.#status, code };
   }
 
-  /** Tells of a stage; returns whether that is kept. An answer begins once, and after the last stage there is none. */
+  /** Emits a stage's event, and returns whether that succeeded. Ignores a repeated ResponseStarted, and stages after the last. */
   reach(stage: Stage): boolean {
     if (this.#isOver || (stage === "ResponseStarted" && this.#hasBegun)) return true;
     this.#hasBegun ||= stage === "ResponseStarted";
@@ -134,7 +133,7 @@ export class AuditRecord implements Audited {
 
   #event(stage: Stage): Event {
     const { id, attributes, uri, userAgent, sourceIPs, isUnknown } = this.#received;
-    const agent = userAgent.length > LONGEST_AGENT ? `${userAgent.slice(0, LONGEST_AGENT)}...TRUNCATED` : userAgent;
+    const agent = userAgent.length > MAX_USER_AGENT_LENGTH ? `${userAgent.slice(0, MAX_USER_AGENT_LENGTH)}...TRUNCATED` : userAgent;
     const annotations = Object.fromEntries([...this.#annotations].sort(([a], [b]) => (a < b ? -1 : 1)));
     const before = {
       ...{ kind: "Event", apiVersion: "audit.k8s.io/v1", level: this.#kept.level, auditID: id, stage },
@@ -159,7 +158,7 @@ export class AuditRecord implements Audited {
     return { fields: { ...before, ...after }, json };
   }
 
-  /** What the path leaves open is said by the object. */
+  /** The objectRef. Fields that the path lacks come from the object. */
   #reference({ group, version, resource, subresource, namespace, name }: NonNullable<Attributes["resource"]>) {
     const object = this.#object;
     const all = {

@@ -23,7 +23,7 @@ const server = Bun.serve({
 });
 afterAll(() => server.stop(true));
 
-test("a webhook is told of requests in batches, of large ones without their bodies", async () => {
+test("events are sent in batches, and large ones without their bodies", async () => {
   const client = new ReviewClient({ server: `https://localhost:${server.port}`, ca: pki.ca });
   const policy = parsePolicy(
     "{apiVersion: audit.k8s.io/v1, kind: Policy, omitStages: [RequestReceived], rules: [{level: Request}]}",
@@ -58,7 +58,7 @@ test("events that a webhook does not take are counted as lost", async () => {
   expect(lost).toBe(3);
 });
 
-test("a strict webhook hears of a request before it is worked on, which fails where it does not", async () => {
+test("in strict mode, a request waits for the webhook and fails with it", async () => {
   const told: string[] = [];
   let isUp = true;
   const client = {

@@ -1,4 +1,4 @@
-// Tells a webhook of requests, some at a time (k8s.io/apiserver/plugin/pkg/audit/buffered).
+// Sends audit events to a webhook in batches (k8s.io/apiserver/plugin/pkg/audit/buffered).
 import { logger } from "../../platform/log.ts";
 import type { ReviewClient } from "../auth/webhooks/review-client.ts";
 
@@ -6,15 +6,15 @@ const log = logger("kube-apiserver");
 
 export interface AuditWebhookOptions {
   readonly client: Pick<ReviewClient, "send">;
-  /** Events that may wait; more are lost. */
+  /** The most buffered events. Further ones are dropped. */
   readonly bufferSize: number;
-  /** Events that go together at most. */
+  /** The most events per batch. */
   readonly batchSize: number;
-  /** Bytes that go together at most. */
+  /** The most bytes per batch. */
   readonly batchBytes: number;
-  /** Milliseconds after which fewer go, too. */
+  /** Milliseconds after which a partial batch is sent. */
   readonly wait: number;
-  /** A request is worked on once the webhook has been told of it, and refused where it can't be. */
+  /** Blocks each request until its first event is delivered, and rejects it if that fails. */
   readonly strict?: boolean;
 }
 
@@ -25,7 +25,7 @@ export class AuditWebhook {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #sending: Promise<void> = Promise.resolve();
 
-  /** @param lost hears how many events nobody will be told of */
+  /** @param lost called with the number of dropped events */
   constructor(options: AuditWebhookOptions, lost: (events: number) => void) {
     this.#options = options;
     this.#lost = lost;
@@ -44,12 +44,12 @@ export class AuditWebhook {
     return true;
   }
 
-  /** Tells of an event at once, whatever else waits; resolves with whether the webhook has taken it. */
+  /** Sends an event without buffering. Resolves with whether the webhook accepted it. */
   deliver(event: string): Promise<boolean> {
     return this.#send([event]);
   }
 
-  /** Sends what waits; resolves when all has been sent, or is lost. */
+  /** Resolves when all buffered events are sent or dropped. */
   flush(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;

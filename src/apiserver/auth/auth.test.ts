@@ -47,7 +47,7 @@ describe("authentication", () => {
     for (const wrong of [withUids("1", "2"), withUids("")])
       await expect(new Authenticator({}).authenticate(wrong)).rejects.toThrow("Unauthorized");
   });
-  test("a user is told which certificate it came with", async () => {
+  test("a certificate's user has its credential ID", async () => {
     const user = await new Authenticator({}).authenticate({ certificate: jane.raw });
     expect(user.extra).toEqual({
       "authentication.kubernetes.io/credential-id": [`X509SHA256=${jane.fingerprint256.replaceAll(":", "").toLowerCase()}`],
@@ -73,7 +73,7 @@ describe("authentication", () => {
 });
 
 describe("service account tokens", () => {
-  test("stand for their account while it is there", async () => {
+  test("are valid while their service account exists", async () => {
     const t = await tokens();
     const { token } = await t.create({ namespace: "default", name: "robot", uid: "u1" }, { audiences: [] });
     expect(await t.verify(token)).toMatchObject({
@@ -84,7 +84,7 @@ describe("service account tokens", () => {
     const old = await t.create({ namespace: "default", name: "robot", uid: "of a deleted account" }, { audiences: [] });
     expect(await t.verify(old.token)).toBeUndefined();
   });
-  test("bound to a pod end with it", async () => {
+  test("are invalid once their bound pod is deleted", async () => {
     const pods = new Map([["p", "pod-uid"]]);
     const t = await tokens(pods);
     const { token } = await t.create(
@@ -96,14 +96,14 @@ describe("service account tokens", () => {
     pods.delete("p");
     expect(await t.verify(token)).toBeUndefined();
   });
-  test("are for their audience only, and not of another issuer's key", async () => {
+  test("need the right audience and signing key", async () => {
     const t = await tokens();
     const { token } = await t.create({ namespace: "default", name: "robot", uid: "u1" }, { audiences: ["vault"] });
     expect(await t.verify(token)).toBeUndefined();
     expect(await t.review(token, ["vault", "other"])).toMatchObject({ audiences: ["vault"] });
     expect(await (await tokens()).review(token, ["vault"])).toBeUndefined();
   });
-  test("signed by a key of another type are another's, or are found good by the key after it", async () => {
+  test("skip verification keys of another type", async () => {
     const [ec, rsa] = [await keys(), await keys("rsa")];
     const options = { issuer: "https://issuer", lookup };
     const signed = new ServiceAccountTokens({ ...options, ...rsa });
@@ -179,7 +179,7 @@ describe("role-based access control", () => {
   ];
   for (const [title, attributes, allowed] of rows) test(title, () => expect(authorizer.authorize(attributes).allowed).toBe(allowed));
 
-  test("a binding counts from the moment it is there until it is gone", () => {
+  test("adding or removing a binding takes effect immediately", () => {
     const bound: rbac.RoleBinding[] = [];
     let generation = 0;
     const changing = new RbacAuthorizer({
@@ -199,7 +199,7 @@ describe("role-based access control", () => {
     expect(said).toEqual([false, true, false]);
   });
 
-  test("an allowance tells which binding it comes from", () => {
+  test("an allowed decision names its binding", () => {
     expect(authorizer.authorize(on(user("system:serviceaccount:team:robot"), "get", "pods", "team")).reason).toBe(
       'RBAC: allowed by RoleBinding "readers/team" of ClusterRole "view" to ServiceAccount "robot/team"',
     );

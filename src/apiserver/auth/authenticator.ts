@@ -1,4 +1,4 @@
-// Who sends a request: a client certificate, a bearer token, or nobody known.
+// Authenticates requests by client certificate or bearer token.
 import { createHash } from "node:crypto";
 import { unauthorized } from "../../api/status.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
@@ -17,9 +17,9 @@ export interface StaticToken {
 }
 
 export interface Credentials {
-  /** The verified client certificate in DER; one connection's is one array. */
+  /** The verified client certificate in DER. All requests of a connection share the array. */
   certificate?: Uint8Array;
-  /** What is wrong with a certificate that was shown and not verified. */
+  /** Why the client certificate failed verification. */
   certificateError?: string;
   /** The Authorization header. */
   authorization?: string;
@@ -30,16 +30,16 @@ export interface AuthenticatorOptions {
   readsCertificateUid?: boolean;
   tokens?: readonly StaticToken[];
   serviceAccounts?: ServiceAccountTokens;
-  /** Asked in this order about tokens that neither a file nor this server has made. */
+  /** Further token authenticators, tried in order after static and service account tokens. */
   sources?: () => readonly TokenSource[];
 }
 
 const AUTHENTICATED = "system:authenticated";
 
-/** Made once a connection, not with each of its requests. */
+/** Computed once per connection. */
 const credentialIds = new WeakMap<Uint8Array, string>();
 
-/** By which an audit log, a webhook or an approver tells one certificate of a user from another. */
+/** Identifies a certificate in audit events, webhook requests and CSRs. */
 function credentialId(certificate: Uint8Array): string {
   let id = credentialIds.get(certificate);
   if (id === undefined) {
@@ -61,7 +61,7 @@ function certificateUser(certificate: Uint8Array, readsUid: boolean): UserInfo |
 
 export class Authenticator {
   readonly #options: AuthenticatorOptions;
-  /** By token, as upstream looks them up; the first of several. */
+  /** Users by token. For duplicates, the first wins. */
   readonly #staticUsers = new Map<string, UserInfo>();
 
   constructor(options: AuthenticatorOptions) {
@@ -71,7 +71,7 @@ export class Authenticator {
         this.#staticUsers.set(token, { name: user, groups: [...groups, AUTHENTICATED], ...(uid ? { uid } : {}) });
   }
 
-  /** Throws a 401 for credentials that are there and wrong; none at all is the anonymous user. */
+  /** Throws 401 for invalid credentials. Returns the anonymous user if there are none. */
   async authenticate({ certificate, certificateError, authorization }: Credentials): Promise<UserInfo> {
     const user = certificate && certificateUser(certificate, this.#options.readsCertificateUid ?? true);
     if (user) return user;
@@ -81,33 +81,33 @@ export class Authenticator {
     };
     if (authorization === undefined) return nobody();
     const token = /^bearer +(\S+)$/i.exec(authorization.trim())?.[1];
-    // Other schemes are somebody else's, as upstream has it: without a bearer token nobody is known.
+    // As upstream, schemes other than Bearer are ignored.
     if (token === undefined) return nobody();
     const { serviceAccounts } = this.#options;
     const known = this.#staticUsers.get(token) ?? (await serviceAccounts?.verify(token));
     if (known) return known;
-    const vouched = await this.#vouched(token, serviceAccounts?.audiences ?? []);
+    const vouched = await this.#authenticateExternally(token, serviceAccounts?.audiences ?? []);
     if (!vouched) throw unauthorized();
     return vouched.user;
   }
 
   /**
-   * Whom a bearer token stands for before the audiences; undefined where it is for none of them.
-   * @param audiences the API's own where empty
+   * Authenticates a token. Returns undefined unless it is valid for one of the audiences.
+   * @param audiences empty means the API server's own
    */
   async review(token: string, audiences: readonly string[]): Promise<Reviewed | undefined> {
     const { serviceAccounts } = this.#options;
     const own = serviceAccounts?.audiences ?? [];
     const asked = audiences.length ? audiences : own;
-    // A token of the file names no audience: it is for the API alone.
+    // A static token is valid only for the API server's audiences.
     const user = this.#staticUsers.get(token);
-    if (!user) return (await serviceAccounts?.review(token, asked)) ?? this.#vouched(token, asked);
+    if (!user) return (await serviceAccounts?.review(token, asked)) ?? this.#authenticateExternally(token, asked);
     const common = own.filter((a) => asked.includes(a));
     return common.length || !asked.length ? { user, audiences: common } : undefined;
   }
 
-  /** What others say of a token. One that fails does not keep the next from knowing it. */
-  async #vouched(token: string, audiences: readonly string[]): Promise<Reviewed | undefined> {
+  /** Tries each token source. An error in one does not stop the next. */
+  async #authenticateExternally(token: string, audiences: readonly string[]): Promise<Reviewed | undefined> {
     for (const source of this.#options.sources?.() ?? []) {
       try {
         const vouched = await source.vouch(token, audiences);

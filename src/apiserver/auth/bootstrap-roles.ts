@@ -1,6 +1,5 @@
-// Roles and bindings that every cluster has from the start: those of the tables
-// in roles/ (k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy),
-// and what kubun's own parts need beside them.
+// The bootstrap roles and bindings: upstream's from roles/
+// (k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy), and those of kubun's own components.
 
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
@@ -26,7 +25,7 @@ export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
   ...(rulesByVersion(gates)["system:node"] ?? []),
 ];
 
-/** Load balancers' addresses are held by objects. */
+/** Load balancer addresses are allocated as IPAddress objects. */
 const holdsAddresses = [rule("get list watch create delete", "networking.k8s.io", "ipaddresses")];
 
 /** Upstream gives each controller an account of its own; ours share one identity. */
@@ -66,7 +65,7 @@ const nodeAgents: Rules = {
     rule("get", "storage.k8s.io", "storageclasses"),
     rule("create patch", "core", "events"),
   ],
-  // What Felix reads, which is all that policies can name.
+  // Felix reads every resource that a policy can select.
   "system:calico-node": [
     rule(READ, "core", "pods namespaces serviceaccounts services nodes"),
     rule("patch", "core", "nodes/status"),
@@ -79,7 +78,7 @@ const nodeAgents: Rules = {
   ],
 };
 
-/** Beside upstream's, or in addition to them. */
+/** kubun's own roles, and its additions to upstream's. */
 const own: Rules = {
   ...nodeAgents,
   // NodeRestriction narrows its writes to its own Node and volumes.
@@ -114,11 +113,11 @@ const own: Rules = {
   ],
   "system:kube-controller-manager": ourControllers,
   [`${CONTROLLER}service-controller`]: holdsAddresses,
-  // With metrics-server these come by a role of its own.
+  // metrics-server's manifest normally provides these rules.
   [METRICS_READER]: [rule(READ, "metrics.k8s.io", "nodes pods")],
 };
 
-/** Roles whose rules are those of others: which they take, and which of these three take them. */
+/** The aggregated roles, each with the role that it aggregates into. */
 const aggregated: readonly [name: string, partOf?: string][] = [["view", "edit"], ["edit", "admin"], ["admin"]];
 
 const labelFor = (name: string) => ({ [`${GROUP}/aggregate-to-${name}`]: "true" });
@@ -148,7 +147,7 @@ const bindings: [role: string, ...subjects: rbac.Subject[]][] = [
   ["system:public-info-viewer", group("system:authenticated"), group("system:unauthenticated")],
   ["system:monitoring", group("system:monitoring")],
   ["system:service-account-issuer-discovery", group("system:serviceaccounts")],
-  // Nodes have their rights from the Node authorizer. Those who do without it add them here.
+  // The Node authorizer grants node permissions. Clusters without it add subjects here.
   ["system:node"],
   ["system:node-proxier", user("system:kube-proxy")],
   ["system:flannel", user("system:flannel")],
@@ -197,7 +196,7 @@ function clusterRoles(gates: FeatureGates): rbac.ClusterRole[] {
   for (const [name, partOf] of aggregated) {
     const role = clusterRole(name, [], partOf ? labelFor(partOf) : {});
     role.aggregationRule = { clusterRoleSelectors: [{ matchLabels: labelFor(name) }] };
-    // They count before a controller has looked.
+    // Aggregate now, so that the roles work before the controller runs.
     role.rules = aggregatedRules(role, roles);
     roles.push(role);
   }

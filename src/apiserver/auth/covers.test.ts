@@ -13,7 +13,7 @@ function rule(text: string): Rule {
   return { verbs: verbs!, apiGroups, resources, ...(names ? { resourceNames: names } : {}) };
 }
 
-describe("what somebody holds covers what he grants", () => {
+describe("held rules cover granted rules", () => {
   const rows: [title: string, held: string[], wanted: string[], missing: string[]][] = [
     ["by the same rule", ["get core pods"], ["get core pods"], []],
     ["by a rule for more", ["get,list core,apps pods,secrets"], ["list core secrets"], []],
@@ -53,10 +53,10 @@ describe("what somebody holds covers what he grants", () => {
     });
 });
 
-/** The order of members is none of a rule's meaning. */
+/** Key order is irrelevant. */
 const sorted = (r: Rule) => Object.fromEntries(Object.entries(r).sort());
 
-test("a rule breaks down to one verb of one thing each", () => {
+test("a rule breaks down into atomic rules", () => {
   expect(breakdown(rule("get,list core,apps pods a,b"))).toHaveLength(8);
   expect(breakdown(rule("get,post /a,/b"))).toHaveLength(4);
   expect(breakdown({ verbs: ["get"] })).toEqual([]);

@@ -1,13 +1,11 @@
-// Whether rules grant what other rules do
-// (k8s.io/component-helpers/auth/rbac/validation, Covers): the wanted ones are
-// broken down so far that each part is held by a single rule or by none.
+// Checks whether RBAC rules cover other rules (k8s.io/component-helpers/auth/rbac/validation, Covers).
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 
 type Rule = rbac.PolicyRule;
 
 const none: readonly string[] = [];
 
-/** A rule as rules of one verb for one resource, of one name where names are given, or for one path. */
+/** Splits a rule into atomic rules, each with one verb and one resource, resource name or URL. */
 export function breakdown(rule: Rule): Rule[] {
   const parts: Rule[] = [];
   const verbs = rule.verbs ?? none;
@@ -32,7 +30,7 @@ export function combinations({ verbs, apiGroups, resources, resourceNames, nonRe
 const includes = (held: readonly string[] | undefined, wanted: string | undefined) => held?.includes(wanted ?? "") === true;
 const orAll = (held: readonly string[] | undefined, wanted: string | undefined) => includes(held, "*") || includes(held, wanted);
 
-/** A subresource is also held by the one of that name of every resource. */
+/** A rule for a subresource of all resources also matches. */
 function resourceHeld(held: readonly string[] | undefined, wanted: string): boolean {
   if (orAll(held, wanted)) return true;
   const slash = wanted.indexOf("/");
@@ -43,16 +41,16 @@ function urlHeld(held: readonly string[] | undefined, wanted: string): boolean {
   return (held ?? none).some((h) => h === wanted || (h.endsWith("*") && wanted.startsWith(h.replace(/\*+$/, ""))));
 }
 
-/** Whether a rule holds a part of a breakdown. */
+/** Whether a rule covers an atomic rule. */
 function holds(held: Rule, part: Rule): boolean {
   if (!orAll(held.verbs, part.verbs[0])) return false;
-  // Without names a part means every object, which a rule for some of them is not enough for.
+  // A rule with resourceNames cannot cover one without.
   if (held.resourceNames?.length && !(part.resourceNames && includes(held.resourceNames, part.resourceNames[0]))) return false;
   if (part.nonResourceURLs) return urlHeld(held.nonResourceURLs, part.nonResourceURLs[0]!);
   return orAll(held.apiGroups, part.apiGroups![0]) && resourceHeld(held.resources, part.resources![0]!);
 }
 
-/** What of the wanted rules no held one grants, broken down; empty where they are covered. */
+/** The atomic rules of `wanted` that `held` does not cover. */
 export function uncovered(held: readonly Rule[], wanted: readonly Rule[]): Rule[] {
   return wanted.flatMap(breakdown).filter((part) => !held.some((h) => holds(h, part)));
 }

@@ -1,4 +1,4 @@
-// Who may write which roles and bindings, as users of different rights find it.
+// Privilege escalation prevention for roles and bindings.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { StatusError, serviceUnavailable } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -67,7 +67,7 @@ afterAll(async () => {
 });
 
 describe("a role", () => {
-  test("holds nothing that its writer lacks: the refusal lists what that is", async () => {
+  test("cannot exceed its writer's permissions, and the error lists the missing ones", async () => {
     const { name, api } = await user([writes, pods]);
     const error = await refusal(
       api.create(clusterRoles, {
@@ -118,7 +118,7 @@ describe("a role", () => {
     expect(await admin.get<typeof made>(target)).toEqual(made);
   });
 
-  test("of more rights than its writer's changes only in what the garbage collector needs", async () => {
+  test("that exceeds its writer's permissions accepts only garbage collection changes", async () => {
     const { api } = await user([writes]);
     const name = unique("held");
     const made = await admin.create(clusterRoles, { metadata: { name, finalizers: ["example.com/hold"] }, rules: [secrets] });
@@ -143,7 +143,7 @@ describe("a role", () => {
     expect((await refusal(api.create(at("roles", "default"), { metadata: { name }, rules: [secrets] }))).code).toBe(403);
   });
 
-  test("gathers others' rules only if its writer holds everything", async () => {
+  test("needs full permissions for an aggregationRule", async () => {
     const aggregationRule = { clusterRoleSelectors: [{ matchLabels: { a: "b" } }] };
     const { api } = await user([writes]);
     const target = { ...clusterRoles, name: unique("gathers") };
@@ -160,7 +160,7 @@ describe("a role", () => {
 describe("a binding", () => {
   const binding = (name: string, roleRef: object, subjects = toJane) => ({ metadata: { name }, roleRef, subjects });
 
-  test("grants no role of more rights than its writer's", async () => {
+  test("cannot grant a role that exceeds its writer's permissions", async () => {
     const { name, api } = await user([], [writes]);
     const self = [{ kind: "User", apiGroup: GROUP, name }];
     const error = await refusal(api.create(bindings, binding("mine", ref("cluster-admin"), self)));
@@ -228,7 +228,7 @@ describe("a binding", () => {
     await admin.create(bindings, binding(unique("early"), ref("later", "Role")));
   });
 
-  test("of the whole cluster is not to be had by the right to bind a namespace's role, nor by a role of another group", async () => {
+  test("cannot be cluster-wide through a namespaced bind permission or another API group", async () => {
     const { api } = await user([writes, on(["bind"], GROUP, ["roles"]), on(["*"], "example.com", ["*"])]);
     expect((await refusal(api.create(clusterBindings, binding("a", ref("cluster-admin", "Role"))))).code).toBe(422);
     expect((await refusal(api.create(clusterBindings, binding("a", { ...ref("cluster-admin"), apiGroup: "example.com" })))).code).toBe(422);
@@ -238,7 +238,7 @@ describe("a binding", () => {
   });
 });
 
-test("members of system:masters and holders of everything are not asked, and without RBAC nobody is", async () => {
+test("system:masters and cluster admins are exempt, and so is everyone without RBAC", async () => {
   const grant = (name: string) => ({ metadata: { name }, roleRef: ref("cluster-admin"), subjects: toJane });
   await admin.create(bindings, grant(unique("any")));
   await (await user(everything)).api.create(clusterBindings, grant(unique("any")));

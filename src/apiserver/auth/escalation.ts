@@ -1,6 +1,5 @@
-// Nobody hands out by a role or a binding what he does not hold himself
-// (pkg/registry/rbac/{role,clusterrole,rolebinding,clusterrolebinding}/policybased):
-// the right to write these objects would otherwise be the right to everything.
+// Prevents privilege escalation: users can grant only permissions that they hold
+// (pkg/registry/rbac/{role,clusterrole,rolebinding,clusterrolebinding}/policybased).
 import { deepEqual } from "../../api/equal.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import { truncated } from "../../api/limits.ts";
@@ -18,21 +17,21 @@ const fullAuthority: readonly rbac.PolicyRule[] = [
   { verbs: ["*"], nonResourceURLs: ["*"] },
 ];
 
-/** They are the product of the lengths of a rule's lists, so 2 KB can hold a hundred million. */
+/** A rule expands to the product of its lists' lengths, so 2 KB can yield a hundred million combinations. */
 const MAX_COMBINATIONS = 20_000;
 const MAX_REFUSAL_LENGTH = 64 * 1024;
 
 export interface EscalationOptions {
-  /** Whether the server's authorizer allows it, so that without RBAC nobody is refused. */
+  /** The server's whole authorizer chain, so that AlwaysAllow also permits escalation. */
   readonly allowed: Allowed;
   /** What a user holds in a namespace, or in the whole cluster. */
   held(user: UserInfo, namespace: string | undefined): readonly rbac.PolicyRule[];
-  /** A stored role, as fresh as a GET is. Throws 404, and what the store throws. */
+  /** A consistent read of a role. Throws 404 or a storage error. */
   role(resource: "roles" | "clusterroles", namespace: string | undefined, name: string): Promise<Pick<rbac.ClusterRole, "rules">>;
 }
 
-/** What the garbage collector changes of metadata, and what follows from any change. */
-const collected = {
+/** Metadata that the garbage collector, or any write, changes. */
+const gcFields = {
   ownerReferences: undefined,
   finalizers: undefined,
   managedFields: undefined,
@@ -42,11 +41,11 @@ const collected = {
 type Role = rbac.Role | rbac.ClusterRole;
 type Binding = rbac.RoleBinding | rbac.ClusterRoleBinding;
 
-const uncollected = (o: KubeObject) => ({ ...o, metadata: { ...o.metadata, ...collected } });
+const withoutGcFields = (o: KubeObject) => ({ ...o, metadata: { ...o.metadata, ...gcFields } });
 
-/** Whether nothing is to be asked: the user may do everything, or the garbage collector only goes on with the object, which grants nothing. */
-const isFree = ({ object, old, context }: GuardedWrite<KubeObject>): boolean =>
-  context.user.groups.includes(MASTERS) || (old !== undefined && deepEqual(uncollected(object), uncollected(old)));
+/** system:masters is exempt, and so are updates of garbage collection fields only. */
+const isExempt = ({ object, old, context }: GuardedWrite<KubeObject>): boolean =>
+  context.user.groups.includes(MASTERS) || (old !== undefined && deepEqual(withoutGcFields(object), withoutGcFields(old)));
 
 const roleResources: ReadonlyMap<string, string> = new Map([
   ["Role", "roles"],
@@ -82,7 +81,7 @@ function confirm(rights: EscalationOptions, resource: string, write: GuardedWrit
 export const guardRoles =
   (resource: string) =>
   async (write: GuardedWrite<Role>, { rights }: { rights: EscalationOptions }): Promise<void> => {
-    if (isFree(write)) return;
+    if (isExempt(write)) return;
     const { context, object, old, name } = write;
     const { namespace } = object.metadata;
     if (
@@ -95,7 +94,7 @@ export const guardRoles =
     )
       return;
     confirm(rights, resource, write, object.rules ?? []);
-    // It may gather any rules, and taking it away may keep rules that were to go.
+    // An aggregationRule can collect any permission, and removing it keeps the collected rules.
     if ((aggregates(object) || aggregates(old)) && missing(rights, write, fullAuthority).length)
       throw forbidden(
         { group: GROUP, resource },
@@ -119,7 +118,7 @@ async function referenced(
 export const guardBindings =
   (resource: string) =>
   async (write: GuardedWrite<Binding>, { rights }: { rights: EscalationOptions }): Promise<void> => {
-    if (isFree(write)) return;
+    if (isExempt(write)) return;
     const { namespace } = write.object.metadata;
     const ref: rbac.RoleRef = { ...{ apiGroup: "", kind: "", name: "" }, ...write.object.roleRef };
     const bound = roleResources.get(ref.kind);

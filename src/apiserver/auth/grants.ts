@@ -1,5 +1,4 @@
-// Role bindings by whom they name, so that a decision looks at those of one
-// user alone, however many there are.
+// Indexes role bindings by subject, so that authorization reads only the user's own.
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { UserInfo } from "../model/request.ts";
 
@@ -47,7 +46,7 @@ export class Grants {
     const { subject, namespace } = grant;
     if (subject.kind === "User") add(this.#users, subject.name, grant);
     if (subject.kind === "Group") add(this.#groups, subject.name, grant);
-    // An account without a namespace is of the binding's, and without that nobody's.
+    // A ServiceAccount's namespace defaults to the binding's. With neither, the subject matches no user.
     const home = subject.namespace || namespace;
     if (subject.kind === "ServiceAccount" && home) add(this.#users, `system:serviceaccount:${home}:${subject.name}`, grant);
   }

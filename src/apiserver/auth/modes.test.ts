@@ -45,7 +45,7 @@ test("each mode lets its own users through, and masters need none", () => {
   expect(ask("node", "secrets", "Node", "RBAC").reason).toBe("can only read namespaced object of this type");
 });
 
-test("what a node may do can't be listed, and that is said", () => {
+test("a node's rules review is marked incomplete", () => {
   const modes = new ModesAuthorizer(["Node", "RBAC"], node, rbac);
   expect(modes.rulesFor(users.jane, "default")).toEqual({ resourceRules: [services], nonResourceRules: [], incomplete: false });
   expect(modes.rulesFor(users.node, "default")).toMatchObject({ resourceRules: [], incomplete: true });

@@ -1,5 +1,5 @@
-// Who decides what a user may do, as --authorization-mode names them: the first
-// that allows a request lets it through (k8s.io/apiserver/pkg/authorization/union).
+// The authorizer chain of --authorization-mode. The first authorizer with an opinion decides
+// (k8s.io/apiserver/pkg/authorization/union).
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { Allowed, Attributes, Decision, UserInfo } from "../model/request.ts";
 import type { NodeAuthorizer } from "./node.ts";
@@ -68,7 +68,7 @@ export class ModesAuthorizer {
     return step === "AlwaysAllow" ? { allowed: true, reason: "" } : { allowed: false, reason: "Everything is forbidden." };
   }
 
-  /** Everything that a user may do in a namespace, as far as rules tell. */
+  /** A user's permissions in a namespace, as far as the authorizers can list them. */
   rulesFor(user: UserInfo, namespace: string): KnownRules {
     const steps = this.#steps();
     if (user.groups.includes(MASTERS) || steps.includes("AlwaysAllow")) return { ...everything, incomplete: false };

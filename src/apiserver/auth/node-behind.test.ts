@@ -1,11 +1,10 @@
-// A node that was given a pod by one API server asks another for what the pod
-// needs, before that one has heard of it.
+// A node requests a pod's Secret from an API server whose cache does not have the pod yet.
 import { expect, test } from "bun:test";
 import type { StoreClient } from "../../client/etcd.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 
-/** The same store, whose events come only when they are let through. */
+/** Wraps a store so that the test can delay its watch events. */
 function behind(store: StoreClient) {
   let held: (() => void)[] | undefined;
   const client = new Proxy(store, {
@@ -37,7 +36,7 @@ function behind(store: StoreClient) {
   };
 }
 
-test("a node is refused only for what the store says, not for what the cache has not heard", async () => {
+test("a stale cache does not cause a node's request to be denied", async () => {
   const store = new MemoryStore();
   const slow = behind(store);
   await using first = await startApiServer({ store, disabledAdmission: ["ServiceAccount"] });

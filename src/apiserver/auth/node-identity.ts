@@ -1,10 +1,10 @@
-// Which node a user is (k8s.io/kubernetes/pkg/auth/nodeidentifier).
+// Maps users to nodes (k8s.io/kubernetes/pkg/auth/nodeidentifier).
 import { AGENT_GROUP, AGENT_PREFIX } from "../../api/rules/node-join.ts";
 import type { UserInfo } from "../model/request.ts";
 
 const PREFIX = "system:node:";
 
-/** The node's name, which may be empty; undefined for a user who is none. */
+/** The node's name, which may be empty. Undefined if the user is not a node. */
 export const nodeOf = ({ name, groups }: UserInfo): string | undefined =>
   name.startsWith(PREFIX) && groups.includes("system:nodes") ? name.slice(PREFIX.length) : undefined;
 

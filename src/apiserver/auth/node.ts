@@ -16,7 +16,7 @@ import type { Attributes, Decision } from "../model/request.ts";
 import { nodeOf } from "./node-identity.ts";
 import { rulesAllow } from "./rbac.ts";
 
-/** The watch cache, as far as it tells what belongs to a node. */
+/** The watch cache lookups that relate objects to nodes. */
 export interface NodeSource {
   podsOn(node: string): Iterable<core.Pod>;
   pod(namespace: string, name: string): core.Pod | undefined;
@@ -27,15 +27,15 @@ export interface NodeSource {
   certificateRequest(namespace: string, name: string): certificates.PodCertificateRequest | undefined;
 }
 
-type Asked = NonNullable<Attributes["resource"]>;
+type ResourceAttributes = NonNullable<Attributes["resource"]>;
 
 /** Allowed, or why not. */
 type Answer = true | string;
 
-interface Question extends Omit<Asked, "version" | "fieldSelector"> {
+interface NodeRequest extends Omit<ResourceAttributes, "version" | "fieldSelector"> {
   readonly node: string;
   readonly verb: string;
-  /** Somebody who only asks may name one for what has none; there is no such object. */
+  /** A SubjectAccessReview can set this for a cluster-scoped resource, which then matches no object. */
   readonly namespace: string;
   readonly name: string;
   readonly subresource: string;
@@ -51,18 +51,18 @@ export class NodeAuthorizer {
   readonly #source: NodeSource;
   readonly #rules: readonly rbac.PolicyRule[];
   readonly #readsAccounts: boolean;
-  readonly #resources: ReadonlyMap<string, (q: Question) => Answer>;
+  readonly #resources: ReadonlyMap<string, (q: NodeRequest) => Answer>;
 
   /**
-   * @param rules what every node may do with resources that belong to none
+   * @param rules permissions of all nodes, for resources that are not tied to a node
    * @param readsAccounts whether kubelets may read the service accounts of their pods
    */
   constructor(source: NodeSource, rules: readonly rbac.PolicyRule[], readsAccounts = true) {
     this.#source = source;
     this.#rules = rules;
     this.#readsAccounts = readsAccounts;
-    const used = (names: (pod: core.Pod) => ReadonlySet<string>) => (q: Question) => this.#isUsed(q, names);
-    this.#resources = new Map<string, (q: Question) => Answer>([
+    const used = (names: (pod: core.Pod) => ReadonlySet<string>) => (q: NodeRequest) => this.#isUsed(q, names);
+    this.#resources = new Map<string, (q: NodeRequest) => Answer>([
       ["/secrets", (q) => readsOne(q) ?? this.#related(q, used(secretsOf)(q) || this.#isSecretOfVolume(q))],
       ["/configmaps", (q) => readsOne(q) ?? this.#related(q, used(configMapsOf)(q))],
       ["/persistentvolumeclaims", (q) => (q.subresource === "status" ? updates(q) : gets(q)) ?? this.#related(q, used(claimsOf)(q))],
@@ -95,19 +95,19 @@ export class NodeAuthorizer {
     return answer === true ? { allowed: true, reason: "" } : { allowed: false, reason: answer };
   }
 
-  #related({ node, name }: Question, found: boolean): Answer {
+  #related({ node, name }: NodeRequest, found: boolean): Answer {
     if (!name) return "No Object name found";
     return found || `no relationship found between node '${node}' and this object`;
   }
 
   /** Whether a pod of the node refers to the object. A mirror pod gets nothing from the API. */
-  #isUsed({ node, namespace, name }: Question, names: (pod: core.Pod) => ReadonlySet<string>): boolean {
+  #isUsed({ node, namespace, name }: NodeRequest, names: (pod: core.Pod) => ReadonlySet<string>): boolean {
     for (const pod of this.#source.podsOn(node))
       if (pod.metadata.namespace === namespace && !isMirrorPod(pod) && names(pod).has(name)) return true;
     return false;
   }
 
-  #isSecretOfVolume({ node, namespace, name }: Question): boolean {
+  #isSecretOfVolume({ node, namespace, name }: NodeRequest): boolean {
     for (const volume of this.#source.volumes())
       if (volumeSecretsOf(volume).some((s) => s.name === name && s.namespace === namespace) && this.#isClaimed(volume, node)) return true;
     return false;
@@ -121,7 +121,7 @@ export class NodeAuthorizer {
     return false;
   }
 
-  #account(q: Question): Answer {
+  #account(q: NodeRequest): Answer {
     const found = () => this.#isUsed(q, ({ spec }) => new Set([spec.serviceAccountName ?? ""]));
     if (q.verb === "get" && q.subresource === "") {
       if (!this.#readsAccounts) return "not allowed to get service accounts";
@@ -132,7 +132,7 @@ export class NodeAuthorizer {
     return this.#related(q, found());
   }
 
-  #slice(q: Question): Answer {
+  #slice(q: NodeRequest): Answer {
     if (q.subresource) return "cannot authorize ResourceSlice subresources";
     switch (q.verb) {
       case "create":
@@ -151,7 +151,7 @@ export class NodeAuthorizer {
     }
   }
 
-  #certificateRequest(q: Question): Answer {
+  #certificateRequest(q: NodeRequest): Answer {
     if (q.subresource) return "nodes may not access the status subresource of PodCertificateRequests";
     if (q.verb === "create") return true;
     if (q.verb === "get") return this.#related(q, this.#source.certificateRequest(q.namespace, q.name)?.spec.nodeName === q.node);
@@ -159,7 +159,7 @@ export class NodeAuthorizer {
     return q.narrowedBy("spec.nodeName") || "can only list/watch podcertificaterequests with nodeName field selector";
   }
 
-  #pod(q: Question): Answer {
+  #pod(q: NodeRequest): Answer {
     const { verb, subresource, name } = q;
     const isOwn = () => this.#related(q, this.#source.pod(q.namespace, name)?.spec.nodeName === q.node);
     if (subresource === "status") return verb === "update" || verb === "patch" || "";
@@ -170,41 +170,41 @@ export class NodeAuthorizer {
       if (q.narrowedBy("spec.nodeName")) return true;
       return name ? isOwn() : "can only list/watch pods with spec.nodeName field selector";
     }
-    // Those that mirror what the kubelet runs from files.
+    // For mirror pods.
     return verb === "create" || verb === "delete" || "";
   }
 }
 
-/** Why a request is none to get one object; undefined where it is. */
-function gets({ verb, subresource }: Question): string | undefined {
+/** The denial reason, unless the request is a get of one object. */
+function gets({ verb, subresource }: NodeRequest): string | undefined {
   if (verb !== "get") return "can only get individual resources of this type";
   return subresource ? "cannot get subresource" : undefined;
 }
 
-/** Why a request reads no single object of a namespace, as a watch of one name does. */
-function readsOne({ verb, subresource, namespace }: Question): string | undefined {
+/** The denial reason, unless the request reads a single namespaced object. */
+function readsOne({ verb, subresource, namespace }: NodeRequest): string | undefined {
   if (!readVerbs.includes(verb)) return "can only read resources of this type";
   if (subresource) return "cannot read subresource";
   return namespace ? undefined : "can only read namespaced object of this type";
 }
 
-const updates = ({ verb }: Question): string | undefined =>
+const updates = ({ verb }: NodeRequest): string | undefined =>
   verb === "update" || verb === "patch" ? undefined : "can only get/update/patch this type";
 
-function lease({ node, verb, namespace, name }: Question): Answer {
+function lease({ node, verb, namespace, name }: NodeRequest): Answer {
   if (!ownVerbs.includes(verb)) return "can only get, create, update, patch, or delete a node lease";
   if (namespace !== LEASES) return `can only access leases in the ${JSON.stringify(LEASES)} system namespace`;
-  // NodeRestriction knows the name of what is created.
+  // NodeRestriction checks the name on create.
   return verb === "create" || name === node || "can only access node lease with the same name as the requesting node";
 }
 
-function csiNode({ node, verb, subresource, name }: Question): Answer {
+function csiNode({ node, verb, subresource, name }: NodeRequest): Answer {
   if (!ownVerbs.includes(verb)) return "can only get, create, update, patch, or delete a CSINode";
   if (subresource) return "cannot authorize CSINode subresources";
   return verb === "create" || name === node || "can only access CSINode with the same name as the requesting node";
 }
 
-function ownNode({ node, verb, subresource, name }: Question): Answer {
+function ownNode({ node, verb, subresource, name }: NodeRequest): Answer {
   if (subresource === "status") return verb === "update" || verb === "patch" || "";
   if (subresource) return "";
   if (verb === "create" || verb === "update" || verb === "patch") return true;

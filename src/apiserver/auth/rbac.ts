@@ -9,17 +9,17 @@ import { type Grant, Grants } from "./grants.ts";
 export interface RbacSource {
   clusterRole(name: string): rbac.ClusterRole | undefined;
   role(namespace: string, name: string): rbac.Role | undefined;
-  /** Another number after any change of a binding. */
+  /** Changes whenever a binding does. */
   generation(): number;
   clusterRoleBindings(): Iterable<rbac.ClusterRoleBinding>;
   roleBindings(namespace: string): Iterable<rbac.RoleBinding>;
 }
 
-/** Its members may do anything; the server itself is one. */
+/** Members of this group, including the server itself, bypass authorization. */
 export const MASTERS = "system:masters";
 const has = (list: readonly string[] | undefined, value: string) => list?.includes("*") === true || list?.includes(value) === true;
 
-/** How rules name what is asked for: "pods", "pods/log". */
+/** The resource as rules name it, such as "pods" or "pods/log". */
 const combined = (r: Attributes["resource"]) => (r?.subresource ? `${r.resource}/${r.subresource}` : (r?.resource ?? ""));
 
 function listed(resources: readonly string[] | undefined, asked: string, subresource: string | undefined): boolean {
@@ -46,7 +46,7 @@ function ruleAllows(rule: rbac.PolicyRule, a: Attributes, asked: string): boolea
   );
 }
 
-/** Whether one of these rules allows what is asked. */
+/** Whether any rule allows the request. */
 export function rulesAllow(rules: readonly rbac.PolicyRule[], a: Attributes): boolean {
   const asked = combined(a.resource);
   return rules.some((rule) => ruleAllows(rule, a, asked));

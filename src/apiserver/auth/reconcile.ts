@@ -1,13 +1,12 @@
-// Brings a stored bootstrap role or binding up to what this version's tables
-// say, as upstream does at each start: what is missing is added, and what an
-// administrator added stays. A rule that was a mistake is taken back.
+// Reconciles stored bootstrap roles and bindings at startup. As upstream, it adds missing rules and keeps an
+// administrator's additions. It also removes rules that earlier releases granted by mistake.
 import { deepEqual } from "../../api/equal.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { aggregatedRules } from "../../api/rules/aggregation.ts";
 import { uncovered } from "./covers.ts";
 
-/** "false" on an object keeps it as it is. */
+/** Setting this annotation to "false" opts an object out. */
 export const AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate";
 
 type RbacObject = KubeObject & Partial<Pick<rbac.ClusterRole, "rules" | "aggregationRule">> & { subjects?: readonly unknown[] };
@@ -17,14 +16,14 @@ const missing = <T>(live: readonly T[] = [], wanted: readonly T[] = []) => wante
 const isOurs = ({ metadata }: KubeObject) => metadata.annotations?.[AUTOUPDATE] === "true";
 
 /**
- * What to store instead of `live`; undefined where it already has everything, or is not to be touched.
- * @param withdrawn rules that it is not to have any more
+ * The updated object, or undefined if `live` is current or opts out.
+ * @param withdrawn rules to remove
  */
 export function reconciled(live: RbacObject, wanted: RbacObject, withdrawn: readonly rbac.PolicyRule[] = []): RbacObject | undefined {
   if (!isOurs(live)) return undefined;
   const { aggregationRule } = live;
   const kept = missing(withdrawn, live.rules ?? []);
-  // What an aggregated role has follows from the roles that it is made of.
+  // An aggregated role gets its rules from other roles.
   const rules = aggregationRule ? [] : (wanted.rules ?? []).filter((rule) => uncovered(kept, [rule]).length > 0);
   const subjects = missing(live.subjects, wanted.subjects);
   const labels = { ...wanted.metadata.labels, ...live.metadata.labels };
@@ -39,10 +38,10 @@ export function reconciled(live: RbacObject, wanted: RbacObject, withdrawn: read
 }
 
 /**
- * Earlier versions had roles for people that were whole in themselves. What an administrator
- * added to such a role goes to the part of the same name, or it would end with the first aggregation.
- * @param wanted the roles of this version, which are changed, each after those that it is made of
- * @param stored the role of that name
+ * In earlier releases, the user-facing roles were not aggregated. Moves an administrator's additions to the matching
+ * aggregate-to role, since aggregation would overwrite them.
+ * @param wanted this version's roles, each after those that it aggregates; mutated
+ * @param stored looks up a stored role
  */
 export function keepAdditions(
   wanted: readonly rbac.ClusterRole[],

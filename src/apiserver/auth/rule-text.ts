@@ -1,5 +1,4 @@
-// Rules as the refusal of an escalation lists them
-// (pkg/registry/rbac/validation, CompactRules; pkg/apis/rbac/v1, CompactString).
+// Formats rules for privilege escalation errors (pkg/registry/rbac/validation, CompactRules; pkg/apis/rbac/v1, CompactString).
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 
 type Rule = rbac.PolicyRule;
@@ -35,5 +34,5 @@ function text(rule: Rule): string {
   return `{${fields.flatMap(([name, list]) => (list?.length ? [`${name}:${quoted(list)}`] : [])).join(", ")}}`;
 }
 
-/** Rules of a breakdown, one a line, sorted. */
+/** Formats atomic rules, sorted and one per line. */
 export const ruleLines = (parts: readonly Rule[]): string => [...new Set(compact(parts).map(text))].sort().join("\n");

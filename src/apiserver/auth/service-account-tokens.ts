@@ -1,5 +1,5 @@
-// Tokens of service accounts: signed here, and valid only while what they are
-// bound to is there (k8s.io/kubernetes/pkg/serviceaccount).
+// Issues and verifies service account tokens. A token is valid only while its bound objects exist
+// (k8s.io/kubernetes/pkg/serviceaccount).
 
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import type * as authenticationV1 from "../../api/gen/authentication/v1.ts";
@@ -21,14 +21,14 @@ export interface ServiceAccountTokenOptions {
   /** PEM; without it tokens are only checked. */
   signingKeyPem?: string;
   publicKeysPem: readonly string[];
-  /** In place of both. */
+  /** An external signer, which replaces both key options. */
   signer?: Signer | undefined;
-  /** What a token is for when its request names nothing; the issuers when absent. */
+  /** The default audiences. If absent, the issuers are used. */
   audiences?: readonly string[];
   /** The longest lifetime of a new token; 0 for no limit. */
   maxSeconds?: number;
   lookup: { serviceAccount: Lookup; pod: Lookup; secret: Lookup; node(name: string): KubeObject | undefined };
-  /** Hears of each use of a token that lies in a Secret. */
+  /** Called for each use of a legacy Secret-based token. */
   usedSecret?: (secret: KubeObject) => void;
 }
 
@@ -54,7 +54,7 @@ export interface BoundObject {
   node?: Reference;
 }
 
-/** Whom a token stands for, and before whom. */
+/** A token's user and its matching audiences. */
 export interface Reviewed {
   readonly user: UserInfo;
   readonly audiences: readonly string[];
@@ -63,7 +63,7 @@ export interface Reviewed {
 const EXTRA = "authentication.kubernetes.io";
 const MIN_SECONDS = 600;
 const MAX_SECONDS = 2 ** 32;
-/** Checked signatures that are kept, by token. */
+/** The number of verified tokens that are cached. */
 const CACHE = 1000;
 
 const accountInfo = ({ namespace, name, uid }: { namespace: string } & Reference): UserInfo => ({
@@ -74,7 +74,7 @@ const accountInfo = ({ namespace, name, uid }: { namespace: string } & Reference
 
 const byCurve: Readonly<Record<string, string>> = { prime256v1: "ES256", secp384r1: "ES384", secp521r1: "ES512" };
 
-/** What a key can have signed: one of another type can't even be tried on a token. */
+/** The JWT algorithms that fit a key's type. */
 function algorithmsOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject): string[] {
   if (type === "rsa") return ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"];
   return type === "ec" ? [byCurve[details?.namedCurve ?? ""] ?? "ES256"] : ["EdDSA", "Ed25519"];
@@ -96,12 +96,12 @@ export class ServiceAccountTokens {
     this.#keys = options.publicKeysPem.map((pem) => createPublicKey(pem));
   }
 
-  /** The account that a token stands for here; undefined for one that is not, or no longer, valid. */
+  /** A token's user, or undefined if the token is invalid. */
   async verify(token: string): Promise<UserInfo | undefined> {
     return (await this.review(token))?.user;
   }
 
-  /** The same for somebody else's audiences, with those of them that the token is for. */
+  /** Verifies a token for the given audiences, and returns those that match. */
   async review(token: string, audiences: readonly string[] = this.#audiences): Promise<Reviewed | undefined> {
     const claims = this.#checked.get(token) ?? (await this.#check(token));
     if (claims?.iss === SECRET_ISSUER) return this.#reviewSecret(token, claims, audiences);
@@ -111,7 +111,7 @@ export class ServiceAccountTokens {
     return user && { user, audiences: meant };
   }
 
-  /** A token of a Secret lasts as long as that and its account do, and is for the API alone. */
+  /** A legacy token is valid while its Secret and service account exist, and only for the API server's audiences. */
   #reviewSecret(token: string, claims: Claims, audiences: readonly string[]): Reviewed | undefined {
     const meant = this.#audiences.filter((a) => audiences.includes(a));
     const named = readSecretClaims({ ...claims });
@@ -139,7 +139,7 @@ export class ServiceAccountTokens {
         this.#checked.set(token, payload as Claims);
         return payload as Claims;
       } catch (e) {
-        // Signed by another key, expired, or no token at all: all mean that this key does not vouch for it.
+        // The token is malformed, expired or signed by another key.
         if (!(e instanceof errors.JOSEError) && !(e instanceof TypeError)) throw e;
       }
     }
@@ -161,7 +161,7 @@ export class ServiceAccountTokens {
     if (!alive(k.serviceaccount, lookup.serviceAccount(k.namespace, k.serviceaccount.name))) return undefined;
     if (k.pod && !alive(k.pod, lookup.pod(k.namespace, k.pod.name))) return undefined;
     if (k.secret && !alive(k.secret, lookup.secret(k.namespace, k.secret.name))) return undefined;
-    // A pod's token only mentions its node.
+    // In a pod-bound token, the node claim is only informational.
     if (k.node && !k.pod && !alive(k.node, lookup.node(k.node.name))) return undefined;
     const extra: Record<string, string[]> = {};
     if (claims.jti) extra[CREDENTIAL_ID_KEY] = [`JTI=${claims.jti}`];
@@ -176,17 +176,17 @@ export class ServiceAccountTokens {
     return { ...accountInfo({ namespace: k.namespace, ...k.serviceaccount }), extra };
   }
 
-  /** Whom the API itself is, before those who ask whether a token is meant for them. */
+  /** The API server's own audiences. */
   get audiences(): readonly string[] {
     return this.#audiences;
   }
 
-  /** What a token of this request is for. */
+  /** The requested audiences, or else the defaults. */
   audiencesOf(spec: authenticationV1.TokenRequestSpec): string[] {
     return [...(spec.audiences?.length ? spec.audiences : this.#audiences)];
   }
 
-  /** Signs a token; `id` is what it is told from others by. Throws a 422 for a lifetime out of range. */
+  /** Signs a token, whose JWT ID is `id`. Throws 422 for a lifetime out of range. */
   async create(
     account: { namespace: string } & Reference,
     spec: authenticationV1.TokenRequestSpec,
@@ -229,12 +229,12 @@ export class ServiceAccountTokens {
 }
 
 async function signWith(key: KeyObject, claims: Record<string, unknown>): Promise<string> {
-  // The part that signs, of a library that is four times as large: the first pod waits for it.
+  // Import only the signing quarter of the library, because the first pod waits for it.
   const { SignJWT } = await import("jose/jwt/sign");
   return new SignJWT(claims).setProtectedHeader({ alg: signingAlgorithm(key) }).sign(key);
 }
 
-/** Undefined for what is no JWT, and "" for one without a key ID. */
+/** Undefined for a malformed JWT, and "" for one without a key ID. */
 function keyIdOf(token: string): string | undefined {
   try {
     return String(JSON.parse(Buffer.from(token.split(".")[0]!, "base64url").toString()).kid ?? "");

@@ -1,10 +1,10 @@
-// All objects of a kind, deleted: those with finalizers are waited for.
+// Deletes all objects of a custom resource, and waits for their finalizers.
 
 import type { RequestContext } from "../model/request.ts";
 import { removeCollection } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 
-/** Resolves when there are none, or when it `isOver`. */
+/** Resolves when no objects remain, or `isOver` returns true. */
 export async function deleteObjects(registry: Registry, resource: Resource, context: RequestContext, isOver: () => boolean): Promise<void> {
   const { bucket, storage } = resource;
   while (!isOver()) {

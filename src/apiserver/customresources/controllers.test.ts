@@ -1,5 +1,4 @@
-// What owns or is owned by custom objects, and namespaces that hold some, go as
-// everything else does.
+// Garbage collection and namespace deletion with custom resources.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { ControllerManager } from "../../controllers/mod.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
@@ -36,13 +35,13 @@ async function until(path: string, code: number): Promise<void> {
   while ((await s.call("GET", path)).code !== code) await Bun.sleep(5);
 }
 
-/** Makes an object that another one owns, and tells how to name it as an owner in turn. */
+/** Creates an object with an optional owner. Returns an owner reference to it. */
 async function make(path: string, name: string, owner?: object) {
   const { body } = await s.call("POST", path, { metadata: { name, ...(owner ? { ownerReferences: [owner] } : {}) } });
   return { apiVersion: body.apiVersion, kind: body.kind, name, uid: body.metadata.uid };
 }
 
-test("a custom object takes with it what it owns, and goes with its own owner", async () => {
+test("deletion cascades to and from custom resources", async () => {
   const fleet = await make(`${at("default")}/fleets`, "a");
   const map = await make(CONFIG_MAPS, "of-fleet", fleet);
   await make(`${at("default")}/fleets`, "of-map", map);
@@ -51,7 +50,7 @@ test("a custom object takes with it what it owns, and goes with its own owner", 
   await until(`${at("default")}/fleets/of-map`, 404);
 });
 
-test("a namespace goes with the custom objects in it", async () => {
+test("deleting a namespace deletes its custom resources", async () => {
   await s.call("POST", "/api/v1/namespaces", { metadata: { name: "harbour" } });
   await make(`${at("harbour")}/fleets`, "b");
   await s.call("DELETE", "/api/v1/namespaces/harbour");

@@ -1,5 +1,4 @@
-// Serves the kinds of the CustomResourceDefinitions in the store, says in their
-// status that it does, and deletes their objects before they go.
+// The CRD controller: serves each CRD's kinds, updates its status, and deletes its objects when it is deleted.
 import { deepEqual } from "../../api/equal.ts";
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
 import { twinOf } from "../../api/rules/calico-groups.ts";
@@ -13,16 +12,16 @@ import { fresh } from "../registry/patch.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 import { view } from "../registry/view.ts";
 import { update } from "../registry/write.ts";
-import { askWebhook } from "../webhooks/client.ts";
+import { callWebhook } from "../webhooks/client.ts";
 import { deleteObjects } from "./cleanup.ts";
 import { isTrue, statusOf, withCondition } from "./definition/status.ts";
 import { impliedTwin, isShared, storageGroupOf } from "./kind/calico.ts";
-import type { Ask } from "./kind/conversion.ts";
+import type { SendReview } from "./kind/conversion.ts";
 import { type CustomKind, kindsOf } from "./kind/kind.ts";
 
 const log = logger("kube-apiserver");
 
-/** What is served of a definition, and what that was made of. */
+/** The served kinds, and the CRD that they were built from. */
 interface Served {
   readonly definition: CustomResourceDefinition;
   readonly kinds: readonly CustomKind[];
@@ -36,12 +35,12 @@ const isSame = (a: CustomResourceDefinition, b: CustomResourceDefinition): boole
   isShared(a) === isShared(b) &&
   deepEqual(a.status?.acceptedNames, b.status?.acceptedNames) &&
   (a.metadata.generation === b.metadata.generation || deepEqual(a.spec, b.spec)) &&
-  // The objects of one that serves nothing have to be found when it goes.
+  // A CRD without served versions needs a hidden kind for cleanup when it is deleted.
   (a.spec.versions.some((v) => v.served) || a.metadata.deletionTimestamp === b.metadata.deletionTimestamp);
 
-/** Milliseconds before what has failed is tried again: twice as long each time, up to a minute. */
+/** The retry backoff, in milliseconds. */
 const retryBackoff = { initial: 1000, max: 60_000 };
-/** For which a conversion is waited for. */
+/** The timeout of conversion webhooks. */
 const CONVERSION_SECONDS = 30;
 
 export class Definitions {
@@ -50,7 +49,7 @@ export class Definitions {
   readonly #served = new Map<string, Served>();
   /** The finalizer that definitions have until their objects are gone. */
   readonly #cleanup: string;
-  /** One step of a definition at a time. */
+  /** Serializes the syncs of each CRD. */
   readonly #steps = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, number>();
   readonly #cleaning = new Set<string>();
@@ -71,7 +70,7 @@ export class Definitions {
       Promise.all([...new Set([...this.#served.keys(), ...bucket.all().map((e) => e.key)])].map((name) => this.#reconcile(name)));
     this.#undo.push(storage.onReset(() => void all()));
     await all();
-    // Those of Calico's other group, which the first steps have begun.
+    // The first syncs may have started more for Calico's other group.
     await Promise.all(this.#steps.values());
   }
 
@@ -80,7 +79,7 @@ export class Definitions {
     for (const undo of this.#undo.splice(0)) undo();
   }
 
-  /** Resolves when what is known of a definition has been acted on. */
+  /** Resolves when the cached state of a CRD has been synced. */
   settled(name: string): Promise<void> {
     return this.#steps.get(name) ?? this.#reconcile(name);
   }
@@ -101,7 +100,7 @@ export class Definitions {
       if (!this.#stopped) await work();
       this.#failures.delete(name);
     } catch (error) {
-      // Whoever was faster makes this be called again.
+      // The concurrent write triggers another sync.
       if (this.#stopped || isConflict(error) || isNotFound(error)) return;
       log.error("Failed to sync CustomResourceDefinition", error, { name });
       const failures = this.#failures.get(name) ?? 0;
@@ -127,11 +126,11 @@ export class Definitions {
     const rivals = deepEqual(definition.spec.names, definition.status?.acceptedNames) ? [] : this.#groupOf(definition.spec.group);
     const status = statusOf(definition, rivals, timestamp(this.#registry.now()));
     const next = { ...definition, status };
-    // Who reads that it is established finds it served.
+    // Serve the kinds before reporting Established.
     if (isTrue(next, "NamesAccepted") || isTrue(next, "Established")) await this.#serve(next);
     if (twin && !this.#find(twin)) void this.#reconcile(twin);
     if (status !== definition.status) {
-      await this.#say(name, (current) => statusOf(current, this.#groupOf(current.spec.group), timestamp(this.#registry.now())));
+      await this.#updateStatus(name, (current) => statusOf(current, this.#groupOf(current.spec.group), timestamp(this.#registry.now())));
       if (definition.status?.acceptedNames?.plural && !deepEqual(status.acceptedNames, definition.status.acceptedNames))
         this.#offerNames(definition.spec.group);
     }
@@ -142,7 +141,7 @@ export class Definitions {
     void this.#try(name, () => this.#cleanUp(name).finally(() => this.#cleaning.delete(name)));
   }
 
-  /** Some names of a group may be free for those that wait for them. */
+  /** Resyncs the group's CRDs with name conflicts, since names may have been freed. */
   #offerNames(group: string): void {
     for (const other of this.#groupOf(group)) if (!isTrue(other, "NamesAccepted")) void this.#reconcile(other.metadata.name!);
   }
@@ -153,7 +152,7 @@ export class Definitions {
     return entries.map((entry) => view(this.#resource, entry).object as CustomResourceDefinition);
   }
 
-  async #say(
+  async #updateStatus(
     name: string,
     make: (current: CustomResourceDefinition) => CustomResourceDefinition["status"],
     finalizers?: (before: readonly string[]) => string[],
@@ -184,10 +183,10 @@ export class Definitions {
       const now = this.#find(name) ?? this.#find(twinOf(name) ?? name);
       return now !== undefined && isTrue(now, "Terminating");
     };
-    const ask: Ask = ({ clientConfig }, review) => askWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
+    const ask: SendReview = ({ clientConfig }, review) => callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
     const kinds = kindsOf(definition, { isTerminating, ask, gates: this.#registry.gates }).filter(({ info }) => {
       const there = resources.find(info.group, info.version, info.plural);
-      // What kubun brings itself is not to be replaced.
+      // A CRD must not replace a built-in kind.
       return !there || (before?.kinds.some((k) => k.info === there.info) ?? false);
     });
     await Promise.all(kinds.map(({ info, strategy }) => resources.add(info, strategy)));
@@ -203,7 +202,7 @@ export class Definitions {
   async #cleanUp(name: string): Promise<void> {
     const [kind] = this.#served.get(name)?.kinds ?? [];
     const say = (status: "True" | "False", reason: string, message: string, finalizers?: (before: readonly string[]) => string[]) =>
-      this.#say(
+      this.#updateStatus(
         name,
         ({ status: current = {} }) => ({
           ...current,

@@ -1,4 +1,4 @@
-// Custom resources. Clusters without any don't load what they take.
+// Serves custom resources. The implementation, in definitions.ts, is loaded with the first CRD.
 import type { GroupVersionResource } from "../../api/object.ts";
 import { twinOf } from "../../api/rules/calico-groups.ts";
 import type { Registry } from "../registry/registry.ts";
@@ -27,7 +27,7 @@ export class CustomResources {
     void this.#definitions?.then((d) => d.stop());
   }
 
-  /** Resolves when a resource is served whose definition the cache has; undefined where it has none. */
+  /** Resolves when a cached CRD's resource is served. Returns undefined if the cache has no such CRD. */
   arrival({ group, resource }: GroupVersionResource): Promise<void> | undefined {
     const name = `${resource}.${group}`;
     if (this.#bucket.get(name)) return this.#definitions?.then((d) => d.settled(name));

@@ -1,4 +1,4 @@
-// Definitions as their users see them: made, served, changed, gone.
+// The life cycle of a CRD, through the API.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { decodeCbor } from "../../api/codec/cbor.ts";
 import { MemoryStore } from "../../store/memory.ts";
@@ -37,7 +37,7 @@ const definition = {
   },
 };
 
-/** Waits until something holds of an answer; whoever waits longer than a test may is told by the runner. */
+/** Polls until the response matches. The test's timeout is the deadline. */
 async function until<T>(ask: () => Promise<T>, holds: (answer: T) => boolean): Promise<T> {
   for (;;) {
     const answer = await ask();
@@ -46,7 +46,7 @@ async function until<T>(ask: () => Promise<T>, holds: (answer: T) => boolean): P
   }
 }
 
-test("a definition is served after it is made, and says so", async () => {
+test("a new CRD is served and reported as established", async () => {
   const made = await s.call("POST", DEFINITIONS, definition);
   expect([made.code, made.headers.get("warning")]).toEqual([201, null]);
   expect(made.body.spec.names).toEqual({
@@ -123,7 +123,7 @@ test("an object is changed by every kind of patch but the strategic one", async 
   expect([strategic.code, strategic.body.reason]).toEqual([415, "UnsupportedMediaType"]);
 });
 
-test("a status is written through its own door", async () => {
+test("the status is written through its subresource", async () => {
   const { body } = await s.call("GET", `${WIDGETS}/a`);
   const written = await s.call("PUT", `${WIDGETS}/a/status`, { ...body, spec: { colour: "green" }, status: { ready: true } });
   expect([written.code, written.body.spec.colour, written.body.status]).toEqual([200, "blue", { ready: true }]);
@@ -202,7 +202,7 @@ test("a kind that was defined through one server is at once there on the others"
   expect((await other.call("POST", WIDGETS, { metadata: { name: "a" }, spec: { colour: "red" } })).code).toBe(201);
 });
 
-test("a definition goes when its objects have gone, and they with it", async () => {
+test("deleting a CRD first deletes its objects", async () => {
   const { body } = await s.call("GET", `${WIDGETS}/a`);
   await s.call("PUT", `${WIDGETS}/a`, { ...body, metadata: { ...body.metadata, finalizers: ["example.com/wait"] } });
   const deleted = await s.call("DELETE", `${DEFINITIONS}/widgets.example.com`);
@@ -225,7 +225,7 @@ test("a definition goes when its objects have gone, and they with it", async () 
   expect((await s.call("GET", WIDGETS)).code).toBe(404);
 });
 
-test("a kind that another definition has is given to it when that goes", async () => {
+test("a conflicting name is accepted once the other CRD is deleted", async () => {
   const other = (plural: string) => ({
     metadata: { name: `${plural}.example.com` },
     spec: { ...definition.spec, names: { plural, singular: plural.slice(0, -1), kind: "Gadget" } },
@@ -249,7 +249,7 @@ test("a kind that another definition has is given to it when that goes", async (
   );
 });
 
-test("objects of a definition that serves nothing any more go with it", async () => {
+test("objects are deleted with a CRD that has no served version", async () => {
   const path = `${DEFINITIONS}/crates.example.com`;
   await s.call("POST", DEFINITIONS, {
     metadata: { name: "crates.example.com" },

@@ -1,5 +1,4 @@
-// Definitions that a version of kubun stored which did not serve them yet: as
-// they came, and not checked.
+// CRDs that an earlier release stored without defaulting or validation.
 import { expect, test } from "bun:test";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer } from "../../testing/api-server.ts";

@@ -1,4 +1,4 @@
-// Kinds with several versions, which a webhook converts, or nobody.
+// CRDs with several versions, with and without a conversion webhook.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { ConversionReview } from "../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -79,7 +79,7 @@ async function define(plural: string, kind: string, conversion?: object) {
 test("without a webhook versions differ in name alone, and in what their schemas know", async () => {
   await define("slabs", "Slab");
   const made = await s.call("POST", "/apis/example.com/v2/slabs", { metadata: { name: "a" }, spec: { size: "1x1", width: 1 } });
-  // Width is nothing that the store's version has.
+  // The storage version has no width.
   expect([made.code, made.body.apiVersion, made.body.spec]).toEqual([201, "example.com/v2", { size: "1x1" }]);
   const old = await s.call("GET", "/apis/example.com/v1/slabs/a");
   expect([old.body.apiVersion, old.body.spec]).toEqual(["example.com/v1", { size: "1x1" }]);
@@ -166,7 +166,7 @@ test.each<[string, (review: ConversionReview) => unknown, string]>([
   answer = bad;
   const { code, body } = await s.call("GET", `${V2}/e`);
   expect([code, body.message]).toEqual([500, expect.stringContaining(`conversion webhook for example.com/v1, Kind=Tile ${why}`)]);
-  // Its own version needs nobody.
+  // Reading the storage version needs no webhook.
   expect((await s.call("GET", `${V1}/e`)).code).toBe(200);
 });
 

@@ -1,13 +1,12 @@
-// How values are encrypted with a key of their own, byte for byte as upstream's
-// apiserver does (k8s.io/apiserver/pkg/storage/value/encrypt).
+// The ciphers for encryption at rest, compatible with upstream's (k8s.io/apiserver/pkg/storage/value/encrypt).
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
 
 type Bytes = Uint8Array;
 
 export interface Cipher {
-  /** @param key where the value lies in the store; it can't be read from anywhere else */
+  /** @param key the etcd key, which AES-GCM authenticates */
   seal(key: Bytes, plain: Bytes): Bytes;
-  /** Throws an Error where the value was not sealed so. */
+  /** Throws if decryption fails. */
   open(key: Bytes, sealed: Bytes): Bytes;
 }
 
@@ -37,7 +36,7 @@ export function aesGcm(secret: Bytes): Cipher {
 
 const BLOCK_LENGTH = 16;
 
-/** AES with cipher block chaining, which tells nobody that a value was changed. */
+/** AES-CBC, which does not detect tampering. */
 export function aesCbc(secret: Bytes): Cipher {
   const name = `aes-${secret.length * 8}-cbc`;
   return {
@@ -56,7 +55,7 @@ export function aesCbc(secret: Bytes): Cipher {
 
 const LONG_NONCE = 24;
 
-/** NaCl's secretbox. Node has no Salsa20, so a library does it, which is loaded where somebody wants it. */
+/** NaCl's secretbox. node:crypto has no Salsa20, so a library is loaded on demand. */
 export async function secretbox(): Promise<(secret: Bytes) => Cipher> {
   const { xsalsa20poly1305: box } = await import("@noble/ciphers/salsa.js");
   return (secret) => ({
@@ -73,7 +72,7 @@ export async function secretbox(): Promise<(secret: Bytes) => Cipher> {
 
 const INFO_LENGTH = 32;
 
-/** A key for each value, derived from one seed, so that no number of writes wears it out. */
+/** Derives a key per value from one seed, which avoids AES-GCM's limit on writes per key. */
 export function derivedGcm(seed: Bytes): Cipher {
   const of = (info: Bytes) => aesGcm(expand(seed, info));
   return {
@@ -88,7 +87,7 @@ export function derivedGcm(seed: Bytes): Cipher {
   };
 }
 
-/** The second half of HKDF (RFC 5869): the seed is as random as what the first half makes. */
+/** HKDF-Expand (RFC 5869). The seed is uniformly random, so HKDF-Extract is unnecessary. */
 function expand(seed: Bytes, info: Bytes): Bytes {
   // One block is all that a key takes: HMAC(seed, info || 1).
   return createHmac("sha256", seed).update(info).update(Buffer.of(1)).digest();

@@ -57,7 +57,7 @@ export interface GroupResource {
   readonly resource: string;
 }
 
-/** "widgets.example.com" by its first dot. */
+/** Splits "widgets.example.com" at its first dot. */
 export function parseGroupResource(text: string): GroupResource {
   const dot = text.indexOf(".");
   return dot < 0 ? { group: "", resource: text } : { group: text.slice(dot + 1), resource: text.slice(0, dot) };
@@ -65,7 +65,7 @@ export function parseGroupResource(text: string): GroupResource {
 
 const keyLengths: Readonly<Record<string, readonly number[]>> = { aesgcm: [16, 24, 32], aescbc: [16, 24, 32], secretbox: [32] };
 
-/** Reads the file. Throws an Error with all that is wrong with it. */
+/** Parses and validates the file. Throws an Error that lists all problems. */
 export function parseEncryptionConfig(text: string): EncryptionConfig {
   const config = readConfig<EncryptionConfig>(text, kind);
   const errors = new Errors();
@@ -114,7 +114,7 @@ function nameError(name: string): string | undefined {
   return group === "*" && resource !== "*" ? "encrypting the same resource across groups is not supported" : undefined;
 }
 
-/** A rule after one for its whole group would never be asked. */
+/** Reports resources that an earlier wildcard masks. */
 function masked(rules: readonly ResourceRule[], errors: Errors): void {
   const seen = new Set<string>();
   for (const [i, { resources = [] }] of rules.entries()) {

@@ -1,4 +1,4 @@
-// Values as upstream's apiserver writes them, and what becomes of those of before.
+// Compatibility with kube-apiserver's encryption, and key rotation.
 import { afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,7 +12,7 @@ import { Encryption } from "./mod.ts";
 const secret = Buffer.from("0123456789abcdef0123456789abcdef");
 const place = Buffer.from("/registry/secrets/default/a");
 
-test("values that upstream has encrypted are opened, where they lie and nowhere else", async () => {
+test("upstream's ciphertexts decrypt, and authenticated ones only under their own etcd key", async () => {
   const rows = [
     [aesGcm, "Gv+7cmryRIHlYj4w+HRX/4kkJAblALiGU1g17ilPL5DPPSLz"],
     [aesCbc, "7MCKHXVmzE/chKghruiEoEs8EiRf9PO7o1cEbZ6FqzQ="],
@@ -29,7 +29,7 @@ const config = (resources: object[]) =>
   JSON.stringify({ kind: "EncryptionConfiguration", apiVersion: "apiserver.config.k8s.io/v1", resources });
 const keys = (...names: string[]) => ({ keys: names.map((name) => ({ name, secret: Buffer.alloc(32, name).toString("base64") })) });
 
-test("a configuration is refused with what is wrong with it", () => {
+test("an invalid configuration is rejected with the reason", () => {
   const identity = [{ identity: {} }];
   const rows: [resources: object[], why: string][] = [
     [[], "resources: Required value: at least one resources is required"],
@@ -76,7 +76,7 @@ const stored = async (store: MemoryStore, path: string) => {
 };
 const SECRETS = "/api/v1/namespaces/default/secrets";
 
-test("secrets lie encrypted, are read with an old key, and written again with the new one", async () => {
+test("Secrets are stored encrypted, read with an old key, and rewritten with the new one", async () => {
   const store = new MemoryStore();
   const plain = await serve(store);
   await plain.call("POST", SECRETS, { metadata: { name: "old" }, data: { a: "b2xk" } });
@@ -89,7 +89,7 @@ test("secrets lie encrypted, are read with an old key, and written again with th
   expect(await stored(store, "namespaces/default")).toStartWith("{");
   const all = async () => (await s.call("GET", SECRETS)).body.items.map((i: { data: object }) => i.data);
   expect(await all()).toEqual([{ a: "bmV3" }, { a: "b2xk" }]);
-  // The same object put once more is how one comes to the key of today.
+  // A no-op update re-encrypts with the current key.
   const again = async (name: string) => s.call("PUT", `${SECRETS}/${name}`, (await s.call("GET", `${SECRETS}/${name}`)).body);
   await again("old");
   expect(await stored(store, "secrets/default/old")).toStartWith("k8s:enc:aesgcm:v1:one:");
@@ -120,7 +120,7 @@ test("with identity as the first provider, encrypted secrets are read and writte
   expect(await stored(store, "secrets/default/a")).toStartWith("{");
 });
 
-test("quotas are charged where all is encrypted, many at once", async () => {
+test("concurrent writes are charged to encrypted quotas", async () => {
   const f = file();
   f.write([{ resources: ["*.*"], providers: [{ aesgcm: keys("one") }] }]);
   const store = new MemoryStore();
@@ -138,12 +138,12 @@ test("quotas are charged where all is encrypted, many at once", async () => {
   expect(await stored(store, "configmaps/default/m0").catch(() => stored(store, "configmaps/default/m1"))).toStartWith("k8s:enc:aesgcm:");
 });
 
-test("the file is looked at no more after the end, also where a look was under way", async () => {
+test("closing stops the reloads, even during a poll", async () => {
   const f = file();
   f.write([{ resources: ["secrets"], providers: [{ identity: {} }] }]);
   const encryption = await Encryption.open({ path: f.path, reload: true, interval: 0 });
   rmSync(f.path);
-  // Timers of one length run in the order in which they were set: this one right after the look has begun.
+  // Timers with equal delays fire in order, so this one fires just after the poll starts.
   await new Promise<void>((resolve) => setTimeout(() => resolve(encryption.close()), 0));
   await Bun.sleep(50);
   expect(encryption.metrics()).not.toMatch(/"failure"\} ([2-9]|\d\d)/);

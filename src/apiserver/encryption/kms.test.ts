@@ -9,10 +9,10 @@ import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { Encryption } from "./mod.ts";
 
-/** Turns bytes around by a number that the key has; enough to tell that it was asked. */
+/** A toy cipher, which is enough to show that the plugin was called. */
 const turned = (bytes: Uint8Array, keyId: string) => bytes.map((b) => b ^ Number(keyId));
 
-test("what one server encrypts with a plugin's key the other opens with it, by lists and watches", async () => {
+test("one server decrypts another's KMS-encrypted values in lists and watches", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-kms-"));
   const socket = join(dir, "kms.sock");
   const seen: string[] = [];
@@ -45,9 +45,9 @@ test("what one server encrypts with a plugin's key the other opens with it, by l
     await using second = await serve();
     expect((await second.call("GET", secrets)).body.items[0].data).toEqual({ a: "YQ==" });
     await second.call("POST", secrets, { metadata: { name: "b" }, data: { b: "Yg==" } });
-    // The first one hears of it by its watch, and a list waits for that.
+    // The first server receives the write by its watch, which a list waits for.
     expect((await first.call("GET", secrets)).body.items.map((i: { data: object }) => i.data)).toEqual([{ a: "YQ==" }, { b: "Yg==" }]);
-    // One secret a server, however many values there are.
+    // Each server has one seed, regardless of the number of values.
     expect(seen).toEqual(["7", "7"]);
     const health = await fetch(`${first.server}/readyz/kms-providers`, { tls: { ca: first.ca, ...first.admin } });
     expect([health.status, await health.text()]).toEqual([200, "ok"]);

@@ -1,6 +1,4 @@
-// Encryption at rest: values are encrypted on their way to the store, as a file says
-// (--encryption-provider-config). What upstream's apiserver has written is read, and the
-// other way round.
+// Encryption at rest (--encryption-provider-config), in kube-apiserver's storage format.
 
 import type { StoreClient } from "../../client/etcd.ts";
 import { type Clock, realClock, wait } from "../../platform/clock.ts";
@@ -19,7 +17,7 @@ const RELOAD_WAIT = 10_000;
 const START_WAIT = 60_000;
 
 export interface EncryptionOptions extends ReloadOptions {
-  /** Whether changes of the file count while the server runs. */
+  /** Whether the file is reloaded when it changes. */
   readonly reload: boolean;
 }
 
@@ -51,7 +49,7 @@ export class Encryption {
     this.#clock = clock;
   }
 
-  /** Rejects with what is wrong with the file. */
+  /** Rejects if the file is invalid. */
   static async open(options: EncryptionOptions): Promise<Encryption> {
     const opened = new Encryption(options.clock ?? realClock);
     const text = await readConfigText(options.path);
@@ -90,7 +88,7 @@ export class Encryption {
     }
   }
 
-  /** @param prefix where objects begin, such as "/registry" */
+  /** @param prefix the storage prefix, such as "/registry" */
   wrap(store: StoreClient, prefix: string): EncryptedStore {
     const wrapped = new EncryptedStore(store, `/${prefix.replace(/^\/+|\/+$/g, "")}/`, this.#loaded.rules);
     this.#stores.push(wrapped);
@@ -116,7 +114,7 @@ export class Encryption {
     return sealingsFor(this.#loaded.rules, resourceAt(path)).seal(Buffer.from(prefix + path), value);
   }
 
-  /** The reverse. Rejects if no key fits. */
+  /** Decrypts a value. Rejects if no key fits. */
   async unseal(prefix: string, path: string, value: Uint8Array): Promise<Uint8Array> {
     if (!isEncrypted(value)) return value;
     const sealings = sealingsFor(this.#loaded.rules, resourceAt(path));
@@ -124,7 +122,7 @@ export class Encryption {
     return sealings.open(Buffer.from(prefix + path), value);
   }
 
-  /** What is wrong with the plugins that keep keys; undefined where nothing is. */
+  /** The health error of the KMS plugins, if any. */
   problem(): Promise<string | undefined> {
     return problemOf(this.#loaded);
   }

@@ -4,14 +4,14 @@ import { type EncryptionConfig, type GroupResource, type Key, type KmsConfig, ty
 
 type Bytes = Uint8Array;
 
-/** One way that values can be sealed in, which they begin with. */
+/** A cipher, and the prefix that identifies its values (upstream's PrefixTransformer). */
 export interface Sealing {
   /** "k8s:enc:aesgcm:v1:KEY:"; "" for values that are kept as they are. */
   readonly prefix: string;
   readonly cipher: Cipher;
-  /** What has to be fetched before these values can be opened; undefined where nothing has. Never rejects. */
+  /** Fetches the key for a value. Returns undefined if it is available already. Never rejects. */
   unlock?(sealed: Bytes): Promise<void> | undefined;
-  /** Whether a value is sealed as new ones are. */
+  /** Whether a value uses the current key. */
   isCurrent?(sealed: Bytes): boolean;
 }
 
@@ -28,7 +28,7 @@ const identity: Sealing = {
   },
 };
 
-/** The sealings of one resource: the first seals, and each opens what it has sealed. */
+/** A resource's providers. The first encrypts, and each decrypts the values with its prefix. */
 export class Sealings {
   readonly #list: readonly Sealing[];
 
@@ -92,7 +92,7 @@ export class Sealings {
 const byKey = (name: string, { keys }: { readonly keys: readonly Key[] }, make: (secret: Bytes) => Cipher): Sealing[] =>
   keys.map((key) => ({ prefix: `${ENCRYPTED}${name}:v1:${key.name}:`, cipher: make(Buffer.from(key.secret, "base64")) }));
 
-/** Makes the sealing of a plugin that keeps the key. */
+/** Creates a KMS provider. */
 export type Plugin = (kms: KmsConfig) => Promise<Sealing>;
 
 async function sealingsOf(provider: Provider, plugin: Plugin): Promise<Sealing[]> {
@@ -104,7 +104,7 @@ async function sealingsOf(provider: Provider, plugin: Plugin): Promise<Sealing[]
 
 const nameOf = ({ group, resource }: GroupResource) => `${resource}.${group}`;
 
-/** What resources have, by "secrets.", "deployments.apps", "*.apps" and "*.*". */
+/** Providers by resource: "secrets.", "deployments.apps", "*.apps" or "*.*". */
 export type Rules = ReadonlyMap<string, Sealings>;
 
 export async function rulesOf({ resources }: EncryptionConfig, plugin: Plugin): Promise<Rules> {
@@ -121,7 +121,7 @@ export async function rulesOf({ resources }: EncryptionConfig, plugin: Plugin): 
 
 const plain = new Sealings([identity]);
 
-/** The rule that is made for a resource, for its group, or for all. */
+/** The most specific rule for a resource. */
 export function sealingsFor(rules: Rules, resource: GroupResource | undefined): Sealings {
   if (!resource) return plain;
   return rules.get(nameOf(resource)) ?? rules.get(`*.${resource.group}`) ?? rules.get("*.*") ?? plain;

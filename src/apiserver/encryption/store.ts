@@ -1,4 +1,4 @@
-// A store whose values are encrypted: what stands on it reads and writes them as they are.
+// A store client that transparently encrypts and decrypts values.
 
 import {
   type Compare,
@@ -22,8 +22,8 @@ import { type Rules, type Sealings, sealingsFor } from "./providers.ts";
 
 type Bytes = Uint8Array;
 
-/** Bytes of values that are kept for those who compare with what they have just written. */
-const REMEMBERED = 1024 * 1024;
+/** Bytes of recent writes that are kept for value comparisons in transactions. */
+const MAX_WRITTEN_BYTES = 1024 * 1024;
 /** Milliseconds that events wait for a KMS plugin. One watch feeds all resources, so a plugin that hangs must not stall it. */
 const MAX_EVENT_DELAY = 1000;
 
@@ -32,20 +32,20 @@ export class EncryptedStore implements RenewingStore {
   readonly #prefix: string;
   #rules: Rules;
   #byCollection = new Map<string, Sealings>();
-  /** Opened once: a store in the same process hands over the same bytes again. */
+  /** Caches decrypted values, because an in-process store returns the same buffers repeatedly. */
   readonly #opened = new WeakMap<Bytes, Bytes>();
-  /** What was written last under a key, as it was and as it is stored. */
+  /** The plaintext and ciphertext of each key's last write. */
   readonly #written = new Map<string, { plain: Bytes; sealed: Bytes }>();
   #writtenBytes = 0;
 
-  /** @param prefix where objects begin, such as "/registry/" */
+  /** @param prefix the storage prefix, such as "/registry/" */
   constructor(store: StoreClient, prefix: string, rules: Rules) {
     this.#store = store;
     this.#prefix = prefix;
     this.#rules = rules;
   }
 
-  /** Values are sealed by these from now on. Those that only the old ones open can't be read any more. */
+  /** Replaces the providers. Values that only the old ones can decrypt become unreadable. */
   use(rules: Rules): void {
     this.#rules = rules;
     this.#byCollection.clear();
@@ -57,7 +57,7 @@ export class EncryptedStore implements RenewingStore {
     let found = this.#byCollection.get(collection);
     if (!found) {
       found = sealingsFor(this.#rules, resourceAt(path));
-      // Of most collections the second part is a namespace or a name, of which there can be any number.
+      // The second path segment is usually a namespace or name, so the cache needs a bound.
       if (this.#byCollection.size >= 10_000) this.#byCollection.clear();
       this.#byCollection.set(collection, found);
     }
@@ -77,7 +77,7 @@ export class EncryptedStore implements RenewingStore {
     this.#written.set(key, pair);
     this.#writtenBytes += pair.sealed.length;
     for (const old of this.#written.keys()) {
-      if (this.#writtenBytes <= REMEMBERED) break;
+      if (this.#writtenBytes <= MAX_WRITTEN_BYTES) break;
       this.#forget(old);
     }
   }
@@ -87,7 +87,7 @@ export class EncryptedStore implements RenewingStore {
     this.#written.delete(key);
   }
 
-  /** A pair with its value as it was written; one that can't be opened stays as it is, for whoever decodes it to refuse. */
+  /** Decrypts a value. On failure it stays encrypted, and the codec rejects it. */
   #open(kv: KeyValue): KeyValue {
     if (kv.value.length === 0) return kv;
     let plain = this.#opened.get(kv.value);
@@ -102,7 +102,7 @@ export class EncryptedStore implements RenewingStore {
     return plain === kv.value && !kv.decryptionError ? kv : withValue(kv, plain);
   }
 
-  /** Resolves when all of these can be opened; undefined where they can be now. */
+  /** Fetches the keys for these values. Returns undefined if all are available. */
   #unlock(kvs: Iterable<KeyValue>): Promise<unknown> | undefined {
     const waits = [...kvs].flatMap(({ key, value }) => (value.length > 0 && this.#sealings(key).unlock(value)) || []);
     return waits.length > 0 ? Promise.all(new Set(waits)) : undefined;
@@ -121,7 +121,7 @@ export class EncryptedStore implements RenewingStore {
     return this.#openRange(await this.#store.range(key, options));
   }
 
-  /** Whether a key holds a value that would be sealed otherwise today: one of an old key, or of before there was any. */
+  /** Whether a value needs to be rewritten with the current provider and key. */
   async isOutdated(key: Bytes): Promise<boolean> {
     const [kv] = (await this.#store.range(key)).kvs;
     return kv !== undefined && !this.#sealings(key).isCurrent(key, kv.value);
@@ -130,7 +130,7 @@ export class EncryptedStore implements RenewingStore {
   async txn(compare: Compare[], success: Op[], failure: Op[] = []): Promise<TxnResult> {
     const sealed = (op: Op): Op => (op.type === "put" ? { ...op, value: this.#seal(op.key, op.value) } : op);
     const result = await this.#store.txn(
-      // Before anything is sealed anew: this is about what was.
+      // Translate the comparisons first, because encrypting replaces the remembered values.
       compare.map((c) => this.#comparable(c)),
       success.map(sealed),
       failure.map(sealed),
@@ -138,7 +138,7 @@ export class EncryptedStore implements RenewingStore {
     return { ...result, results: await Promise.all(result.results.map((r) => this.#openResult(r))) };
   }
 
-  /** A value is sealed otherwise each time, so that only what this process has written can be compared with. */
+  /** Encryption is randomized, so only values that this process wrote can be compared. */
   #comparable(c: Compare): Compare {
     if (c.target !== "value") return c;
     const last = this.#written.get(Buffer.from(c.key).toString("latin1"));

@@ -32,7 +32,7 @@ const source = (more: { schemas?: flowcontrol.FlowSchema[]; levels?: flowcontrol
   tell: () => undefined,
 });
 
-test("each request is of the schema that upstream finds for it", () => {
+test("requests match the same FlowSchemas as upstream", () => {
   const fairness = new Fairness(source(), { seats: 600, patience: 1000 });
   const rows: [attributes: Attributes, schema: string][] = [
     [on(masters, "delete", "pods"), "exempt"],
@@ -70,7 +70,7 @@ test("a flow gets the same few queues each time, and they differ", () => {
   expect(deal(2n ** 64n - 1n, 64, 3)).toEqual([63, 15, 55]);
 });
 
-test("seats go to who wants them, within the bounds", () => {
+test("seats are allocated by demand, within the bounds", () => {
   const rows: [sum: number, wants: [least: number, target: number, most: number][], seats: number[]][] = [
     [
       100,
@@ -136,7 +136,7 @@ test("a flood of one flow does not keep the others waiting", () => {
   for (; clock < 5000; clock++) {
     for (const { ticket } of ends.filter((e) => e.at <= clock)) queues.finish(ticket, clock);
     ends.splice(0, ends.length, ...ends.filter((e) => e.at > clock));
-    // One second's worth of the server, ten times over, and a little of others.
+    // One flow offers ten times the server's capacity, and four others very little.
     for (let i = 0; i < 10; i++) arrive("elephant", clock);
     if (clock % 50 === 0) for (const mouse of ["a", "b", "c", "d"]) arrive(mouse, clock);
     most = Math.max(most, queues.seatsInUse);
@@ -146,7 +146,7 @@ test("a flood of one flow does not keep the others waiting", () => {
   expect(Math.max(...waits)).toBeLessThan(100);
   expect(most).toBe(10);
   expect(refused).toBeGreaterThan(40_000);
-  // What the mice leave is the elephant's.
+  // The heavy flow gets the remaining capacity.
   expect(done.get("elephant")!.length).toBeGreaterThan(4500);
 });
 
@@ -178,7 +178,7 @@ test("a level borrows seats that others leave, and gives them back", async () =>
   expect(limit()).toBeLessThan(before * 2);
 });
 
-test("the server says by which schema it has judged, and sends away whom a level has no place for", async () => {
+test("responses name their FlowSchema, and a full level rejects requests", async () => {
   await using s = await startApiServer({
     tokens: [
       { token: "jane", user: "jane", groups: ["system:masters"] },
@@ -200,7 +200,7 @@ test("the server says by which schema it has judged, and sends away whom a level
   const end = new AbortController();
   const ask = (token: string, signal?: AbortSignal) =>
     fetch(`${s.server}/version`, { headers: { authorization: `Bearer ${token}` }, tls: { ca: s.ca }, signal });
-  // One waits for a seat that never comes, and for the other there is no room.
+  // One request waits in the queue, and the other finds it full.
   const two = [ask("joe", end.signal), ask("joe", end.signal)];
   const refused = await Promise.race(two);
   end.abort();
@@ -216,7 +216,7 @@ test("the server says by which schema it has judged, and sends away whom a level
   expect(metrics).toMatch(/^apiserver_request_terminations_total\{.*code="429"\} 1$/m);
 });
 
-test("lists take seats by what they show, and writes by who hears of them", () => {
+test("lists take seats by object count, and writes by watcher count", () => {
   const work = (verb: string, query: string, objects: number, watches: number) => {
     const { seats, after } = workOf(verb, new URLSearchParams(query), objects, watches);
     return [seats, after];
@@ -231,7 +231,7 @@ test("lists take seats by what they show, and writes by who hears of them", () =
   expect(work("get", "", 950, 1000)).toEqual([1, 0]);
 });
 
-test("a watch has a place while it begins, and gives it back", async () => {
+test("a watch holds a seat only during initialization", async () => {
   await using s = await startApiServer({ tokens: [{ token: "jane", user: "jane", groups: ["system:masters-not"] }] });
   const text = async () => {
     const answer = await fetch(`${s.server}/metrics`, { tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } });
@@ -239,7 +239,7 @@ test("a watch has a place while it begins, and gives it back", async () => {
   };
   const headers = { authorization: "Bearer jane" };
   const abort = new AbortController();
-  // She may not watch; her request was dispatched all the same.
+  // The watch is forbidden, but flow control dispatches it first.
   await fetch(`${s.server}/api/v1/pods?watch=1`, { headers, tls: { ca: s.ca }, signal: abort.signal });
   const metrics = await text();
   const row = (name: string) => new RegExp(`^${name}\\{[^}]*priority_level="global-default"[^}]*\\} (\\d+)`, "m").exec(metrics)?.[1];

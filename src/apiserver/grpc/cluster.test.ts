@@ -1,4 +1,4 @@
-// What the cluster is made of and why, over gRPC.
+// The Cluster gRPC service.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Code, connectServices, type RpcError, type Services } from "../../client/services.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
@@ -45,7 +45,7 @@ const refused = (call: Promise<unknown>): Promise<[Code, string]> =>
     ({ code, message }: RpcError) => [code, message],
   );
 
-test("tells why a pod goes to one node and not to another", async () => {
+test("explains a scheduling decision", async () => {
   const { schedulerName, nodes } = await services.cluster.explainScheduling({ namespace: "default", pod: "web" });
   expect(schedulerName).toBe("default-scheduler");
   expect(
@@ -57,7 +57,7 @@ test("tells why a pod goes to one node and not to another", async () => {
   expect(nodes[0]!.scores.NodeResourcesFit).toBeGreaterThan(0);
 });
 
-test("tells who may reach whom, and which rule says so", async () => {
+test("explains reachability, with the deciding rule", async () => {
   const ask = (port: string) =>
     services.cluster.explainReachability({ from: inDefault("client"), to: { case: "pod", value: inDefault("web") }, port });
   expect(await ask("http")).toMatchObject({
@@ -70,7 +70,7 @@ test("tells who may reach whom, and which rule says so", async () => {
   expect(out.allowed).toBe(true);
 });
 
-test("refuses what makes no sense in words", async () => {
+test("rejects invalid requests with a message", async () => {
   const to = { case: "pod", value: inDefault("web") } as const;
   const { cluster } = services;
   const cases: [() => Promise<unknown>, Code, string][] = [
@@ -93,7 +93,7 @@ test("refuses what makes no sense in words", async () => {
   for (const [call, code, message] of cases) expect(await refused(call())).toEqual([code, expect.stringContaining(message)]);
 });
 
-test("answers nobody who may not read what it is worked out from", async () => {
+test("requires permission to read the underlying objects", async () => {
   await s.call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles", {
     metadata: { name: "reader" },
     rules: [{ apiGroups: [""], resources: ["pods"], verbs: ["get", "list"] }],
@@ -113,7 +113,7 @@ test("answers nobody who may not read what it is worked out from", async () => {
     expect(await refused(call())).toEqual([Code.PermissionDenied, expect.stringContaining('User "bob" cannot list')]);
 });
 
-test("tells what runs where", async () => {
+test("reports the topology", async () => {
   const { nodes, pending } = await services.cluster.topology({});
   expect(nodes.map(({ name, ready, network }) => [name, ready, network])).toEqual([
     ["large", true, "routes"],
@@ -125,7 +125,7 @@ test("tells what runs where", async () => {
   ]);
 });
 
-test("tells how the store is, and what was measured, to those who may read metrics", async () => {
+test("reports etcd status and samples to users who may read metrics", async () => {
   const store = await services.cluster.store({});
   expect(store.readLatency).toBeGreaterThan(0);
   expect(store.errors).toEqual([]);

@@ -1,4 +1,4 @@
-// kubun.cluster.v1.Cluster: what the cluster is made of, and why it does what it does.
+// kubun.cluster.v1.Cluster: topology, status, and explanations of scheduling and network policy.
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Connection, PodName } from "../../api/rules/connection.ts";
@@ -20,11 +20,11 @@ const nodeStatuses = calico<NodeStatus>("caliconodestatuses", "CalicoNodeStatus"
 const pools = calico<Pool>("ippools", "IPPool");
 
 async function all<T extends KubeObject>(api: ApiTransport, of: Collection<T>): Promise<readonly T[]> {
-  // It is worked out of many objects, which need not be of one moment: the server's memory will do.
+  // The result needs no consistent snapshot, so read from the cache.
   return (await api.list<T>(of, { resourceVersion: "0" })).items;
 }
 
-/** Of clusters without the definition there are none. */
+/** A missing CRD counts as an empty list. */
 const ifDefined = <T>(listed: Promise<readonly T[]>): Promise<readonly T[]> =>
   listed.catch((error: unknown) => {
     if (isNotFound(error)) return [];
@@ -58,9 +58,9 @@ export interface Inside {
 }
 
 export function cluster(rest: Rest, { explainers, store, recorder }: Inside): Service {
-  /** Figures of the server itself are for those who may have all of them. */
+  /** Server statistics require permission to read /metrics. */
   const checkMetrics = (context: HandlerContext) => rest.whole(context, { path: "/metrics", accept: "text/plain" });
-  /** Runs with the rights of the caller; what the API refuses is the call's refusal. */
+  /** Runs with the caller's permissions, and converts API errors to gRPC errors. */
   const ask = async <T>(context: HandlerContext, answer: (api: ApiTransport) => Promise<T>): Promise<T> => {
     try {
       return await answer(rest.transport(context));

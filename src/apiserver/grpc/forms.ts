@@ -1,4 +1,4 @@
-// Answers of the REST API as messages, in JSON and in protobuf.
+// Converts JSON and protobuf REST responses to gRPC messages.
 import { unwrapMessage } from "../../api/codec/protobuf-decode.ts";
 import { Reader } from "../../api/codec/wire.ts";
 import type { Status } from "../../api/status.ts";
@@ -6,7 +6,6 @@ import { Encoding, WatchEvent_Type as Type } from "../../rpc/gen/kubun/cluster/v
 import { elementsOf, membersOf } from "./json-parts.ts";
 import { invalid, refusal, refusalOf } from "./refusal.ts";
 
-/** What a kind is called in messages. */
 export interface KindName {
   apiVersion: string;
   kind: string;
@@ -26,13 +25,13 @@ interface Event {
   object: Written;
 }
 
-/** One of the two ways to write objects. */
+/** An object encoding: JSON or protobuf. */
 export interface Form {
-  /** What is asked for with Accept. */
+  /** The Accept header. */
   readonly accept: string;
   object(of: KindName, body: Uint8Array): Written;
   list(of: KindName, body: Uint8Array): ListPage;
-  /** The events of a watch. Throws the refusal that one of them may be. */
+  /** The events of a watch. Throws on an ERROR event. */
   events(of: KindName, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Event>;
 }
 
@@ -76,7 +75,7 @@ const json: Form = {
   },
 };
 
-/** What stands in the fields of a message that have a length. */
+/** A message's length-delimited fields, by number. */
 function fieldsOf(message: Uint8Array): Map<number, Uint8Array[]> {
   const found = new Map<number, Uint8Array[]>();
   const reader = new Reader(message);

@@ -1,5 +1,4 @@
-// The parts of a JSON text as they are written: parsing them and writing them
-// anew would cost more, and numbers beyond 2^53 their last digits.
+// Splits JSON without parsing its values, which is faster and preserves integers beyond 2^53.
 
 const QUOTE = 34;
 const COMMA = 44;
@@ -31,7 +30,7 @@ function endOfValue(text: Buffer, at: number): number {
     }
     if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) depth++;
     else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) {
-      // The end of what a number or a word stands in.
+      // A closing bracket ends a number or literal.
       if (depth === 0) return i;
       if (--depth === 0) return i + 1;
     } else if (depth === 0 && (byte === COMMA || isSpace(byte))) return i;

@@ -19,14 +19,14 @@ import { pods } from "./pods.ts";
 import { Rest, type RestHandler } from "./rest.ts";
 import { testControls } from "./test-controls.ts";
 
-/** Answers are compressed from here on, as those of the REST API are (128 KiB). */
+/** The minimum size for compression, as in the REST API. */
 const GZIP_FROM = 128 * 1024;
 
 export interface CallsOptions {
   rest: RestHandler;
   api: Api;
   documents: Documents;
-  /** Milliseconds for a call that asks for one answer. */
+  /** Milliseconds that a unary call may take. */
   timeout: number;
   port: Port;
   explainers: Explainers | undefined;

@@ -10,17 +10,17 @@ import {
 import { type Service, service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import { formOf, type KindName } from "./forms.ts";
-import { type Paths, type Place, segment } from "./paths.ts";
+import { type ObjectLocation, type Paths, segment } from "./paths.ts";
 import { invalid } from "./refusal.ts";
 import type { Rest } from "./rest.ts";
 
-/** "?limit=10&labelSelector=…" of those that are set. */
+/** Builds a query string from the parameters that are set. */
 function queryOf(parameters: Readonly<Record<string, string | boolean | bigint>>): string {
   const set = Object.entries(parameters).filter(([, value]) => value);
   return set.length > 0 ? `?${new URLSearchParams(set.map(([name, value]) => [name, String(value)]))}` : "";
 }
 
-/** What a server-side apply takes of an object. */
+/** The body for a server-side apply. */
 function manifestOf(given: GivenObject): { text: string; object: KubeObject } {
   const { apiVersion, kind, content } = given;
   if (content.case === undefined) throw invalid("the object has neither json nor protobuf");
@@ -31,7 +31,7 @@ function manifestOf(given: GivenObject): { text: string; object: KubeObject } {
   return { text: JSON.stringify(object), object };
 }
 
-/** JSON with its apiVersion and kind; as it came otherwise, for large numbers would lose their last digits. */
+/** Adds a missing apiVersion and kind without re-encoding, which would round large integers. */
 function completed(given: KindName, text: string): { text: string; object: KubeObject } {
   const object = parsed(text);
   const missing: Partial<KindName> = {};
@@ -71,7 +71,7 @@ function isPending(object: KubeObject & { spec?: { finalizers?: string[] } }): b
 }
 
 export function objects(rest: Rest, paths: Paths): Service {
-  const pathFor = (context: HandlerContext, place: Place): Promise<string> =>
+  const pathFor = (context: HandlerContext, place: ObjectLocation): Promise<string> =>
     paths.of(place).catch(async (error: unknown) => {
       // The error says which kinds are served, so it is only for those who may read discovery.
       await rest.whole(context, { path: "/api" });

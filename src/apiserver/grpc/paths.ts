@@ -1,4 +1,4 @@
-// The REST API's paths of kinds, which calls name as manifests do.
+// Maps an apiVersion and kind to a REST path.
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
 import { type GroupVersionKind, parseApiVersion } from "../../api/object.ts";
 import type { Target } from "../../client/transport.ts";
@@ -7,8 +7,8 @@ import type { Api } from "../verbs/api.ts";
 import type { KindName } from "./forms.ts";
 import { invalid } from "./refusal.ts";
 
-export interface Place extends KindName {
-  /** Empty for kinds that are in none, and for all of them. */
+export interface ObjectLocation extends KindName {
+  /** Empty for cluster-scoped kinds, and for all namespaces. */
   namespace: string;
   /** Absent: the collection. */
   name?: string;
@@ -34,8 +34,8 @@ export class Paths {
     this.#api = api;
   }
 
-  /** @throws {RpcError} where there is no such kind, or something of the place is missing */
-  async of({ apiVersion, kind, namespace, name }: Place): Promise<string> {
+  /** @throws {RpcError} if the kind is unknown or a required field is missing */
+  async of({ apiVersion, kind, namespace, name }: ObjectLocation): Promise<string> {
     const { group, version } = parseVersion(apiVersion);
     const found = await this.#collection({ group, version, kind });
     if (!found) throw invalid(`no kind ${JSON.stringify(kind)} is served in ${JSON.stringify(apiVersion)}`);
@@ -48,7 +48,7 @@ export class Paths {
   async #collection(kind: GroupVersionKind) {
     const found = this.#documents.collectionOf(kind);
     if (found) return found;
-    // Its definition may have come just now.
+    // The CRD may have just been created.
     const resource = this.#definedPlural(kind);
     if (resource) await this.#api.arrival({ group: kind.group, version: kind.version, resource });
     return resource ? this.#documents.collectionOf(kind) : undefined;

@@ -9,7 +9,7 @@ import { invalid, refusal } from "./refusal.ts";
 import type { Rest } from "./rest.ts";
 
 /** Bytes of output that wait for their reader. */
-const HELD = 256 * 1024;
+const MAX_BUFFERED = 256 * 1024;
 
 type Output = Pick<ExecResponse, "response">;
 
@@ -24,8 +24,8 @@ function podPath({ namespace, pod }: PodName, subresource: string, query: URLSea
 }
 
 /**
- * What a command says, in the order in which it comes, and at last how it ended.
- * @param fed where it rejects, that is the end
+ * A command's output in order, followed by its exit status.
+ * @param fed a rejection ends the stream
  */
 function outputOf(command: RemoteCommand, fed?: Promise<void>): AsyncIterable<Output> {
   let held = 0;
@@ -33,7 +33,7 @@ function outputOf(command: RemoteCommand, fed?: Promise<void>): AsyncIterable<Ou
   const queue = new MessageQueue<Output>(
     (bytes) => {
       held -= bytes;
-      if (held < HELD) room?.resolve();
+      if (held < MAX_BUFFERED) room?.resolve();
     },
     () => {
       command.close();
@@ -44,7 +44,7 @@ function outputOf(command: RemoteCommand, fed?: Promise<void>): AsyncIterable<Ou
     for await (const value of from ?? []) {
       held += value.length;
       queue.push({ response: { case: name, value } }, value.length);
-      if (held < HELD) continue;
+      if (held < MAX_BUFFERED) continue;
       room = Promise.withResolvers<void>();
       await room.promise;
     }
@@ -118,7 +118,7 @@ export function pods(rest: Rest, execThroughProxy: boolean): Service {
   });
 }
 
-/** Passes on what a client sends to its command. Rejects where it sends what the command does not take. */
+/** Forwards client input to the command. Rejects on input for a stream that was not requested. */
 async function feed(command: RemoteCommand, input: AsyncIterator<ExecRequest>, has: { stdin: boolean; tty: boolean }): Promise<void> {
   for (let next = await input.next(); !next.done; next = await input.next()) {
     const { request } = next.value;

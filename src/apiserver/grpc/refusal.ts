@@ -1,4 +1,4 @@
-// Refusals of the REST API as those of gRPC.
+// Converts REST API errors to gRPC errors.
 import { builtinSchema, decodeProtobuf, encodeMessage, isProtobuf } from "../../api/codec/protobuf.ts";
 import { messageSchema } from "../../api/schema.ts";
 import type { Status } from "../../api/status.ts";
@@ -30,7 +30,7 @@ export function refusal(status: Status): RpcError {
   return new RpcError(code, message, { details: [{ type: STATUS, value: encodeMessage(messageSchema(STATUS), status) }] });
 }
 
-/** The same of an answer's body, which is a Status in either form, or a text. */
+/** Converts a response body: a Status in JSON or protobuf, or plain text. */
 export function refusalOf(http: number, body: Uint8Array): RpcError {
   const text = Buffer.from(body).toString();
   if (isProtobuf(body)) return refusal(decodeProtobuf(body, builtinSchema) as unknown as Status);
@@ -38,7 +38,7 @@ export function refusalOf(http: number, body: Uint8Array): RpcError {
     const status = JSON.parse(text) as Status;
     if (status.status === "Failure") return refusal({ code: http, ...status });
   } catch {
-    // Other API servers may answer in plain words.
+    // Aggregated API servers may respond with plain text.
   }
   return refusal({ metadata: {}, code: http, ...(http === 404 && { reason: "NotFound" }), message: text.trim() || `HTTP ${http}` });
 }

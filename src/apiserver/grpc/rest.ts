@@ -1,5 +1,4 @@
-// Calls as requests of the REST API: they take the same way, from authentication
-// to the audit log, so nobody may do more or less by them.
+// Runs gRPC calls as REST requests, so that they get the same authentication, authorization and auditing.
 import { type Duplex, duplexPair } from "node:stream";
 import { StatusError, timeout } from "../../api/status.ts";
 import { HttpTransport } from "../../client/http.ts";
@@ -12,11 +11,11 @@ import { responseOf } from "../http/response.ts";
 import type { Grant } from "../model/request.ts";
 import { refusal, refusalOf } from "./refusal.ts";
 
-/** What answers requests of the REST API. Only `authorize` rejects. */
+/** The REST handler chain. Only `authorize` rejects. */
 export interface RestHandler {
   fetch(incoming: Incoming): Promise<Response>;
   authorize(incoming: Incoming): Promise<Grant>;
-  /** The answer to a request that takes longer than it may. */
+  /** The response to a request that timed out. */
   late(incoming: Incoming): Response;
   upgrade(incoming: Incoming, socket: Duplex, head: Uint8Array): Promise<void>;
 }
@@ -36,19 +35,20 @@ interface Answer {
   incoming: Incoming;
 }
 
-/** Stands before paths, as fetch takes whole URLs. */
+/** A placeholder, because fetch needs absolute URLs. */
 const ORIGIN = "http://apiserver";
 
-/** Fields that say how the call travels, and nothing of who sends it. */
-const TRAVEL =
+/** Transport headers, which are not forwarded. */
+const TRANSPORT_HEADER =
   /^(:.*|accept|accept-encoding|accept-language|content-.*|te|expect|connection|upgrade|transfer-encoding|grpc-.*|connect-.*|x-grpc-web)$/;
 
-const credentialsOf = ({ requestFields: fields }: HandlerContext): string[] => fields.filter((_, i) => !TRAVEL.test(fields[i - (i % 2)]!));
+const credentialsOf = ({ requestFields: fields }: HandlerContext): string[] =>
+  fields.filter((_, i) => !TRANSPORT_HEADER.test(fields[i - (i % 2)]!));
 
-/** People with curl or a browser get more lines of the REST API: here a program reads them. */
+/** Disables the pretty-printing that curl and browsers get by default. */
 const plain = (path: string): string => `${path}${path.includes("?") ? "&" : "?"}pretty=false`;
 
-/** The answer has been taken, or nobody wants it any more. Once. */
+/** Marks the response as consumed or abandoned. Idempotent. */
 function finish(incoming: Incoming, sent: number): void {
   const { onDone } = incoming;
   incoming.onDone = undefined;
@@ -60,7 +60,7 @@ export class Rest {
   readonly #timeout: number;
   readonly #port: Port;
 
-  /** @param timeout milliseconds for a request, unless its answer has no end of its own */
+  /** @param timeout milliseconds for a request that is not long-running */
   constructor(handler: RestHandler, timeout: number, port: Port) {
     this.#handler = handler;
     this.#timeout = timeout;
@@ -69,7 +69,7 @@ export class Rest {
 
   /** The body of the answer. Throws the RpcError of a refusal. */
   async whole(context: HandlerContext, request: RestRequest): Promise<Uint8Array> {
-    const { response, done } = await this.#ask(context, { ...request, path: plain(request.path) });
+    const { response, done } = await this.#request(context, { ...request, path: plain(request.path) });
     let sent = 0;
     try {
       const body = await response.bytes();
@@ -80,9 +80,9 @@ export class Rest {
     }
   }
 
-  /** The same as it comes. */
+  /** Streams the response body. */
   async *chunks(context: HandlerContext, request: RestRequest): AsyncGenerator<Uint8Array> {
-    const { response, done } = await this.#ask(context, request);
+    const { response, done } = await this.#request(context, request);
     let sent = 0;
     try {
       for await (const chunk of response.body ?? []) {
@@ -104,7 +104,7 @@ export class Rest {
    * flow control, and with a signal for the request timeout. The work must make no request, which could wait for that seat.
    */
   async guarded<T>(context: HandlerContext, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const { done } = await this.#ask(context, { path: "/api" });
+    const { done } = await this.#request(context, { path: "/api" });
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(timeout("request did not complete within the allotted timeout")), this.#timeout);
     try {
@@ -117,7 +117,7 @@ export class Rest {
     }
   }
 
-  /** The API as the caller sees it, for what works with a transport. */
+  /** An ApiTransport with the caller's credentials. */
   transport(context: HandlerContext): ApiTransport {
     const fetch = async (url: string, { method, headers, body, signal }: RequestInit): Promise<Response> => {
       const contentType = new Headers(headers).get("content-type") ?? undefined;
@@ -136,7 +136,7 @@ export class Rest {
     return new HttpTransport({ server: ORIGIN }, { fetch });
   }
 
-  async #ask(context: HandlerContext, request: RestRequest): Promise<Answer> {
+  async #request(context: HandlerContext, request: RestRequest): Promise<Answer> {
     const answer = await this.#send(context, request);
     const { response, done } = answer;
     for (const [name, value] of response.headers) if (name === "warning") context.responseHeaders.append(name, value);
@@ -170,9 +170,9 @@ export class Rest {
     const late = Promise.withResolvers<Response>();
     const timer = setTimeout(() => {
       late.resolve(this.#handler.late(incoming));
-      // Its place among those that are worked on is free once it has ended.
+      // Release the flow control seats when the handler ends.
       void answer.then(() => finish(incoming, 0));
-      // What still works on it finds nobody there.
+      // The running handler sees this as a client disconnect.
       incoming.rest.failed();
     }, this.#timeout);
     try {

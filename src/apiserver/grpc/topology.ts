@@ -1,5 +1,4 @@
-// What a cluster is made of, out of its objects. The overlays of flannel and
-// Calico say on their nodes what others need to know of them.
+// Derives the cluster's topology from its objects, including the node annotations of flannel and Calico.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -38,7 +37,7 @@ const CALICO = "projectcalico.org/";
 
 const isOn = (mode: string | undefined) => mode !== undefined && mode !== "Never";
 
-/** How packets for a node's pods get there, and the address that an overlay sends them to. */
+/** A node's pod network backend and tunnel address. */
 function networkOf({ metadata: { annotations = {} } }: core.Node, pools: readonly Pool[]): Pick<Node, "network" | "tunnelAddress"> {
   const flannel = annotations[`${FLANNEL}backend-type`];
   if (flannel) {
@@ -66,7 +65,7 @@ export function topologyOf({ nodes, pods, nodeStatuses, pools }: ClusterObjects)
     const name = node.metadata.name!;
     const { conditions = [], addresses = [] } = node.status ?? {};
     const unavailable = conditions.find(({ type, status }) => type === "NetworkUnavailable" && status === "True");
-    // Several may ask about a node: the newest answer holds.
+    // If a node has several CalicoNodeStatus objects, use the newest.
     const [told] = nodeStatuses
       .filter(({ spec, status }) => spec.node === name && status?.bgp)
       .sort((a, b) => (b.status!.lastUpdated ?? "").localeCompare(a.status!.lastUpdated ?? ""));

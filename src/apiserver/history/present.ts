@@ -1,4 +1,4 @@
-// How the two sides of a change are shown. A core.
+// Prepares the old and new objects of a change for display. No I/O.
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -8,7 +8,7 @@ export type Sides<T = KubeObject> = [before: T | undefined, after: T | undefined
 
 const FIELD_DEPTH = 3;
 
-/** Without what changes at every write. */
+/** Removes the fields that change on every write. */
 export function withoutBookkeeping(object: KubeObject): KubeObject {
   const { managedFields, resourceVersion, ...metadata } = object.metadata;
   return { ...object, metadata };

@@ -28,7 +28,7 @@ beforeAll(async () => {
 });
 afterAll(() => s?.[Symbol.asyncDispose]());
 
-/** Whom the server takes a client for, or the code by which it refuses. */
+/** The authenticated user, or the error's status code. */
 async function whoami(pair: KeyPair | undefined, headers: Record<string, string>) {
   const response = await fetch(`${s.server}/apis/authentication.k8s.io/v1/selfsubjectreviews`, {
     method: "POST",
@@ -71,7 +71,7 @@ test("a proxy is no user itself, and a user is no proxy", async () => {
   expect(await whoami(signed({ organizations: ["system:masters"] }), {})).toBe(401);
   const user = s.pki.leaf({ name: "proxy", commonName: "proxy" });
   expect(await whoami(user, root)).toMatchObject({ username: "proxy", groups: ["system:authenticated"] });
-  // Anonymous, who may not ask this.
+  // Anonymous users may not create this review.
   expect(await whoami(undefined, root)).toBe(403);
 });
 
@@ -90,7 +90,7 @@ test("the headers are not passed on, and a connection vouches only until its cer
   expect(ask()).toEqual([undefined, kept]);
 });
 
-test.skipIf(lacks("kubectl"))("whom kubectl acts as may have a name beyond ASCII", async () => {
+test.skipIf(lacks("kubectl"))("an impersonated user can have a non-ASCII name", async () => {
   const out = await s.kubectl(["auth", "whoami", "--as=zoë", "--as-group=équipe", "-o", "jsonpath={.status.userInfo}"]);
   expect(JSON.parse(out)).toEqual({ username: "zoë", groups: ["équipe", "system:authenticated"] });
 });

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { HealthResults } from "../../platform/health-results.ts";
 import { health } from "./health.ts";
 
-test("each check counts, by the path that asked for it, and the last result stands beside", async () => {
+test("health check metrics count by endpoint, and keep the last result", async () => {
   let problem: string | undefined;
   const checks = new Map([["etcd", () => problem]]);
   const results = new HealthResults();

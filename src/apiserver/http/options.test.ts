@@ -1,4 +1,4 @@
-// Every option of a request is heeded, or refused in upstream's words.
+// Every request option is honored, or rejected with upstream's message.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 
@@ -53,7 +53,7 @@ test("the body of a DELETE has to be a DeleteOptions, of whatever group and vers
   expect((await call("DELETE", `${MAPS}/gone`, { kind: "DeleteOptions", apiVersion: "apps/v1" })).code).toBe(200);
 });
 
-test("a dry run stores nothing, by whichever verb and door it is asked for", async () => {
+test("a dry run stores nothing, for any verb or subresource", async () => {
   const pods = "/api/v1/namespaces/default/pods";
   const deployments = "/apis/apps/v1/namespaces/default/deployments";
   const template = { metadata: { labels: { a: "b" } }, spec: { containers: [{ name: "c", image: "c" }] } };
@@ -87,7 +87,7 @@ test("a dry run stores nothing, by whichever verb and door it is asked for", asy
   expect(await state()).toEqual(before);
 });
 
-test("options of writes that can't be meant are refused, and store nothing", async () => {
+test("invalid write options are rejected, and nothing is stored", async () => {
   const before = await stored();
   const body = { metadata: { name: "km" } };
   const applied = { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "km" } };
@@ -115,7 +115,7 @@ test("options of writes that can't be meant are refused, and store nothing", asy
   expect(await stored()).toEqual(before);
 });
 
-test("options of lists and watches that can't be meant are refused", async () => {
+test("invalid list and watch options are rejected", async () => {
   const invalid = '422 ListOptions.meta.k8s.io "" is invalid: ';
   for (const [query, message] of [
     ["sendInitialEvents=true", `${invalid}sendInitialEvents: Forbidden: sendInitialEvents is forbidden for list`],
@@ -135,7 +135,7 @@ test("options of lists and watches that can't be meant are refused", async () =>
   expect((await call("GET", `${MAPS}?watch=False&limit=-1`)).body.kind).toBe("ConfigMapList");
 });
 
-test("a token is who it says before the audiences that it is for, and before no others", async () => {
+test("a token authenticates only for its audiences", async () => {
   const token = async (...audiences: string[]) =>
     (await call("POST", "/api/v1/namespaces/default/serviceaccounts/default/token", { spec: { audiences } })).body.status.token;
   const review = async (spec: object) =>
@@ -151,7 +151,7 @@ test("a token is who it says before the audiences that it is for, and before no 
   expect((await review({ token: own })).status).toMatchObject({ authenticated: true, audiences: ["https://kubernetes.default.svc"] });
 });
 
-test("every field of an access review is heeded or refused", async () => {
+test("every field of an access review is honored or rejected", async () => {
   const path = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
   const resourceAttributes = { verb: "get", resource: "pods" };
   const spec = { user: "u", resourceAttributes };
@@ -176,7 +176,7 @@ test("every field of an access review is heeded or refused", async () => {
   }
 });
 
-test("an object that was read can't be created, and a dry run says first what is wrong in it", async () => {
+test("a create rejects a resourceVersion, after validation errors", async () => {
   const metadata = { name: "copy", resourceVersion: "5" };
   expect(await refusal("POST", MAPS, { metadata })).toBe("500 resourceVersion should not be set on objects to be created");
   expect(await refusal("POST", MAPS, { metadata, data: { "a/b": "c" } })).toStartWith('422 ConfigMap "copy" is invalid: ');

@@ -1,5 +1,4 @@
-// Nobody gets further by another way to ask: rights in a namespace end there, a
-// verb is what the method says, and a proxy leads to the pod that is named.
+// Authorization cannot be bypassed through unusual paths, methods or proxy targets.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
@@ -100,7 +99,7 @@ afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
 });
 
-test("what is in no namespace is not there below one, whatever rights there are in that one", async () => {
+test("cluster-scoped resources have no namespaced paths", async () => {
   const body = binding("owner", "ClusterRole", "cluster-admin");
   expect(await status("owner", `${RBAC}/namespaces/x/clusterrolebindings`, { method: "POST", body })).toBe(404);
   expect(await status("owner", `${RBAC}/clusterrolebindings`, { method: "POST", body })).toBe(403);
@@ -112,7 +111,7 @@ test("what is in no namespace is not there below one, whatever rights there are 
   expect(await status("owner", "/api/v1/nodes")).toBe(403);
 });
 
-test("what is in namespaces is read across all of them, and not written", async () => {
+test("namespaced resources can be read, but not written, across namespaces", async () => {
   expect(await status("admin", "/api/v1/configmaps")).toBe(200);
   expect(await status("admin", "/api/v1/configmaps", { method: "DELETE" })).toBe(405);
   expect(await status("admin", "/api/v1/configmaps", { method: "POST", body: { metadata: { name: "a", namespace: "x" } } })).toBe(405);
@@ -122,7 +121,7 @@ test("what is in namespaces is read across all of them, and not written", async 
   expect(await status("admin", "/api/v1/namespaces/x/configmaps/kept")).toBe(200);
 });
 
-test("whoever may see all in a namespace sees the namespace, and no other", async () => {
+test("a namespace's Role can allow reading only that Namespace", async () => {
   expect(await status("owner", "/api/v1/namespaces/x")).toBe(200);
   expect(await status("owner", "/api/v1/namespaces/y")).toBe(403);
   expect(await status("owner", "/api/v1/namespaces")).toBe(403);
@@ -136,13 +135,13 @@ test("a rule of one name is for lists of that name too", async () => {
     expect([query, await status("reader", `${list}${query}`)]).toEqual([query, 403]);
 });
 
-test("a right to a subresource is none to watch the object", async () => {
+test("permission for a subresource does not allow watching the object", async () => {
   expect(await status("scaler", "/apis/apps/v1/namespaces/x/deployments/d/scale")).toBe(200);
   expect(await status("admin", "/apis/apps/v1/watch/namespaces/x/deployments/d/scale?timeoutSeconds=1")).toBe(404);
   expect(await status("scaler", "/apis/apps/v1/watch/namespaces/x/deployments/d/scale?timeoutSeconds=1")).not.toBe(200);
 });
 
-test("a proxy is asked by the verb that stands for the method, and by no other way to write it", async () => {
+test("a proxy request is authorized by its method's verb", async () => {
   const path = `/api/v1/namespaces/x/pods/p:${backend.port}/proxy/run`;
   expect(await status("proxier", path)).toBe(200);
   for (const [method, code] of [
@@ -170,7 +169,7 @@ test("a proxy leads to the pod that is named, and nowhere else", async () => {
   ]);
 });
 
-test("a stream to a container is for those who may create it, also by the GET of a WebSocket", async () => {
+test("container streams need the create verb, even over a WebSocket", async () => {
   const { cert, key } = s.pki.leaf({ name: "user-proxier", commonName: "proxier" });
   const response = await fetch(`${s.server}/api/v1/namespaces/x/pods/p/exec?command=id&stdout=1`, {
     headers: {

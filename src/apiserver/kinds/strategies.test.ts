@@ -1,4 +1,4 @@
-// What the server adds to, takes from and refuses of single kinds.
+// The strategies of individual kinds.
 import { afterAll, expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
 
@@ -24,7 +24,7 @@ test("the AppArmor profile of an annotation becomes the container's, unless it h
   expect(headers.get("warning")).toContain(`metadata.annotations[${key("c")}]: deprecated since v1.30`);
 });
 
-test("a gated pod says since when", async () => {
+test("a gated pod's condition has a transition time", async () => {
   const { body } = await s.call("POST", `${CORE}/pods`, {
     metadata: { name: "gated" },
     spec: { containers, schedulingGates: [{ name: "a" }] },
@@ -32,7 +32,7 @@ test("a gated pod says since when", async () => {
   expect(body.status.conditions).toMatchObject([{ reason: "SchedulingGated", lastTransitionTime: body.metadata.creationTimestamp }]);
 });
 
-test("a pod's observed generations outlast a client that knows of none", async () => {
+test("observedGeneration survives an update by an older client", async () => {
   await s.call("POST", `${CORE}/pods`, { metadata: { name: "seen" }, spec: { containers } });
   const report = async (observedGeneration: number | null) => {
     const conditions = [{ type: "Ready", status: "True", observedGeneration }];
@@ -42,7 +42,7 @@ test("a pod's observed generations outlast a client that knows of none", async (
   expect([await report(1), await report(null), await report(2)]).toEqual([1, 1, 2].map((n) => [n, n]));
 });
 
-test("a Service that is no load balancer any more has no address of one", async () => {
+test("a Service that stops being a LoadBalancer loses its ingress status", async () => {
   await s.call("POST", `${CORE}/services`, { metadata: { name: "a" }, spec: { type: "LoadBalancer", ports: [{ port: 80 }] } });
   await patch(`${CORE}/services/a/status`, { status: { loadBalancer: { ingress: [{ ip: "192.0.2.1" }] } } });
   expect((await patch(`${CORE}/services/a`, { spec: { selector: { a: "b" } } })).body.status.loadBalancer.ingress).toHaveLength(1);

@@ -29,18 +29,18 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-test("without an authority any certificate of a kubelet will do", async () => {
+test("without a CA, any kubelet certificate is accepted", async () => {
   const client = new KubeletClient({ tls: {} });
   for (const at of [selfSigned, signed]) expect(await (await client.get(at)).text()).toBe("a log");
 });
 
-test("with an authority only certificates that it signed", async () => {
+test("with a CA, only certificates that it signed are accepted", async () => {
   const client = new KubeletClient({ tls: { ca: pki.ca.cert } });
   expect(await (await client.get(signed)).text()).toBe("a log");
   expect((await client.get(selfSigned).catch((e: unknown) => e)) as Error).toMatchObject({ code: 500 });
 });
 
-test("who asks for a log may do without that, for this request alone", async () => {
+test("a log request can skip verification without affecting other requests", async () => {
   const client = new KubeletClient({ tls: { ca: pki.ca.cert } });
   const pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c" }] } };
   const node = { metadata: {}, spec: {}, status: { addresses: [{ type: "InternalIP" as const, address: "127.0.0.1" }] } };

@@ -1,4 +1,4 @@
-// The apiserver's way to the kubelets: HTTPS with its client certificate.
+// The API server's HTTPS client for kubelets.
 
 import { internalError, serviceUnavailable, spoken } from "../../api/status.ts";
 import { trusting } from "../../platform/crypto/trust.ts";
@@ -20,13 +20,13 @@ export class KubeletClient {
     this.#options = options;
   }
 
-  /** Without an authority no kubelet's certificate is verified, as upstream has it: a kubelet's own one is self-signed. */
+  /** As upstream, kubelet certificates are not verified without a CA, because they are self-signed by default. */
   get tls(): TlsClientOptions {
     const { tls } = this.#options;
     return { ...tls, insecureSkipVerify: tls.insecureSkipVerify ?? tls.ca === undefined };
   }
 
-  /** The URL to connect to, and whom to expect there. At a tunnel's port on loopback, that is the node's name. */
+  /** The URL and TLS options for a kubelet. Through a tunnel, the certificate is verified against the node's name. */
   async reach({ origin, path, node }: KubeletLocation): Promise<{ url: string; tls: TlsClientOptions }> {
     const routed = (await this.#options.tunnels?.route(node, origin)) ?? origin;
     return { url: routed + path, tls: routed === origin ? this.tls : { ...this.tls, serverName: node! } };

@@ -30,12 +30,12 @@ const verbs: ReadonlyMap<string, string> = new Map(
   Object.entries({ GET: "get", HEAD: "get", POST: "create", PUT: "update", PATCH: "patch", DELETE: "delete" }),
 );
 
-/** Who may call from which pages is for the apiserver to say, not for those behind it. */
-const notTheirs = ["credentials", "headers", "methods", "origin"].map((name) => `access-control-allow-${name}`);
+/** Only the API server sets CORS headers, so those of backends are dropped. */
+const corsHeaders = ["credentials", "headers", "methods", "origin"].map((name) => `access-control-allow-${name}`);
 
-/** What the kinds of options are named after. */
-const owners: Readonly<Record<string, string>> = { nodes: "Node", pods: "Pod", services: "Service" };
-const doors: Readonly<Record<string, string>> = { exec: "Exec", attach: "Attach", portforward: "PortForward", proxy: "Proxy" };
+/** The parts of kind names such as PodExecOptions. */
+const optionKindPrefixes: Readonly<Record<string, string>> = { nodes: "Node", pods: "Pod", services: "Service" };
+const optionKindSuffixes: Readonly<Record<string, string>> = { exec: "Exec", attach: "Attach", portforward: "PortForward", proxy: "Proxy" };
 
 /** Bytes of a page whose links are rewritten. A pod decides how long its page is, so a longer one is passed on as it is. */
 const MAX_REWRITTEN_PAGE = 3 * 1024 * 1024;
@@ -55,13 +55,13 @@ function rewriting(page: Page): TransformStream<Uint8Array, Uint8Array> {
   });
 }
 
-/** What a proxy answers of what it was answered: with links that lead back to it. */
+/** Rewrites a response's links to go through the proxy. */
 function rewritten({ status, headers: given, body }: RelayedResponse, page: Page, method: string): RelayedResponse {
   const location = fieldValue(given, "location");
   const encoding = fieldValue(given, "content-encoding");
   const isHtml = /^\s*text\/html\s*(;|$)/i.test(fieldValue(given, "content-type") ?? "");
   const isPage = isHtml && !location && status !== 206 && (encoding === undefined || encoding === "gzip");
-  const dropped = [...notTheirs, "location", ...(isPage ? ["content-length", "content-encoding"] : [])];
+  const dropped = [...corsHeaders, "location", ...(isPage ? ["content-length", "content-encoding"] : [])];
   const headers = withoutFields(given, (name) => dropped.includes(name));
   // A pod's page gets an origin of its own: on this server's it could use the API with its viewer's credentials.
   headers.push("content-security-policy", "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads");
@@ -105,7 +105,7 @@ export class Connect {
     this.#mayReach = mayReach;
   }
 
-  /** Whether a target is one of these. */
+  /** Whether the target is a connect subresource. */
   handles(target: Target): boolean {
     if (target.group !== "" || !target.name || !target.subresource) return false;
     if (target.subresource === "proxy") return ["nodes", "pods", "services"].includes(target.resource);
@@ -129,14 +129,14 @@ export class Connect {
     return new Reply(200, headers, (sink) => pass(body, sink));
   }
 
-  /** Joins an upgraded connection to the kubelet's, or to a proxy's target; throws where it never comes to that. */
+  /** Proxies an upgraded connection to the kubelet or the proxy target. Throws on errors before the upgrade. */
   async upgrade(request: ConnectRequest): Promise<Switch> {
     const { context, target, query } = request;
     const kind = target.subresource;
     await this.#authorize(request);
     if (kind === "proxy") return this.#proxyUpgrade(request);
     if (!isStream(kind)) throw badRequest("this subresource can't be upgraded");
-    // A WebSocket is asked for by GET; since 1.35 upstream wants those too who may create the stream.
+    // A WebSocket uses GET, but since 1.35 upstream also requires the create verb.
     await this.#api.authorize(context, "create", target);
     const pod = await this.#pod(target);
     const location = podLocation(kind, pod, await this.#nodeOf(target), query);
@@ -155,18 +155,18 @@ export class Connect {
     return passUpgrade(incoming, { ...to, method });
   }
 
-  /** A method that no verb stands for, such as one in lower case, which may be taken for another further on, is nobody's to use. */
+  /** Rejects methods without a verb, such as lower-case ones, which a backend might treat as another method. */
   async #authorize({ incoming, context, target }: ConnectRequest): Promise<void> {
-    // No rule names this one, so that only who may do all may ask for it.
+    // The empty verb matches only wildcard rules.
     const verb = incoming.method === "OPTIONS" && target.subresource === "proxy" ? "" : verbs.get(incoming.method);
     await this.#api.authorize(context, verb ?? "", target);
     if (verb === undefined) throw methodNotAllowed();
   }
 
-  /** Asks admission about a connection, which changes nothing and may still be refused. */
+  /** Runs admission for a CONNECT operation. */
   async #admit({ context, target }: ConnectRequest, options: object): Promise<void> {
     const { resource: plural, subresource = "", name, namespace } = target;
-    const body = { group: "", version: "v1", kind: `${owners[plural]}${doors[subresource]}Options` };
+    const body = { group: "", version: "v1", kind: `${optionKindPrefixes[plural]}${optionKindSuffixes[subresource]}Options` };
     const { registry } = this.#api;
     const object = { kind: body.kind, apiVersion: "v1", ...options, metadata: { name, ...(namespace && { namespace }) } };
     await admitted(registry, {
@@ -179,7 +179,7 @@ export class Connect {
     });
   }
 
-  async #isPods({ ip, targetRef }: core.EndpointAddress, namespace: string): Promise<boolean> {
+  async #isPodAddress({ ip, targetRef }: core.EndpointAddress, namespace: string): Promise<boolean> {
     if (targetRef?.kind !== "Pod" || targetRef.namespace !== namespace || !targetRef.name || !this.#mayReach(ip)) return false;
     const pod = (await this.#find("pods", namespace, targetRef.name).catch(() => undefined)) as core.Pod | undefined;
     return pod?.status?.podIPs?.some((p) => p.ip === ip) === true;
@@ -204,7 +204,7 @@ export class Connect {
   async #proxy(request: ConnectRequest): Promise<Response> {
     const { incoming, target } = request;
     const { own, query } = splitTarget(incoming);
-    // Links of a page would lead beside it without the slash.
+    // Relative links need the trailing slash.
     if (!target.rest && !own.endsWith("/") && ["GET", "HEAD"].includes(incoming.method))
       return new Reply(301, { location: `${own}/${query}` });
     const prefix = own.slice(0, own.length - (target.rest ?? "/").length);
@@ -251,7 +251,7 @@ export class Connect {
       return { origin: originOf(scheme, ip, port), node: name };
     }
     if (target.resource === "pods") {
-      // Whatever else stood there could name another host.
+      // A non-numeric port could inject another host.
       if (!/^\d{0,5}$/.test(port)) throw badRequest(`invalid pod request ${JSON.stringify(target.name)}`);
       const pod = (await this.#find("pods", target.namespace, name)) as core.Pod;
       const ip = pod.status?.podIP ?? "";
@@ -270,8 +270,8 @@ export class Connect {
     for (const subset of await this.#subsetsOf(service)) {
       const to = subset.ports?.find((p) => (p.name ?? "") === (wanted.name ?? ""));
       if (!to) continue;
-      // Whoever writes an endpoint may name any address: one of a pod is meant.
-      const pods = await Promise.all((subset.addresses ?? []).map((a) => this.#isPods(a, target.namespace!)));
+      // An endpoint can have any address, so only those of pods are used.
+      const pods = await Promise.all((subset.addresses ?? []).map((a) => this.#isPodAddress(a, target.namespace!)));
       const usable = (subset.addresses ?? []).filter((_, i) => pods[i]);
       const chosen = usable[Math.floor(Math.random() * usable.length)];
       if (chosen) return { origin: originOf(scheme, chosen.ip, String(to.port)), node: chosen.nodeName };

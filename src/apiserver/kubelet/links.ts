@@ -1,10 +1,9 @@
-// Pages behind a proxy link to the top of their own host: such links are led
-// back through the proxy (k8s.io/apimachinery/pkg/util/proxy/transport.go).
+// Rewrites the links in proxied HTML to go through the proxy (k8s.io/apimachinery/pkg/util/proxy/transport.go).
 
 export interface Page {
-  /** What stands before a page's own path: "/api/v1/namespaces/default/pods/web/proxy". */
+  /** The proxy's path prefix, such as "/api/v1/namespaces/default/pods/web/proxy". */
   readonly prefix: string;
-  /** Where the page came from, and where the client thinks it is. */
+  /** The backend's host, and the host that the client requested. */
   readonly hosts: readonly string[];
 }
 

@@ -1,5 +1,4 @@
-// Where on which kubelet a pod's subresource is, as upstream's pod strategy
-// works it out. A pure function of the objects and the query.
+// Computes the kubelet URL of a pod's subresource, as upstream's pod strategy does. No I/O.
 
 import { decodeParameters } from "../../api/codec/query.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -12,11 +11,11 @@ export type PodStream = "log" | "exec" | "attach" | "portforward";
 export interface KubeletLocation {
   /** "https://10.0.0.1:10250" */
   origin: string;
-  /** Its name, if the kubelet may be reached through its tunnel. */
+  /** The node's name, if its tunnel may be used. */
   node?: string | undefined;
   /** Path and query. */
   path: string;
-  /** Whoever asks for a log takes it also from a kubelet whose certificate is not in order. */
+  /** Set by the log option insecureSkipTLSVerifyBackend. */
   insecure?: true;
 }
 
@@ -60,7 +59,7 @@ function logQuery(query: URLSearchParams, pod: string): URLSearchParams {
   if (limitBytes !== undefined && limitBytes < 1) errors.invalid("limitBytes", limitBytes, "must be greater than 0");
   if (sinceSeconds !== undefined && sinceTime) errors.forbidden("[]", "at most one of `sinceTime` or `sinceSeconds` may be specified");
   else if (sinceSeconds !== undefined && sinceSeconds < 1) errors.invalid("sinceSeconds", sinceSeconds, "must be greater than 0");
-  // Alpha, and off: the log has both.
+  // Selecting stdout or stderr is an alpha feature that is off.
   if (stream !== undefined) errors.forbidden("stream", "may not be specified");
   if (errors.list.length > 0) throw invalid({ kind: "PodLogOptions" }, pod, errors.list);
   return new URLSearchParams(Object.entries(options).flatMap(([name, value]) => (value === false ? [] : [[name, String(value)]])));
@@ -101,6 +100,6 @@ export function podLocation(
   };
 }
 
-/** What a request for a stream asks for, as the fields of upstream's options: PodExecOptions and the like. */
+/** A stream request's options, such as PodExecOptions. */
 export const connectOptions = (kind: Exclude<PodStream, "log">, query: URLSearchParams): object =>
   Object.fromEntries(Object.entries(decodeParameters(query, connectParameters[kind])).filter(([, value]) => value));

@@ -1,6 +1,6 @@
 import { BlockList, isIP } from "node:net";
 
-/** What the name in a proxy path tells: "web", "web:8080", "https:web:https" (apimachinery's SplitSchemeNamePort). */
+/** Parses the name in a proxy path: "web", "web:8080", "https:web:https" (apimachinery's SplitSchemeNamePort). */
 export function proxyTarget(text: string): { scheme: "http" | "https"; name: string; port: string } {
   const parts = text.split(":");
   if (parts.length === 3 && (parts[0] === "http" || parts[0] === "https" || parts[0] === ""))
@@ -28,7 +28,7 @@ for (const [network, prefix] of [
 ] as const)
   notUnicast.addSubnet(network, prefix, "ipv6");
 
-/** Whether an address is one of a single machine anywhere, as Go's IP.IsGlobalUnicast has it: not this machine, nor its link. */
+/** Like Go's IP.IsGlobalUnicast, which excludes loopback, link-local and multicast addresses. */
 export function isGlobalUnicast(ip: string): boolean {
   const family = isIP(ip);
   return family !== 0 && !notUnicast.check(ip, family === 4 ? "ipv4" : "ipv6");

@@ -1,4 +1,4 @@
-// What the agent of a node does at the tunnel's path.
+// The handlers of the tunnel endpoint for node agents.
 import type * as core from "../../api/gen/core/v1.ts";
 import { badRequest, notFound } from "../../api/status.ts";
 import { canConnect } from "../../platform/runtime/can-connect.ts";
@@ -11,7 +11,7 @@ import type { Resources } from "../registry/registry.ts";
 import { kubeletOrigin } from "./location.ts";
 import { isGlobalUnicast } from "./proxy-target.ts";
 
-/** The node is that of the certificate, so none can take the traffic of another. */
+/** The name comes from the certificate, so a node cannot take another's traffic. */
 function nodeOf(user: UserInfo): string {
   const node = agentOf(user);
   if (!node) throw badRequest("only the agent of a node can use its tunnel");

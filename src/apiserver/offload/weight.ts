@@ -1,4 +1,4 @@
-// Which objects are too large for the main thread.
+// Estimates whether an object is too large to process on the main thread.
 import { isShared } from "../../api/codec/raw-json.ts";
 
 /** The weight of a typical pod is about 200. Even quadratic work on this much takes only milliseconds. */

@@ -1,4 +1,4 @@
-// What of metadata is a client's to say, as kube-apiserver 1.35 has it.
+// Which metadata clients can set, as in kube-apiserver 1.35.
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { isConflict, StatusError } from "../../api/status.ts";
@@ -14,14 +14,14 @@ afterAll(() => server[Symbol.asyncDispose]());
 
 const merge = (metadata: object) => server.call("PATCH", `${MAPS}/m`, { metadata }, "application/merge-patch+json");
 
-test("only DELETE says that an object is to go", async () => {
+test("only DELETE sets the deletion fields", async () => {
   for (const mark of [{ deletionTimestamp: "2020-01-01T00:00:00Z" }, { deletionGracePeriodSeconds: 4 }]) {
     const { code, body } = await merge(mark);
     expect([code, body.details.causes[0].field]).toEqual([422, `metadata.${Object.keys(mark)[0]}`]);
   }
 });
 
-test("a patch may not take the name away, and one of another UID is meant for another object", async () => {
+test("a patch cannot remove the name or change the UID", async () => {
   expect((await merge({ name: null })).code).toBe(400);
   const { code, body } = await merge({ uid: "x" });
   expect([code, body.message]).toEqual([422, 'ConfigMap "m" is invalid: metadata.uid: Invalid value: "x": field is immutable']);
@@ -31,11 +31,11 @@ test("a patch may not take the name away, and one of another UID is meant for an
   expect((await server.call("PUT", `${MAPS}/m`, { metadata: { name: "m", uid: "x" } })).code).toBe(409);
 });
 
-test("a generation that nobody counts is the client's, and stays as it was made", async () => {
+test("an untracked generation keeps the value from creation", async () => {
   expect((await merge({ generation: 9 })).body.metadata.generation).toBe(7);
 });
 
-test("a namespace that a body names for the whole cluster's objects is passed over", async () => {
+test("the namespace of a cluster-scoped object is ignored", async () => {
   const made = await server.call("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", {
     metadata: { name: "p", namespace: "x" },
     value: 1,
@@ -43,13 +43,13 @@ test("a namespace that a body names for the whole cluster's objects is passed ov
   expect([made.code, made.body.metadata.namespace]).toEqual([201, undefined]);
 });
 
-test("a patch that leaves no object of the kind is invalid, and says what came of it", async () => {
+test("a patch with an undecodable result is invalid, and the error shows the result", async () => {
   const { code, body } = await server.call("PATCH", `${MAPS}/m`, { data: 5 }, "application/merge-patch+json");
   expect([code, body.details.causes[0].field]).toEqual([422, "patch"]);
   expect(body.message).toContain('\\"data\\":5');
 });
 
-test("items of a list say no kind, whatever form it comes in", async () => {
+test("list items have no kind, in any format", async () => {
   const { code, body } = await server.call("GET", MAPS);
   expect([code, body.kind, Object.keys(body.items[0])]).toEqual([200, "ConfigMapList", ["metadata"]]);
   const pretty = await server.call("GET", `${MAPS}?pretty=true`);

@@ -30,12 +30,12 @@ const make = (name: string, context = {}, more = {}) =>
 beforeAll(() => storages.start());
 afterAll(() => storages.stop());
 
-test("each step of a write has a name of its own and says what belongs there", () => {
+test("each pipeline step has a unique name and a description", () => {
   expect(new Set(pipeline.map((step) => step.name)).size).toBe(pipeline.length);
   for (const { holds } of pipeline) expect(holds).toEndWith(".");
 });
 
-test("admission hears how every write ended, once", async () => {
+test("admission is notified once of each write's outcome", async () => {
   const heard = async (write: Promise<unknown>) => {
     ended.length = 0;
     await write.catch(() => undefined);

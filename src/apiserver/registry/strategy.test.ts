@@ -1,5 +1,4 @@
-// What the apiserver does with a kind is held to the kind's own type: a line
-// below that compiled would be an error of the type check.
+// Strategies are typed by their kind. The type check fails if one of the marked lines compiles.
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { kindNamed } from "../../api/kinds/mod.ts";
@@ -16,7 +15,7 @@ test("a misspelt field in a strategy does not compile", () => {
   expect(wrong).toHaveLength(2);
 });
 
-test("a kind that is stored as another version says how one becomes the other", () => {
+test("a kind with another storage version has a conversion", () => {
   const names = Object.entries(strategies).flatMap(([name, s]) => ("conversion" in s ? [name] : []));
   expect(names).toEqual(["autoscaling/v1/HorizontalPodAutoscaler", "events.k8s.io/v1/Event"]);
   expect(names.map((name) => kindNamed(name as keyof typeof strategies).storedAs !== undefined)).toEqual([true, true]);

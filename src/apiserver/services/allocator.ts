@@ -1,13 +1,12 @@
-// Which addresses and ports Services may have (k8s.io/kubernetes/pkg/registry/core/service/{ipallocator,portallocator}).
-// Pure: it knows what is taken by asking, and what it handed out a moment ago.
+// Picks and checks cluster IPs and node ports (k8s.io/kubernetes/pkg/registry/core/service/{ipallocator,portallocator}). No I/O.
 import { contains, formatAddress, formatNetwork, type Network, nthAddress, parseAddress, sizeOf } from "../../api/rules/ip.ts";
 
-/** Why something can't be had, in upstream's words. */
+/** An allocation failed. */
 export class AllocationError extends Error {
   override name = "AllocationError";
 }
 
-/** Numbers at the low end that are left for those who ask for one by name: between 16 and 256, a sixteenth. */
+/** The size of the lower band, which is preferred for static allocation. By default a sixteenth, between 16 and 256. */
 export function reservedFor(size: number, least = 16, most = 256, share = 16): number {
   return size < least ? 0 : Math.min(Math.max(least, Math.floor(size / share)), most);
 }
@@ -31,10 +30,10 @@ function pick(from: number, to: number, reserved: number, isTaken: (n: number) =
   return undefined;
 }
 
-/** Counting stops here in networks that are larger, such as an IPv6 /64. */
+/** Caps the usable size of large CIDRs, such as an IPv6 /64. */
 const MAX_ADDRESSES = 2 ** 20;
 
-/** A free address of a network. The first is nobody's (the network's own), the last of IPv4 the broadcast's. */
+/** A free address in a CIDR, other than the network address and the IPv4 broadcast address. */
 export function freeAddress(network: Network, isTaken: (ip: string) => boolean, random: Random = Math.random): string {
   const size = Math.min(Number(sizeOf(network)), MAX_ADDRESSES);
   const last = network.family === "IPv4" ? size - 1 : size;

@@ -1,6 +1,5 @@
-// Addresses of Services. Each that is taken is an IPAddress object, written and
-// deleted in the Service's own transaction, so that no two Services get the same
-// and none is lost, however many apiservers are on the store.
+// Allocates cluster IPs. Each is an IPAddress object that is written and deleted in the Service's transaction, so
+// concurrent API servers neither duplicate nor leak addresses.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
@@ -23,7 +22,7 @@ import { settleFamilies } from "./ip-families.ts";
 
 const log = logger("kube-apiserver");
 const MANAGED_BY = "ipallocator.k8s.io";
-/** Milliseconds that an address may be without its Service, which other servers write after it. */
+/** Milliseconds before an IPAddress without a Service counts as leaked. Other servers may write the Service later. */
 const GRACE = 60_000;
 
 type Spec = core.ServiceSpec;
@@ -35,13 +34,13 @@ export function refuse(service: KubeObject, field: string, value: unknown, why: 
   throw invalid({ kind: "Service" }, service.metadata.name ?? "", [error]);
 }
 
-/** Without controllers nobody says that a range is ready. */
+/** A ServiceCIDR without a Ready condition counts as ready, since controllers may not be running. */
 const isServing = ({ metadata, spec, status }: networking.ServiceCIDR): boolean =>
   !metadata.deletionTimestamp &&
   !!spec?.cidrs?.length &&
   (status?.conditions ?? []).every((c) => c.type !== "Ready" || c.status === "True");
 
-/** The range that an address is of; all where it is of none, for them to be named. */
+/** The CIDR that contains an address, or else all CIDRs, for the error message. */
 function rangeOf(networks: readonly Network[], ip: string): readonly Network[] {
   const address = parseAddress(ip);
   const found = address && networks.find((n) => contains(n, address));
@@ -80,14 +79,14 @@ const heldFor = (address: Entry, service: KubeObject): boolean => {
 export interface ClusterIpOptions {
   storage: Storage;
   resources: Resources;
-  /** Of each family at most one; the first is the cluster's own. */
+  /** At most one CIDR per IP family, the primary first. */
   networks: readonly Network[];
   now(): number;
 }
 
 export class ClusterIps {
   readonly #options: ClusterIpOptions;
-  /** Of writes that are under way in this process; elsewhere the store decides. */
+  /** Addresses of this process's in-flight writes. etcd resolves races with other servers. */
   readonly #underWay = new Set<string>();
 
   constructor(options: ClusterIpOptions) {
@@ -101,7 +100,7 @@ export class ClusterIps {
     return this.#options.resources.need("", "v1", "services").bucket;
   }
 
-  /** Gives a Service its addresses; what goes along takes them, and returns those of before that it no longer has. */
+  /** Assigns a Service's addresses. `along` allocates them, and releases those that it no longer uses. */
   async assign(service: core.Service, before: Spec | undefined): Promise<{ along: TxnPart; end: () => void }> {
     const taken: string[] = [];
     const end = () => {
@@ -118,7 +117,7 @@ export class ClusterIps {
     }
   }
 
-  /** What has to go along with a Service's deletion. */
+  /** The operations that release a deleted Service's addresses. */
   async leave(service: core.Service): Promise<TxnPart> {
     return joinParts(await this.#free(service, clusterIPsOf(service.spec)));
   }
@@ -159,7 +158,7 @@ export class ClusterIps {
     return writes;
   }
 
-  /** The ranges of a family that serve: the cluster's own, and those that were added since. */
+  /** The usable CIDRs of a family: the default, and any added ServiceCIDRs. */
   #networks(family: string): Network[] {
     const own = this.#options.networks.filter((n) => n.family === family);
     const { bucket } = this.#options.resources.need("networking.k8s.io", "v1", "servicecidrs");
@@ -170,7 +169,7 @@ export class ClusterIps {
     return [...own, ...added.filter((n) => n.family === family && !own.some((o) => overlaps(o, n) && o.prefix <= n.prefix))];
   }
 
-  /** The write of an address that is free, or that is asked for. */
+  /** Builds the allocation of the requested address, or of a free one. */
   async #take(service: core.Service, networks: readonly Network[], wanted: string | undefined): Promise<{ ip: string; along: TxnPart }> {
     const { storage } = this.#options;
     const bucket = this.#addresses;
@@ -179,7 +178,7 @@ export class ClusterIps {
         ? checkAddress(rangeOf(networks, wanted), wanted)
         : firstFree(networks, (x) => this.#underWay.has(x) || bucket.get(x) !== undefined);
       const there = wanted ? await storage.get(bucket, ip) : undefined;
-      // Held for this very Service, which is not there: a server wrote it, and died before it wrote the Service.
+      // A server allocated the address for this Service, but crashed before writing the Service.
       const orphan = there !== undefined && heldFor(there, service) && !this.#services.get(serviceKey(service));
       if (wanted && ((there && !orphan) || this.#underWay.has(ip))) throw new AllocationError("provided IP is already allocated");
       return { ip, along: storage.along(bucket, ip, there?.revision ?? 0, this.#addressObject(ip, service)) };
@@ -190,7 +189,7 @@ export class ClusterIps {
     }
   }
 
-  /** Deletions of those of some addresses that are held for a Service. */
+  /** Builds deletions for those addresses that belong to the Service. */
   async #free(service: KubeObject, ips: readonly string[]): Promise<TxnPart[]> {
     const { storage } = this.#options;
     const bucket = this.#addresses;
@@ -216,7 +215,7 @@ export class ClusterIps {
     } as KubeObject;
   }
 
-  /** Makes the addresses of Services that have none, and drops those whose Service is gone. */
+  /** Creates missing IPAddress objects, and deletes leaked ones. */
   async repair(): Promise<void> {
     const { storage, now } = this.#options;
     const addresses = this.#addresses;
@@ -241,14 +240,14 @@ export class ClusterIps {
     }
   }
 
-  /** Only while the Service is as it was: it may be deleted in this moment. */
+  /** The write is conditional on the Service's revision, since it may be deleted concurrently. */
   async #makeFor(service: Entry, ip: string): Promise<void> {
     const { storage } = this.#options;
     const { compare } = storage.along(this.#services, service.key, service.revision, undefined);
     try {
       await storage.create(this.#addresses, ip, this.#addressObject(ip, service.object), undefined, { compare, ops: [] });
     } catch (error) {
-      // The next repair sees what became of it.
+      // The next repair retries.
       if (!(error instanceof Overtaken)) throw error;
     }
   }

@@ -13,7 +13,7 @@ const TTL = 15;
 const INTERVAL = 10_000;
 /** Milliseconds until a renewal that failed is tried again. */
 const RETRY = 2000;
-/** Milliseconds that giving the lease back may take: without a quorum it runs out. */
+/** Milliseconds to release the lease. Without a quorum, it expires instead. */
 const RELEASE = 1000;
 
 export interface EndpointLeasesOptions {
@@ -39,7 +39,7 @@ export class EndpointLeases {
   #refusal: string | undefined;
   #port = 0;
 
-  /** Before the cache is loaded, of which the leases are a part. */
+  /** Must run before the cache is loaded, which includes the leases. */
   constructor(options: EndpointLeasesOptions) {
     this.#options = options;
     this.#bucket = options.registry.storage.addBucket("masterleases");
@@ -49,22 +49,22 @@ export class EndpointLeases {
   async start(port: number): Promise<void> {
     this.#port = port;
     this.#unlisten = this.#bucket.listen((change) => {
-      // Somebody with the same address has gone, or an administrator deleted it.
-      if (change.type === "DELETED" && change.entry.key === this.#options.address) this.#plan(0);
-      if (change.type !== "MODIFIED") this.#soon();
+      // An administrator, or a server with the same address, deleted this server's lease.
+      if (change.type === "DELETED" && change.entry.key === this.#options.address) this.#schedule(0);
+      if (change.type !== "MODIFIED") this.#requestSync();
     });
-    // Both go to the disk together, as the endpoints are to have this server in any case.
-    this.#soon();
+    // Start both writes together, so that they share a disk sync.
+    this.#requestSync();
     await this.#renew();
-    this.#plan(this.#refusal === undefined ? INTERVAL : RETRY);
+    this.#schedule(this.#refusal === undefined ? INTERVAL : RETRY);
     await this.#running;
   }
 
-  /** Gives the lease back, so that no pod comes here any more. */
+  /** Releases the lease, which removes this server from the endpoints. */
   async stop(): Promise<void> {
     this.#stopped = true;
     clearTimeout(this.#timer);
-    // It never stood, or has gone.
+    // Not started, or already stopped.
     if (!this.#unlisten) return;
     this.#unlisten();
     this.#unlisten = undefined;
@@ -80,7 +80,7 @@ export class EndpointLeases {
     await waitAtMost(left, RELEASE);
   }
 
-  #plan(delay: number): void {
+  #schedule(delay: number): void {
     clearTimeout(this.#timer);
     if (this.#stopped) return;
     this.#timer = setTimeout(() => void this.#tick(), delay);
@@ -91,13 +91,13 @@ export class EndpointLeases {
     try {
       await this.#renew();
       this.#failing = false;
-      this.#plan(INTERVAL);
-      this.#soon();
+      this.#schedule(INTERVAL);
+      this.#requestSync();
     } catch (error) {
-      // Once for as long as the store is away.
+      // Log once per etcd outage.
       if (!this.#failing) log.warn("Failed to renew this API server's lease for the kubernetes service endpoints", { err: error as Error });
       this.#failing = true;
-      this.#plan(RETRY);
+      this.#schedule(RETRY);
     }
   }
 
@@ -109,8 +109,8 @@ export class EndpointLeases {
     }));
   }
 
-  /** After what is under way, once. */
-  #soon(): void {
+  /** Requests during a sync are coalesced into one more sync. */
+  #requestSync(): void {
     this.#again = true;
     this.#running ??= this.#catchUp().finally(() => {
       this.#running = undefined;
@@ -127,7 +127,7 @@ export class EndpointLeases {
         const err = error as Error;
         if (this.#refusal !== err.message) log.warn("Failed to update the endpoints of the kubernetes Service; retrying", { err });
         this.#refusal = err.message;
-        this.#plan(RETRY);
+        this.#schedule(RETRY);
       }
     }
   }
@@ -142,7 +142,7 @@ export class EndpointLeases {
   async #publish(): Promise<void> {
     const { registry } = this.#options;
     const addresses = this.#addresses();
-    // Pods that wait for a server look where the last one was.
+    // Keep the last address rather than publish empty endpoints.
     if (addresses.length === 0) return;
     const ports = [{ name: "https", port: this.#port, protocol: "TCP" }];
     await Promise.all([

@@ -1,5 +1,5 @@
-// Of which families a Service gets addresses: what it asks for, on the cluster
-// that there is (pkg/registry/core/service/storage/alloc.go, initIPFamilyFields).
+// Defaults and validates a Service's IP families against the cluster's (pkg/registry/core/service/storage/alloc.go,
+// initIPFamilyFields).
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { type Family, parseAddress } from "../../api/rules/ip.ts";
@@ -11,14 +11,14 @@ type Spec = core.ServiceSpec;
 const POLICY = "spec.ipFamilyPolicy";
 const other = (family: string): Family => (family === "IPv4" ? "IPv6" : "IPv4");
 
-/** One that would like both keeps what it has when the cluster gets or loses a family. */
+/** A PreferDualStack Service keeps its families when the cluster gains or loses one. */
 const isSettled = (spec: Spec, before: Spec): boolean =>
   spec.type === before.type &&
   [spec, before].every((s) => s.ipFamilyPolicy === "PreferDualStack") &&
   deepEqual(spec.clusterIPs, before.clusterIPs) &&
   deepEqual(spec.ipFamilies, before.ipFamilies);
 
-/** A second address, or a second family, goes when a Service that has it says SingleStack, and in no other way. */
+/** Only a change to SingleStack releases the secondary address or family. */
 function release<T>(now: T[] | undefined, had: T[] | undefined, what: string, policy: string, errors: Errors): T[] | undefined {
   if (policy === "SingleStack") return deepEqual(now, had) ? now?.slice(0, 1) : now;
   if (now && now.length > 0 && now.length < (had?.length ?? 0))
@@ -27,12 +27,12 @@ function release<T>(now: T[] | undefined, had: T[] | undefined, what: string, po
 }
 
 /**
- * Fills in the policy and the families of a Service that is no ExternalName.
- * @param known the cluster's families, its own first
+ * Sets ipFamilyPolicy and ipFamilies. Not for ExternalName Services.
+ * @param known the cluster's families, the primary first
  */
 export function settleFamilies(spec: Spec, before: Spec | undefined, known: readonly Family[], errors: Errors): void {
   if (before && isSettled(spec, before)) return;
-  // Whoever makes the endpoints of such a Service decides on their families.
+  // A headless Service without a selector may use any family.
   const isFree = spec.clusterIP === "None" && Object.keys(spec.selector ?? {}).length === 0;
   spec.ipFamilyPolicy ??= before?.ipFamilyPolicy ?? (isFree ? "RequireDualStack" : "SingleStack");
   if (before) {

@@ -12,14 +12,14 @@ import { create, update } from "../registry/write.ts";
 export const service = { name: "kubernetes", namespace: "default" };
 const context = { user: loopback, fieldManager: "kube-apiserver" };
 const { name, namespace } = service;
-/** Milliseconds for which other servers may come between. */
-const PATIENCE = 10_000;
+/** Milliseconds for which conflicts with other API servers are retried. */
+const RETRY_TIMEOUT = 10_000;
 
 type Wanted = KubeObject & Record<string, unknown>;
 
 /**
- * Creates an object, or gives the one that is there the same content in these fields.
- * @param wanted the object, or what it is to be in view of the stored one
+ * Creates an object, or updates the given fields of the existing one.
+ * @param wanted the object, or a function that derives it from the stored one
  */
 export async function ensure(
   registry: Registry,
@@ -47,14 +47,14 @@ export async function ensure(
   };
   await retry(once, {
     interval: () => 20 + Math.random() * 80,
-    timeout: PATIENCE,
+    timeout: RETRY_TIMEOUT,
     // Another API server that is starting writes the same objects.
     isRetriable: (error) =>
       isAlreadyExists(error) || isConflict(error) || (isReason(error, "Invalid") && /already allocated/.test(String(error))),
   });
 }
 
-/** Sees to the service network and the service. */
+/** Ensures that the default ServiceCIDR and the Service "kubernetes" exist. */
 export async function ensureKubernetesService(registry: Registry, networks: readonly Network[], port: number): Promise<void> {
   const [first] = networks;
   const serviceIp = formatAddress(nthAddress(first!, 1));

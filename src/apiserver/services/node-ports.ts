@@ -1,6 +1,4 @@
-// Node ports, of which no two Services get the same, however many apiservers
-// are on the store: what is taken is one value of it, under upstream's key, that
-// each changes only as long as it is what it knows.
+// Allocates node ports. API servers share one bitmap under upstream's etcd key, and update it with compare-and-swap.
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { logger } from "../../platform/log.ts";
@@ -12,20 +10,20 @@ import { PortBitmap, rangeText } from "./port-bitmap.ts";
 
 const log = logger("kube-apiserver");
 const KEY = "servicenodeports";
-/** Repairs in a row that find a port without a Service before it is given back: its Service may be on its way. */
+/** Consecutive repairs before an unused port is released. Its Service may still be about to be written. */
 const LEAK_REPAIRS = 3;
 
 interface Job {
   run(taken: PortBitmap): void;
   done: PromiseWithResolvers<void>;
-  /** Why it alone can't be done. */
+  /** This job's own failure. */
   error: unknown;
 }
 
 export interface NodePortsOptions {
   storage: Storage;
   range: PortRange;
-  /** Numbers that the cache's Services have. */
+  /** The ports of the cached Services. */
   used(): Set<number>;
 }
 
@@ -34,7 +32,7 @@ export class NodePorts {
   readonly #bucket: WatchCache;
   #waiting: Job[] = [];
   #busy = false;
-  /** Repairs that a port without a Service has left. */
+  /** The remaining repairs before each leaked port is released. */
   #leaks = new Map<number, number>();
 
   constructor(options: NodePortsOptions) {
@@ -42,10 +40,7 @@ export class NodePorts {
     this.#bucket = options.storage.addBucket("ranges");
   }
 
-  /**
-   * Changes what is taken. `job` gets what is, and is called again where another
-   * server was faster. What it throws is thrown, and changes nothing.
-   */
+  /** Updates the bitmap. `job` is called again after a conflict. If it throws, nothing changes. */
   change<T>(job: (taken: PortBitmap) => T): Promise<T> {
     let result: T;
     const entry: Job = {
@@ -66,7 +61,7 @@ export class NodePorts {
     });
   }
 
-  /** All that come while one write is under way share the next. */
+  /** Jobs that arrive during a write are batched into the next. */
   async #work(): Promise<void> {
     if (this.#busy) return;
     this.#busy = true;
@@ -109,19 +104,19 @@ export class NodePorts {
   async #read(current: Entry | undefined, otherRange: boolean): Promise<PortBitmap> {
     const { storage, range, used } = this.#options;
     if (current) {
-      // Upstream leaves it to repair, too, so that servers that are told different ranges don't undo each other's work.
+      // As upstream, only repair changes the range, so that differently configured servers do not overwrite each other.
       if (rangeOf(current) !== rangeText(range) && !otherRange)
         throw new AllocationError("the provided range does not match the current range");
       return PortBitmap.decode(range, current.object as unknown as core.RangeAllocation);
     }
-    // Nobody has given a port out yet: Services from before, or of a restored store, have theirs.
+    // No bitmap is stored yet, but existing or restored Services may have ports.
     await storage.whole();
     const bitmap = new PortBitmap(range);
     for (const port of used()) bitmap.set(port);
     return bitmap;
   }
 
-  /** Notes down ports that Services have, and gives back those that have had none for long. */
+  /** Marks the ports in use, and releases leaked ones. */
   async repair(): Promise<void> {
     const { storage, used } = this.#options;
     const stored = this.#bucket.get(KEY);

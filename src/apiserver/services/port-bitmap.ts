@@ -13,7 +13,7 @@ export class PortBitmap {
     this.#bits = bits;
   }
 
-  /** The ports of another range that are in this one stay taken. Throws an AllocationError where the text is no range. */
+  /** Decodes a stored bitmap, keeping the ports within `range`. Throws an AllocationError if the stored range is malformed. */
   static decode(range: PortRange, stored: { range: string; data?: string }): PortBitmap {
     const m = /^(\d+)-(\d+)$/.exec(stored.range);
     if (!m) throw new AllocationError(`the stored range ${JSON.stringify(stored.range)} is not a range of ports`);
@@ -47,7 +47,7 @@ export class PortBitmap {
     if (n >= 0) this.#bits[n >> 3]! &= ~(1 << (n & 7));
   }
 
-  /** Those that are taken, in order. */
+  /** The allocated ports, in order. */
   *ports(): Generator<number> {
     for (let port = this.range.from; port <= this.range.to; port++) if (this.has(port)) yield port;
   }

@@ -1,5 +1,4 @@
-// Which node ports a Service is to have (k8s.io/kubernetes/pkg/registry/core/service/storage/alloc.go).
-// Pure: what is taken is asked and noted down in a bitmap.
+// Assigns a Service's node ports in a bitmap (k8s.io/kubernetes/pkg/registry/core/service/storage/alloc.go). No I/O.
 import type * as core from "../../api/gen/core/v1.ts";
 import { AllocationError, checkPort, freePort } from "./allocator.ts";
 import type { PortBitmap } from "./port-bitmap.ts";
@@ -10,13 +9,13 @@ export const wantsPorts = (spec: Spec): boolean =>
   spec.type === "NodePort" || (spec.type === "LoadBalancer" && spec.allocateLoadBalancerNodePorts !== false);
 export const wantsHealthPort = (spec: Spec): boolean => spec.type === "LoadBalancer" && spec.externalTrafficPolicy === "Local";
 
-/** Numbers of the nodes that a Service has; those of its ports may be used by several protocols. */
+/** A Service's node ports. Several protocols may share one. */
 export function nodePortsOf(spec: Spec | undefined): Set<number> {
   const ports = (spec?.ports ?? []).map((p) => p.nodePort ?? 0);
   return new Set([...ports, spec?.healthCheckNodePort ?? 0].filter((n) => n !== 0));
 }
 
-/** A port that was asked for can't be had. */
+/** A requested port is unavailable. */
 export class PortRefused extends AllocationError {
   readonly field: string;
   readonly port: number;
@@ -28,19 +27,19 @@ export class PortRefused extends AllocationError {
 }
 
 export interface PortPlan {
-  /** Of each port of the Service; undefined where it gets none. */
+  /** The node port of each Service port, if any. */
   ports: (number | undefined)[];
   health: number | undefined;
 }
 
-/** Whether there is something to be taken. */
+/** Whether any port has to be allocated. */
 export function needsPlan(spec: Spec, before: Spec | undefined): boolean {
   const held = nodePortsOf(before);
   const open = (spec.ports ?? []).some((p) => (p.nodePort ? !held.has(p.nodePort) : wantsPorts(spec)));
   return open || (wantsHealthPort(spec) && !held.has(spec.healthCheckNodePort ?? 0));
 }
 
-/** Takes what a Service needs beyond what it has. Throws an AllocationError; the bitmap is then of no use. */
+/** Allocates the ports that a Service lacks. After an AllocationError, the bitmap must be discarded. */
 export function planPorts(spec: Spec, before: Spec | undefined, taken: PortBitmap, random?: () => number): PortPlan {
   const held = nodePortsOf(before);
   const wanted = spec.ports ?? [];
@@ -63,12 +62,12 @@ export function planPorts(spec: Spec, before: Spec | undefined, taken: PortBitma
     held.add(port);
     return port;
   };
-  // What is asked for comes first, or it might be given to another port.
+  // Allocate requested ports first, so that random allocation cannot take them.
   for (const [i, port] of ports.entries()) if (port) take(`spec.ports[${i}].nodePort`, port);
   if (wantsHealthPort(spec) && spec.healthCheckNodePort) take("spec.healthCheckNodePort", spec.healthCheckNodePort);
   if (wantsPorts(spec))
     for (const [i, p] of wanted.entries()) {
-      // One number for TCP and UDP of the same port, as DNS has it.
+      // TCP and UDP on the same port, as for DNS, share a node port.
       const twin = ports.find((port, k) => k !== i && port !== undefined && sharesNumber(wanted[k]!, p));
       ports[i] ??= twin ?? free();
     }

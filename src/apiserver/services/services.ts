@@ -30,7 +30,7 @@ export class ServiceAllocation implements Hook<core.Service> {
     this.#ports = new NodePorts({ storage: options.storage, range: options.nodePorts, used: () => this.#used() });
   }
 
-  /** Sees to what other servers, or earlier versions, left; now and every few minutes. */
+  /** Repairs the allocations now and periodically. */
   async start(): Promise<void> {
     await this.repair();
     this.#timer = setInterval(() => {
@@ -77,7 +77,7 @@ export class ServiceAllocation implements Hook<core.Service> {
       along,
       settle: async (stored) => {
         end();
-        // Where nobody knows, both may be in use; repair finds out.
+        // If the outcome is unknown, keep both sets and leave them to repair.
         if (stored === true) await this.#release(held.difference(ports));
         if (stored === false) await this.#release(ports.difference(held));
       },
@@ -98,7 +98,7 @@ export class ServiceAllocation implements Hook<core.Service> {
     }
   }
 
-  /** The answer has been decided, so a store that is away for the moment leaves it to repair. */
+  /** The write is already decided, so a failure here is left to repair. */
   async #release(ports: Set<number>): Promise<void> {
     if (ports.size === 0) return;
     await this.#ports.release(ports).catch((error: unknown) => log.error("Failed to release node ports", error, { ports: [...ports] }));

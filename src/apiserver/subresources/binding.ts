@@ -1,4 +1,4 @@
-// pods/binding: how a scheduler tells where a pod goes.
+// pods/binding, through which a scheduler assigns a pod to a node.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
@@ -63,7 +63,7 @@ export const binding: Subresource<core.Binding> = {
         if (pod.metadata.deletionTimestamp) throw refuse(`pod ${target.name} is being deleted, cannot be assigned to a host`);
         if (pod.spec?.nodeName) throw refuse(`pod ${target.name} is already assigned to node ${JSON.stringify(pod.spec.nodeName)}`);
         if (pod.spec?.schedulingGates?.length) throw refuse(`pod ${target.name} has non-empty .spec.schedulingGates`);
-        // The rest stays the stored pod's own, so that nobody has to compare it.
+        // Share the other fields with the stored pod, so that comparisons can skip them.
         const next = { ...pod, metadata: { ...pod.metadata }, spec: { ...pod.spec, nodeName: node } as core.PodSpec };
         next.metadata.annotations = { ...next.metadata.annotations, ...annotations };
         if (object.metadata.annotations) checkPodAnnotations(next, pod);
@@ -82,7 +82,7 @@ export const binding: Subresource<core.Binding> = {
           ...next.status,
           conditions: [...conditions.filter((c) => c.type !== "PodScheduled"), scheduled as core.PodCondition],
         };
-        // It has its place, and others are not to keep one for it.
+        // A bound pod needs no nominated node.
         if (registry.gates.enabled("ClearingNominatedNodeNameAfterBinding")) delete next.status.nominatedNodeName;
         return next;
       },

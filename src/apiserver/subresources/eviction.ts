@@ -19,7 +19,7 @@ import { checkPreconditions } from "../storage/errors.ts";
 import { success, successMeta } from "./success.ts";
 
 const info = kindOf({ group: "policy", version: "v1", kind: "Eviction" })!;
-/** Pods on their way out that a budget remembers. */
+/** The most entries in a budget's disruptedPods. */
 const MAX_DISRUPTED = 2000;
 
 function budgetsOf(registry: Registry, pod: core.Pod): policy.PodDisruptionBudget[] {
@@ -30,14 +30,11 @@ function budgetsOf(registry: Registry, pod: core.Pod): policy.PodDisruptionBudge
     .filter((b) => labelSelectorAsSelector(b.spec?.selector).matches(pod.metadata.labels));
 }
 
-/** Whether no budget is needed for it: it is done, or waits, or goes already. */
+/** Terminal, pending and terminating pods need no budget. */
 const canIgnoreBudget = (pod: core.Pod): boolean =>
   ["Succeeded", "Failed", "Pending"].includes(pod.status?.phase ?? "") || pod.metadata.deletionTimestamp !== undefined;
 
-/**
- * @param seconds after which a client is to try again by itself; without them it
- * tells its user why, who may have to do something about it
- */
+/** @param seconds the Retry-After value; without one, clients show the error to the user */
 function refused(why: string, seconds: number): StatusError {
   const error = tooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", seconds);
   error.status.details = {
@@ -47,8 +44,8 @@ function refused(why: string, seconds: number): StatusError {
   return error;
 }
 
-/** Why a budget lets no pod go. Its numbers say nothing where its controller has failed. */
-function whyNone(budget: policy.PodDisruptionBudget): string {
+/** Why a budget allows no disruption. Its counts are meaningless if its controller failed to sync. */
+function denialReason(budget: policy.PodDisruptionBudget): string {
   const { currentHealthy = 0, desiredHealthy = 0 } = budget.status ?? {};
   const allowed = condition(budget, DISRUPTION_ALLOWED);
   const told = allowed?.status === "False" && allowed.message ? allowed : undefined;
@@ -85,7 +82,7 @@ async function spend(registry: Registry, context: RequestContext, budget: policy
           "DisruptedPods map too big - too many evictions not confirmed by PDB controller",
           "too many pending evictions not confirmed by PDB controller",
         );
-      if (disruptionsAllowed === 0) throw refused(`The disruption budget ${name} ${whyNone(pdb)}`, 0);
+      if (disruptionsAllowed === 0) throw refused(`The disruption budget ${name} ${denialReason(pdb)}`, 0);
       const next = fresh(pdb);
       const disruptedPods = { ...status.disruptedPods, [podName]: timestamp(registry.now()) };
       next.status = { ...next.status!, disruptionsAllowed: disruptionsAllowed - 1, disruptedPods };
@@ -96,10 +93,7 @@ async function spend(registry: Registry, context: RequestContext, budget: policy
   );
 }
 
-/**
- * Says on the pod why it goes, which a Job's failure policy asks for. Returns
- * the options for its deletion: the version that they name has moved on.
- */
+/** Adds the DisruptionTarget condition for Job failure policies. Returns the delete options with the new resourceVersion. */
 async function mark(
   registry: Registry,
   resource: Resource,
@@ -126,7 +120,7 @@ async function mark(
   };
   const { entry } = await update(registry, resource, context, target.namespace, target.name, (c) => append(c as core.Pod), {
     subresource: "status",
-    // Nobody manages the condition, as with upstream.
+    // As upstream, the condition has no field manager.
     tracked: true,
   });
   if (preconditions?.resourceVersion === undefined) return options;

@@ -1,4 +1,4 @@
-// Who manages the number of replicas: an object says it of a field of its own, and its Scale of spec.replicas.
+// Maps the field managers of an object's replicas to and from spec.replicas of its Scale.
 import { decodeManagers, encodeManagers, type Manager, type Managers, withSharedFields } from "../../api/apply/managers.ts";
 import { difference, type FieldSet, insert, intersects } from "../../api/apply/sets.ts";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";

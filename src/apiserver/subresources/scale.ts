@@ -1,4 +1,4 @@
-// The scale subresource: how many replicas, in autoscaling/v1 words.
+// The scale subresource (autoscaling/v1 Scale).
 
 import { deepFreeze } from "../../api/equal.ts";
 import type * as autoscaling from "../../api/gen/autoscaling/v1.ts";
@@ -22,15 +22,15 @@ import { afterScale, ofScale } from "./scale-managers.ts";
 
 const info = kindOf({ group: "autoscaling", version: "v1", kind: "Scale" })!;
 
-/** What kinds with replicas have alike; a ReplicationController's selector is a plain map. */
+/** The common fields of scalable kinds. A ReplicationController's selector is a plain map. */
 interface Scalable extends KubeObject {
   spec?: { replicas?: number; selector?: metaV1.LabelSelector & Record<string, string> };
   status?: { replicas?: number };
 }
 
-/** What a kind's objects say of their replicas, and where. */
+/** Reads and writes a kind's replicas. */
 export interface Replicas {
-  /** The names that lead to how many are wanted. */
+  /** The field path of the desired replicas. */
   readonly path: readonly string[];
   read(object: KubeObject): { wanted?: number; present?: number; selector?: string };
   /** Changes a copy of the object. */

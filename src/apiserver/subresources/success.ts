@@ -2,7 +2,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { Entry } from "../storage/entry.ts";
 
-/** A Status that says yes. `code` is the answer's HTTP code. */
+/** A successful Status with the given HTTP code. */
 export function success(code: number, details?: object, metadata: object = {}): Entry {
   const status = {
     kind: "Status",

@@ -1,4 +1,4 @@
-// serviceaccounts/token: a token for whoever may ask for one, bound to what it is for.
+// serviceaccounts/token: the TokenRequest API.
 
 import type * as authn from "../../api/gen/authentication/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";

@@ -1,5 +1,4 @@
-// Each apiserver that runs holds a Lease in kube-system, from which people and
-// the other apiservers know it (k8s.io/component-helpers/apimachinery/lease).
+// Each running API server holds an identity Lease in kube-system (k8s.io/component-helpers/apimachinery/lease).
 import { createHash } from "node:crypto";
 import type * as coordination from "../../api/gen/coordination/v1.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
@@ -18,7 +17,7 @@ const DURATION_SECONDS = 3600;
 const RENEW = 10_000;
 const COLLECT = 3_600_000;
 
-/** The same after a restart, and another for each server of a machine. */
+/** The identity is stable across restarts, and differs between servers on one machine. */
 export function identityOf(hostname: string, address: string): string {
   const hash = createHash("sha256")
     .update(JSON.stringify([hostname, "kube-apiserver", address]))
@@ -95,7 +94,7 @@ export class Identity {
     };
   }
 
-  /** Servers that were killed and never came back leave theirs behind. */
+  /** Deletes the expired Leases of servers that crashed. */
   async #collect(): Promise<void> {
     const now = this.#registry.now();
     for (const { object } of this.#leases.bucket.all()) {
@@ -108,7 +107,7 @@ export class Identity {
     }
   }
 
-  /** So that nobody looks for this server once it has ended. */
+  /** Deletes this server's Lease at shutdown. */
   release(): Promise<void> {
     return this.#remove(this.#name);
   }

@@ -1,4 +1,4 @@
-// A kubelet's /metrics/resource, read: Prometheus' text format, as far as it is used there.
+// Parses the subset of the Prometheus text format that a kubelet's /metrics/resource uses.
 import type { Point, Points } from "./history.ts";
 
 const LINE = /^([a-z_]+)(?:\{(.*)\})? (\S+)(?: (-?\d+))?$/;
@@ -12,7 +12,7 @@ const fields: Readonly<Record<string, "cpu" | "memory" | "start">> = {
   container_start_time_seconds: "start",
 };
 
-/** @param now the time of samples that tell none, in milliseconds since the epoch */
+/** @param now the default timestamp, in milliseconds since the epoch */
 export function readPoints(text: string, now: number): Points {
   const found = new Map<string, Partial<Record<keyof Point, number>>>();
   for (const row of text.split("\n")) {
@@ -24,7 +24,7 @@ export function readPoints(text: string, now: number): Points {
     const point = found.get(key) ?? {};
     found.set(key, point);
     point[field] = field === "start" ? Number(value) * 1000 : Number(value);
-    // Memory may have been looked at later; the rate is that of CPU time.
+    // The CPU sample's timestamp determines the rate. Memory may have been sampled later.
     if (field === "cpu") point.time = time === undefined ? now : Number(time);
   }
   return new Map([...found].filter((entry): entry is [string, Point] => isWhole(entry[1])));

@@ -1,11 +1,9 @@
-// What nodes and containers use, out of two looks at their counters. A pure
-// function of what kubelets tell, with metrics-server's rules for whom there
-// is an answer.
+// Computes node and container usage from two samples, following metrics-server's rules. No I/O.
 
-/** A look at one counter of CPU time. Times are milliseconds since the epoch. */
+/** A sample of CPU and memory usage. Times are milliseconds since the epoch. */
 export interface Point {
   readonly time: number;
-  /** When a container started; a node's counter tells none. */
+  /** The container's start time. Absent for a node. */
   readonly start?: number;
   /** Seconds of CPU time. */
   readonly cpu: number;
@@ -32,14 +30,14 @@ interface Span {
 }
 export type History = ReadonlyMap<string, Span>;
 
-/** A container's first milliseconds tell little of what it will use. */
-const TOO_YOUNG = 10_000;
-/** Up to this age a container's whole life is a span as good as one between two looks. */
-const YOUNG = 60_000;
-/** An average of less time is mostly noise. */
-const SHORTEST = 500;
+/** A container's usage right after its start is not representative. */
+const MIN_CONTAINER_AGE = 10_000;
+/** Up to this age, a container's start serves as the previous sample. */
+const FRESH_CONTAINER_AGE = 60_000;
+/** A shorter window is mostly noise. */
+const MIN_WINDOW = 500;
 
-/** What is known after a further look at a node. */
+/** Adds a scrape to a node's history. */
 export function advance(known: History | undefined, points: Points): History {
   const next = new Map<string, Span>();
   for (const [key, last] of points) next.set(key, { last, before: beginning(known?.get(key), last) });
@@ -48,22 +46,22 @@ export function advance(known: History | undefined, points: Points): History {
 
 function beginning(known: Span | undefined, last: Point): Point | undefined {
   const { start } = last;
-  if (start !== undefined && last.time - start < TOO_YOUNG) return undefined;
+  if (start !== undefined && last.time - start < MIN_CONTAINER_AGE) return undefined;
   // A container that was started again counts from zero.
   if (known && known.last.start === start && known.last.cpu <= last.cpu) {
-    // Some runtimes look at their counters less often than they are asked.
-    const before = last.time - known.last.time >= SHORTEST ? known.last : known.before;
+    // Some runtimes update their counters less often than they are scraped.
+    const before = last.time - known.last.time >= MIN_WINDOW ? known.last : known.before;
     if (before) return before;
   }
-  return start !== undefined && last.time - start <= YOUNG ? { ...last, time: start, cpu: 0 } : undefined;
+  return start !== undefined && last.time - start <= FRESH_CONTAINER_AGE ? { ...last, time: start, cpu: 0 } : undefined;
 }
 
-/** Milliseconds after a look when another one tells of a container that was too young for it; Infinity without such. */
-export function ripening(history: History): number {
+/** Milliseconds after a scrape until the next new container is old enough to report, or Infinity. */
+export function timeUntilUsable(history: History): number {
   let soonest = Number.POSITIVE_INFINITY;
   for (const { last } of history.values()) {
-    const age = last.start === undefined ? TOO_YOUNG : last.time - last.start;
-    if (age < TOO_YOUNG) soonest = Math.min(soonest, TOO_YOUNG - age);
+    const age = last.start === undefined ? MIN_CONTAINER_AGE : last.time - last.start;
+    if (age < MIN_CONTAINER_AGE) soonest = Math.min(soonest, MIN_CONTAINER_AGE - age);
   }
   return soonest;
 }

@@ -1,6 +1,4 @@
-// metrics.k8s.io: what nodes and pods use, asked of their kubelets. Where an
-// APIService names a Service for this group, such as metrics-server's, requests
-// go there and never come here.
+// The built-in metrics.k8s.io API, which scrapes kubelets. An APIService for this group, such as metrics-server's, replaces it.
 import { formatDuration, formatTime } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as metrics from "../../api/gen/metrics/v1.ts";
@@ -28,8 +26,8 @@ const log = logger("kube-apiserver");
 const apiVersions = ["metrics.k8s.io/v1", "metrics.k8s.io/v1beta1"] as const;
 type ApiVersion = (typeof apiVersions)[number];
 type InAnyVersion<T> = Omit<T, "apiVersion"> & { apiVersion: ApiVersion };
-/** Milliseconds that a kubelet has to answer: who asks about all nodes waits for the slowest. */
-const PATIENCE = 5000;
+/** Milliseconds per kubelet. A list of all nodes waits for the slowest. */
+const SCRAPE_TIMEOUT = 5000;
 /** What the cache has is new enough for averages. */
 const CACHED = "0";
 
@@ -40,7 +38,7 @@ function reader(resources: Resources, tls: TlsClientOptions): (node: string) => 
     try {
       const node = (await get(resources.need("", "v1", "nodes"), undefined, name, CACHED)).object as core.Node;
       const location = { origin: kubeletOrigin(node), node: name, path: "/metrics/resource" };
-      const response = await (await client).get(location, AbortSignal.timeout(PATIENCE));
+      const response = await (await client).get(location, AbortSignal.timeout(SCRAPE_TIMEOUT));
       return readPoints(await response.text(), Date.now());
     } catch (error) {
       // As with metrics-server, nothing is known of a node that does not answer.
@@ -67,7 +65,7 @@ const spanOf = ({ time, window }: Usage) => ({
   window: formatDuration(Math.round(window * 1e6)),
 });
 
-/** Nodes and pods are selected by what their own objects say, and only by what all kinds have. */
+/** Only the metadata fields are selectable. */
 function checkFields({ fieldSelector = "" }: ListOptions): void {
   for (const { field } of fieldSelector === "" ? [] : parse(parseFieldSelector, fieldSelector).requirements)
     if (field !== "metadata.name" && field !== "metadata.namespace") throw unknownField(field);
@@ -75,7 +73,7 @@ function checkFields({ fieldSelector = "" }: ListOptions): void {
 
 export function usage(resources: Resources, tls: TlsClientOptions): VirtualResource[] {
   let made: Scraper | undefined;
-  const looks = () => {
+  const scraper = () => {
     made ??= new Scraper(reader(resources, tls));
     return made;
   };
@@ -88,7 +86,7 @@ export function usage(resources: Resources, tls: TlsClientOptions): VirtualResou
   const ofNodes = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
     const found = await Promise.all(
       entries.map(async ({ key, object }) => {
-        const own = (await looks().of(key))?.get("");
+        const own = (await scraper().of(key))?.get("");
         const used = own && usageOf(own);
         if (!used) return [];
         const node: InAnyVersion<metrics.NodeMetrics> = {
@@ -107,7 +105,7 @@ export function usage(resources: Resources, tls: TlsClientOptions): VirtualResou
   const ofPods = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
     const nodeOf = (e: Entry) => (e.object as core.Pod).spec.nodeName;
     const nodes = [...new Set(entries.map(nodeOf))].filter((name) => name !== undefined && name !== "") as string[];
-    const known = new Map(await Promise.all(nodes.map(async (n) => [n, podUsages((await looks().of(n)) ?? new Map())] as const)));
+    const known = new Map(await Promise.all(nodes.map(async (n) => [n, podUsages((await scraper().of(n)) ?? new Map())] as const)));
     return entries.flatMap((entry) => {
       const containers = [...(known.get(nodeOf(entry) ?? "")?.get(entry.key) ?? [])];
       if (containers.length === 0) return [];

@@ -1,5 +1,4 @@
-// What an apiserver remembers of the last hour: people look at a cluster once
-// something has happened. It takes a few numbers twice a minute.
+// Samples a few cluster statistics every 30 seconds, and keeps the last hour for troubleshooting.
 
 import type { Node } from "../../api/gen/core/v1.ts";
 import type { NodeMetrics } from "../../api/gen/metrics/v1beta1.ts";
@@ -16,7 +15,7 @@ export interface Sample {
   cpu?: number;
   memory?: number;
   pods: number;
-  /** A second, since the sample before. */
+  /** Requests per second since the previous sample. */
   requests: number;
   /** Milliseconds on average. */
   requestLatency: number;
@@ -26,7 +25,7 @@ export interface Sample {
 
 export interface Measured {
   store: StoreClient;
-  /** As somebody who may read all. */
+  /** A transport that may read all resources. */
   api: ApiTransport;
   nodes(): number;
   pods(): number;
@@ -35,18 +34,18 @@ export interface Measured {
 }
 
 const PERIOD = 30_000;
-const KEPT = 3_600_000 / PERIOD;
-/** Every node is asked for what it uses: of more than these that would be work worth speaking of. */
-const MOST_NODES = 50;
+const MAX_SAMPLES = 3_600_000 / PERIOD;
+/** Larger clusters record no usage, because scraping every node would be too expensive. */
+const MAX_NODES = 50;
 
-/** Milliseconds that a read takes which a majority has to confirm; undefined where it fails. */
+/** The latency of a quorum read in milliseconds, or undefined if it fails. */
 export async function readLatency(store: StoreClient): Promise<number | undefined> {
   const start = performance.now();
   try {
     await pingStore(store);
     return performance.now() - start;
   } catch {
-    // How the store is, /readyz says.
+    // /readyz reports etcd failures.
     return undefined;
   }
 }
@@ -89,12 +88,12 @@ export class Recorder {
       ...(storeLatency === undefined ? {} : { storeLatency }),
     });
     this.#last = now;
-    if (this.#samples.length > KEPT) this.#samples.shift();
+    if (this.#samples.length > MAX_SAMPLES) this.#samples.shift();
   }
 
   async #used(): Promise<Pick<Sample, "cpu" | "memory">> {
     const { api, nodes } = this.#of;
-    if (nodes() === 0 || nodes() > MOST_NODES) return {};
+    if (nodes() === 0 || nodes() > MAX_NODES) return {};
     try {
       const [metrics, all] = await Promise.all([
         api.list<NodeMetrics>({ group: "metrics.k8s.io", version: "v1beta1", resource: "nodes" }),

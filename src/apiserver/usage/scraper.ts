@@ -1,6 +1,6 @@
 // Scrapes the resource metrics of nodes on demand.
 import { setTimeout as delay } from "node:timers/promises";
-import { advance, type History, type Points, ripening } from "./history.ts";
+import { advance, type History, type Points, timeUntilUsable } from "./history.ts";
 
 /** Milliseconds for which a scrape is cached: the usual --metric-resolution of metrics-server. */
 const RESOLUTION = 15_000;
@@ -52,7 +52,7 @@ export class Scraper {
     }
     const looked = this.#clock.now();
     this.#nodes.delete(name);
-    this.#nodes.set(name, { looked, until: looked + Math.min(RESOLUTION, history ? ripening(history) : RESOLUTION), history });
+    this.#nodes.set(name, { looked, until: looked + Math.min(RESOLUTION, history ? timeUntilUsable(history) : RESOLUTION), history });
     return history;
   }
 

@@ -37,7 +37,7 @@ export interface ApiOptions {
   authorizer: Authorizer;
   /** Resources that are answered by a function. */
   virtual: readonly VirtualResource[];
-  /** Resolves when a resource is served whose definition has come just now. */
+  /** Resolves when the resource of a newly created CRD is served. */
   arrival(target: Target): Promise<void> | undefined;
 }
 
@@ -46,13 +46,12 @@ type Named = Target & { name: string };
 /** A body, or a function that reads it: the body of a request that is not authorized is never parsed. */
 type Sent<T> = T | (() => Promise<T>);
 
-/** What authorization is asked about. */
-type Asked = Target & { fieldSelector?: readonly FieldRequirement[] };
+type AuthorizationTarget = Target & { fieldSelector?: readonly FieldRequirement[] };
 
 /** Subresources that any kind can have. */
 const common: Readonly<Record<string, Subresource>> = { status: { read: whole }, scale };
 
-/** What a write answers: the object, and whether there was none before. */
+/** The result of a write. */
 export interface Written {
   entry: Entry;
   created: boolean;
@@ -77,7 +76,7 @@ export class Api {
    * Returns a promise, which the caller must await, if a webhook has to be asked.
    * @param asked the narrower target to authorize, such as one name out of a list
    */
-  authorize(context: RequestContext, verb: string, target: Target, asked: Asked = target): Promise<void> | void {
+  authorize(context: RequestContext, verb: string, target: Target, asked: AuthorizationTarget = target): Promise<void> | void {
     const resource = ofNamespace(asked) ? { ...asked, namespace: asked.name! } : asked;
     const inScope = () => {
       const info = this.kind(target);
@@ -87,11 +86,8 @@ export class Api {
     return wait ? wait.then(inScope) : inScope();
   }
 
-  /**
-   * The same for what a node may ask for because of its pods: another API server
-   * may have given it one just now, so it is refused once the cache has seen that.
-   */
-  #permit(context: RequestContext, verb: string, target: Target, asked?: Asked): Promise<void> | void {
+  /** Like `authorize`, but retries a node's denial after the cache has caught up: another API server may have just bound a pod to it. */
+  #permit(context: RequestContext, verb: string, target: Target, asked?: AuthorizationTarget): Promise<void> | void {
     const again = async (error: unknown) => {
       if (nodeOf(context.user) === undefined || !isForbidden(error)) throw error;
       await this.registry.resources.need("", "v1", "pods").storage.whole();
@@ -223,7 +219,7 @@ export class Api {
       const kind = sub.kind ?? resource.info;
       const given = await decode(this.#scope(kind, context), body, sub.alike);
       context.audit?.requested(kind, given);
-      // The path says what it is about, where the body does not.
+      // The name and namespace default to those in the path.
       given.metadata.name ||= target.name;
       if (target.namespace) given.metadata.namespace ||= target.namespace;
       const asked = { operation: "create", resource, subresource: target.subresource, body: kind, context } as const;
@@ -248,7 +244,7 @@ export class Api {
     context.audit?.requested(info, object);
     // Without a name the body may be meant for another object.
     if (!object.metadata.name) throw unnamed(target.name);
-    // Whether there is such an object comes second.
+    // A name mismatch is reported before NotFound.
     if (object.metadata.name !== target.name) throw nameMismatch(object.metadata.name, target.name);
     checkNamespace(resource, object, target.namespace);
     if (sub?.write) return sub.write(this.registry, resource, context, target, () => copy(object) as typeof object);
@@ -261,7 +257,7 @@ export class Api {
       target.namespace,
       target.name,
       () => {
-        // The object is changed on its way; a second attempt needs a new one.
+        // The pipeline mutates the object, so a retry decodes it again.
         if (!first) return decode(this.#scope(resource.info, { ...context, fieldValidation: "Ignore" }), body);
         first = false;
         return object;
@@ -332,7 +328,7 @@ export class Api {
 
 const unnamed = (name: string) => badRequest(`the name of the object (${name} based on URL) was undeterminable: name must be provided`);
 
-/** Whether a request is for a Namespace itself. Its rights are those within the namespace: a Role there can allow it. */
+/** Whether a request is for a Namespace itself, which a Role in that namespace can allow. */
 const ofNamespace = ({ group, resource, name }: Target) => group === "" && resource === "namespaces" && name !== undefined;
 
 /**
@@ -348,8 +344,8 @@ function checkScope({ namespaced, virtual, verbs }: Kind, verb: string, { namesp
   if (verb !== "list" && verb !== "watch") throw methodNotAllowed();
 }
 
-/** The target of a list or watch. One that selects a single name needs no more than the right to that name. */
-export function selected(target: Target, options: ListOptions): Asked {
+/** The target of a list or watch. Selecting a single name requires permission only for that name. */
+export function selected(target: Target, options: ListOptions): AuthorizationTarget {
   if (!options.fieldSelector) return target;
   const fieldSelector = fieldRequirements(options.fieldSelector);
   const name = target.name ?? fieldSelector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;

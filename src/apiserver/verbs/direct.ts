@@ -1,5 +1,4 @@
-// ApiTransport without sockets and bytes: the same verbs behind the same
-// authorization and admission, on frozen objects.
+// The in-process ApiTransport. It passes frozen objects without serialization, through the same authorization and admission.
 import { deepFreeze } from "../../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../../api/object.ts";
 import { gone, StatusError } from "../../api/status.ts";
@@ -22,12 +21,12 @@ type Named = Target & { name: string };
 export class DirectTransport implements ApiTransport {
   readonly #api: Api;
   readonly #user: UserInfo;
-  /** Owner of the fields it sets, where a call names none. */
+  /** The default field manager. */
   readonly #manager: string;
   readonly #elsewhere: (target: Target) => ApiTransport | undefined;
   readonly #raw: (path: string, user: UserInfo) => Promise<unknown>;
 
-  /** @param elsewhere the way to what another API server serves */
+  /** @param elsewhere returns the transport for an aggregated API */
   constructor(
     api: Api,
     user: UserInfo,

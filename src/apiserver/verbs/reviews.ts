@@ -1,5 +1,4 @@
-// Questions about who somebody is and what they may do: kinds that are
-// answered and never stored (pkg/registry/authentication, pkg/registry/authorization).
+// The token, access and rules review APIs, whose objects are never stored (pkg/registry/authentication, pkg/registry/authorization).
 import { dropDisabled } from "../../api/features/fields.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as authn from "../../api/gen/authentication/v1.ts";
@@ -24,13 +23,12 @@ import type { Authorizer } from "./api.ts";
 import type { VirtualResource } from "./virtual.ts";
 
 export interface ReviewOptions {
-  /** What requests are decided by. */
   authorizer: Authorizer & Pick<ModesAuthorizer, "rulesFor">;
   authenticator: Authenticator;
   gates: FeatureGates;
 }
 
-/** What becomes the review's status. */
+/** Computes a review's status. */
 type Answer<T = ApiObject> = (review: T, context: RequestContext, namespace: string | undefined) => Promise<object> | object;
 
 interface Row {
@@ -38,7 +36,7 @@ interface Row {
   answer(options: ReviewOptions): Answer;
 }
 
-/** What answers a kind of review, held to its type. */
+/** Pairs a review kind with its typed handler. */
 const row = <N extends keyof Kinds>(name: N, answer: (options: ReviewOptions) => Answer<Kinds[N]>): Row => ({
   info: kindNamed(name),
   answer: answer as Row["answer"],
@@ -46,7 +44,7 @@ const row = <N extends keyof Kinds>(name: N, answer: (options: ReviewOptions) =>
 
 const AUTHZ = "authorization.k8s.io";
 
-/** A selector comes as it was asked, or taken apart, and not as both. */
+/** A selector has either rawSelector or requirements. */
 function selector(s: authz.LabelSelectorAttributes | authz.FieldSelectorAttributes | undefined, field: string, errors: Errors): void {
   if (!s) return;
   const both = s.rawSelector && s.requirements?.length;
@@ -77,7 +75,7 @@ function requirements(
   });
 }
 
-/** What holds for the spec of each access review (pkg/apis/authorization/validation). */
+/** Validates the spec of an access review (pkg/apis/authorization/validation). */
 function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, ofSubject: boolean): void {
   const { resourceAttributes: r, nonResourceAttributes: n } = spec;
   const exactlyOne = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
@@ -91,14 +89,14 @@ function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, ofSubject: b
   requirements(r?.labelSelector, "spec.resourceAttributes.labelSelector", errors, true);
 }
 
-/** A review is a question and no object: it has no name, and no labels. */
+/** A review's metadata must be empty. */
 function noMetadata({ metadata }: KubeObject, errors: Errors, ...except: string[]): void {
   const rest = Object.entries(metadata).filter(([key, value]) => !except.includes(key) && !ignored.has(key) && value !== undefined);
   if (rest.length)
     errors.invalid("metadata", Object.fromEntries(rest), except.length ? `must be empty except for ${except}` : "must be empty");
 }
 
-/** Of what a client sends of metadata, the server's own. */
+/** Server-set metadata, which is ignored in a review. */
 const ignored = new Set(["managedFields", "creationTimestamp", "uid", "resourceVersion", "generation", "selfLink"]);
 
 function refuse(kind: string, errors: Errors): void {
@@ -127,7 +125,7 @@ function attributes(spec: authz.SubjectAccessReviewSpec, user: UserInfo): Attrib
 
 const fieldOperators: Readonly<Record<string, FieldRequirement["operator"]>> = { In: "=", NotIn: "!=" };
 
-/** What fields have one value for. Others are left out: without them more is asked for, not less. */
+/** The single-valued field requirements. Dropping the others is safe, because it only broadens the request. */
 const demanded = ({ rawSelector, requirements = [] }: authz.FieldSelectorAttributes): readonly FieldRequirement[] =>
   requirements.length === 0
     ? fieldRequirements(rawSelector)

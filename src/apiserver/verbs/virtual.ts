@@ -1,4 +1,4 @@
-// Resources that are never stored: reviews, mostly, and what is worked out when somebody asks.
+// Resources that are computed on request and never stored, such as reviews.
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { ListOptions, Target } from "../../client/transport.ts";
 import type { ApiObject } from "../model/object.ts";
@@ -10,6 +10,6 @@ export interface VirtualResource {
   readonly info: Kind;
   create?(context: RequestContext, target: Target, object: ApiObject): Promise<Entry>;
   list?(options: ListOptions, target: Target): Promise<ListResult>;
-  /** Absent: the one of that name in the list. */
+  /** If absent, a get finds the object in the list. */
   get?(target: Target & { name: string }): Promise<Entry>;
 }

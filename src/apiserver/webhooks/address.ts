@@ -1,4 +1,4 @@
-// Where a webhook is, as definitions and admission configurations say it.
+// Validates the clientConfig of conversion and admission webhooks.
 import { X509Certificate } from "node:crypto";
 import type { WebhookClientConfig } from "../../api/gen/apiextensions/v1.ts";
 import { dns1123Subdomain } from "../../api/names.ts";

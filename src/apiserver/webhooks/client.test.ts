@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import { issue } from "../../platform/crypto/certificate.ts";
 import { WatchCache } from "../storage/watch-cache.ts";
-import { askWebhook } from "./client.ts";
+import { callWebhook } from "./client.ts";
 
 let server: Bun.Server<undefined>;
 let caBundle: string;
@@ -50,27 +50,27 @@ function collections(ready = true) {
 const service = { namespace: "tools", name: "hook", path: "/convert" };
 
 test("a webhook behind a Service is asked at one that is ready, and has to be who the Service says", async () => {
-  expect(await askWebhook(collections(), { service, caBundle }, {}, 30)).toEqual({ fine: true });
+  expect(await callWebhook(collections(), { service, caBundle }, {}, 30)).toEqual({ fine: true });
   expect(asked).toEqual(["/convert?timeout=30s"]);
   // The certificate is for the Service and for no address.
   const url = `https://127.0.0.1:${server.port}/convert`;
-  await expect(askWebhook(collections(), { url, caBundle }, {}, 30)).rejects.toThrow(
+  await expect(callWebhook(collections(), { url, caBundle }, {}, 30)).rejects.toThrow(
     `Post "${url}?timeout=30s": ERR_TLS_CERT_ALTNAME_INVALID`,
   );
-  await expect(askWebhook(collections(), { service }, {}, 30)).rejects.toThrow('Post "https://hook.tools.svc:443/convert?timeout=30s"');
+  await expect(callWebhook(collections(), { service }, {}, 30)).rejects.toThrow('Post "https://hook.tools.svc:443/convert?timeout=30s"');
 });
 
 test("a webhook's own certificate vouches for it, and no other", async () => {
-  expect(await askWebhook(collections(), { service, caBundle: pinned }, {}, 30)).toEqual({ fine: true });
+  expect(await callWebhook(collections(), { service, caBundle: pinned }, {}, 30)).toEqual({ fine: true });
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
   const other = issue({ commonName: "hook", hosts: ["hook.tools.svc"], usages: ["serverAuth"], ...times });
   const foreign = Buffer.from(other.cert).toString("base64");
-  await expect(askWebhook(collections(), { service, caBundle: foreign }, {}, 30)).rejects.toThrow("certificate");
+  await expect(callWebhook(collections(), { service, caBundle: foreign }, {}, 30)).rejects.toThrow("certificate");
 });
 
 test("what stands in the way is told", async () => {
   const refused = (where: object, ready?: boolean) =>
-    askWebhook(collections(ready), { service: { ...service, ...where }, caBundle }, {}, 30);
+    callWebhook(collections(ready), { service: { ...service, ...where }, caBundle }, {}, 30);
   await expect(refused({ path: "/no" })).rejects.toThrow("not today");
   await expect(refused({ name: "other" })).rejects.toThrow('service "other" not found');
   await expect(refused({ port: 8443 })).rejects.toThrow('no service port 8443 found for service "hook"');

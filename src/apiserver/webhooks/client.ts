@@ -1,4 +1,4 @@
-// Asks a webhook: at its URL, or behind a Service, with the authority that vouches for it.
+// Calls conversion and admission webhooks, by URL or through a Service.
 
 import { parseExact } from "../../api/codec/exact.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -10,31 +10,31 @@ import type { NodeTunnels } from "../model/tunnels.ts";
 import type { Resource } from "../registry/registry.ts";
 import { objectKey } from "../storage/keys.ts";
 
-/** What definitions and admission configurations say alike. */
+/** A webhook's clientConfig. */
 export interface WebhookAddress {
   readonly url?: string;
   readonly service?: { readonly namespace: string; readonly name: string; readonly path?: string; readonly port?: number };
-  /** PEM in base64; the machine's own authorities without it. */
+  /** Base64-encoded PEM. Defaults to the system's CAs. */
   readonly caBundle?: string;
 }
 
-/** Where Services and what stands behind them are found. */
+/** Provides Services and EndpointSlices. */
 export interface Collections {
   readonly tunnels?: Pick<NodeTunnels, "route">;
   need(group: string, version: string, plural: string): Pick<Resource, "bucket">;
 }
 
-/** Where to connect, and for whom the certificate has to be. */
+/** The address to connect to, and the name to verify in the certificate. */
 export interface Endpoint {
   readonly origin: string;
   readonly serverName: string;
 }
 
 /**
- * The JSON that a webhook answers with.
- * @throws {Error} with upstream's words, where it can't be reached, or answers otherwise
+ * Posts a review, and returns the parsed response.
+ * @throws {Error} with upstream's message if the call fails
  */
-export async function askWebhook(collections: Collections, address: WebhookAddress, body: object, seconds: number): Promise<unknown> {
+export async function callWebhook(collections: Collections, address: WebhookAddress, body: object, seconds: number): Promise<unknown> {
   const { url, service, caBundle = "" } = address;
   const named = url ?? `https://${service!.name}.${service!.namespace}.svc:${service!.port ?? 443}${withSlash(service!.path)}`;
   const ca = Buffer.from(caBundle, "base64").toString().trim();
@@ -63,7 +63,7 @@ export async function askWebhook(collections: Collections, address: WebhookAddre
   return parseExact(text);
 }
 
-/** What upstream's client says of a code, without the server's own words. */
+/** client-go's generic messages for status codes. */
 const refusals: Readonly<Record<number, string>> = {
   400: "the server rejected our request for an unknown reason",
   401: "the server has asked for the client to provide credentials",
@@ -86,8 +86,8 @@ function refusal(code: number, said: string): string {
 const withSlash = (path = "/") => (path.startsWith("/") ? path : `/${path}`);
 
 /**
- * One that is ready, of those that stand behind a port of a Service.
- * @throws {Error} where there is none
+ * A ready endpoint of a Service port.
+ * @throws {Error} if no endpoint is ready
  */
 export async function endpointOf(
   collections: Collections,

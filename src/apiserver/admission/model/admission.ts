@@ -1,4 +1,4 @@
-// What every admission plugin is given, and may ask for.
+// The interfaces of admission plugins.
 
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { KubeObject } from "../../../api/object.ts";
@@ -10,22 +10,21 @@ import type { Link } from "../../storage/chain.ts";
 import type { WebhookAddress } from "../../webhooks/client.ts";
 import type { PluginConfigurations } from "./configuration.ts";
 
-/** What the cluster holds. */
+/** A plugin's access to the cluster. */
 export interface AdmissionSource {
-  /** Which features are on. */
   readonly gates: FeatureGates;
   readonly metrics: AdmissionMetrics;
-  /** The stored object, as fresh as a GET is. */
+  /** A consistent read of an object. */
   get(group: string, resource: string, namespace: string | undefined, name: string): Promise<KubeObject | undefined>;
   /** All objects of a resource, or of a namespace's part of it, from the cache. */
   list(group: string, resource: string, namespace?: string): Iterable<KubeObject>;
   /** The resource whose objects are of a kind. */
   ofKind(apiVersion: string, kind: string): Resource | undefined;
-  /** The other versions of a resource, which the same objects are served in. */
+  /** The other API versions that serve the same objects. */
   others(resource: Resource): readonly Resource[];
   /**
-   * Changes stored objects in the transaction of a write to `beside`; undefined changes nothing. Where
-   * they lie in another store, the changes are stored at once.
+   * Updates objects in the transaction of a write to `beside`. `change` returns undefined to skip one. Objects in
+   * another etcd cluster are updated immediately.
    */
   along(
     beside: Resource,
@@ -34,32 +33,29 @@ export interface AdmissionSource {
     objects: readonly KubeObject[],
     change: (current: KubeObject) => KubeObject | undefined,
   ): Promise<Link[]>;
-  /** Makes a namespace, as a user would. One that somebody else has made meanwhile will do. */
+  /** Creates a namespace, unless it already exists. */
   provide(namespace: string): Promise<void>;
-  /** Asks a webhook. Rejects with upstream's words where it gives no answer. */
+  /** Calls a webhook. Rejects with upstream's message if the call fails. */
   ask(address: WebhookAddress, body: object, seconds: number): Promise<unknown>;
-  /** Whether somebody may do something. */
+  /** The server's authorizer. */
   readonly allowed: Allowed;
 }
 
 export type Admitted = "again" | void;
 
-/** One that has neither phase has nothing to do. Both throw a StatusError to refuse the request. */
+/** Both phases are optional, and throw a StatusError to deny the request. */
 export interface AdmissionPlugin {
-  /**
-   * The mutating phase: may change the object, or put another in its place.
-   * "again" has all plugins look at it once more.
-   */
+  /** The mutating phase, which may change or replace the object. Returning "again" requests reinvocation. */
   admit?(request: AdmissionRequest): Promise<Admitted> | Admitted;
   /** The validating phase: sees the object as it is to be stored. */
   validate?(request: AdmissionRequest): Promise<void> | void;
 }
 
-/** Makes a plugin once a server, with what it may ask for and what it was told. */
+/** A plugin's factory, called once per server. */
 export type MakePlugin = (source: AdmissionSource, settings: ApiServerSettings, configured: PluginConfigurations) => AdmissionPlugin;
 
 const isPod = (r: AdmissionRequest): boolean => r.kind.group === "" && r.kind.kind === "Pod" && !r.subresource;
 
 export const isPodCreate = (r: AdmissionRequest): boolean => r.operation === "create" && isPod(r);
-/** The creation of a pod, or a change of it that comes through none of its subresources. */
+/** Whether the request creates or updates a pod, other than through a subresource. */
 export const isPodWrite = (r: AdmissionRequest): boolean => (r.operation === "create" || r.operation === "update") && isPod(r);

@@ -48,7 +48,7 @@ class Check extends Part {
     this.by = by;
     this.about = about;
   }
-  /** The same check of less. */
+  /** A copy of this check with more attributes. */
   of(more: Partial<NonNullable<Attributes["resource"]>>): Check {
     return new Check(resourceType, this.by, { path: "", resource: { ...this.about.resource!, ...more } });
   }
@@ -78,7 +78,7 @@ function pathCheck(by: Authorizer, path: string): Check {
 const decide = ({ by, about }: Check, verb: string) => new Decision(by.allowed({ ...about, user: by.user, verb }));
 
 const one = fixed(1);
-/** An expression has room for two. */
+/** The cost limit allows two checks per expression. */
 const check = fixed(350_000);
 const narrowed = (id: string, field: "subresource" | "namespace" | "name") =>
   method(id, [resourceType, stringType], resourceType, (c: Check, value: string) => c.of({ [field]: value }), one);
@@ -108,14 +108,14 @@ export const authorizerFunctions: Functions = {
       one,
     ),
   ],
-  // No authorizer asks which labels are selected.
+  // No authorizer uses label selectors.
   labelSelector: [method("resourcecheck_labelselector", [resourceType, stringType], resourceType, (c: Check) => c, one)],
   check: [
     method("pathcheck_check", [pathType, stringType], decisionType, decide, check),
     method("resourcecheck_check", [resourceType, stringType], decisionType, decide, check),
   ],
   allowed: [method("decision_allowed", [decisionType], boolType, (d: Decision) => d.isAllowed, one)],
-  // Ours always decides, and gives its reasons to nobody.
+  // Authorizer errors and reasons are not exposed to CEL.
   errored: [method("decision_errored", [decisionType], boolType, () => false, one)],
   error: [method("decision_error", [decisionType], stringType, () => "", one)],
   reason: [method("decision_reason", [decisionType], stringType, () => "", one)],
@@ -123,7 +123,7 @@ export const authorizerFunctions: Functions = {
 
 export const authorizerValue = (user: UserInfo, allowed: Allowed): Value => new Authorizer(user, allowed);
 
-/** A check of what the request is about. */
+/** The value of `authorizer.requestResource`. */
 export function requestResource(
   { requestResource: r, subResource, namespace, name }: AdmissionRequest,
   user: UserInfo,

@@ -1,24 +1,24 @@
-// What --admission-control-config-file says to plugins, by their names.
+// The plugin configurations in --admission-control-config-file.
 
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 
 export interface EventLimit {
   readonly type: "Server" | "Namespace" | "User" | "SourceAndObject";
-  /** Events a second, once `burst` have come at once. */
+  /** The sustained rate, in events per second. */
   readonly qps: number;
   readonly burst: number;
-  /** Namespaces, users or objects that are kept in mind. */
+  /** The number of namespaces, users or objects that are tracked. */
   readonly cacheSize?: number;
 }
 
 export interface ImagePolicy {
-  /** Asks the webhook; rejects where it can't be asked. */
+  /** Calls the webhook. Rejects if the call fails. */
   review(spec: object): Promise<{ allowed?: boolean; reason?: string; auditAnnotations?: Readonly<Record<string, string>> }>;
-  /** Milliseconds for which permissions hold, and refusals. */
+  /** Milliseconds for which approvals and denials are cached. */
   readonly allowTtl: number;
   readonly denyTtl: number;
-  /** Images are let in where the webhook can't be asked. */
+  /** Whether images are allowed if the webhook fails. */
   readonly defaultAllow: boolean;
 }
 
@@ -32,11 +32,11 @@ export interface PodSecurityDefaults {
   };
 }
 
-/** What can be used only where a quota allows for it. */
+/** A resource that may only be consumed under a covering quota. */
 export interface LimitedResource {
   readonly apiGroup?: string;
   readonly resource: string;
-  /** Parts of the names of limits. */
+  /** Substrings of quota resource names. */
   readonly matchContains?: readonly string[];
   readonly matchScopes?: readonly core.ScopedResourceSelectorRequirement[];
 }

@@ -1,5 +1,4 @@
-// What expressions of admission configurations see: the request, its objects,
-// and what the user may do (k8s.io/apiserver/pkg/admission/plugin/cel).
+// The CEL environment of admission policies and match conditions (k8s.io/apiserver/pkg/admission/plugin/cel).
 
 import { jsonPatch } from "../../../api/cel/library/strings.ts";
 import {
@@ -72,7 +71,7 @@ const namespace: Schema = {
   },
 };
 
-/** These types are upstream's own, which escape no names; what a client sends as options is anything. */
+/** As in upstream's declarations, field names are not escaped, and `options` is dynamic. */
 function declared(type: types.Type): types.Type {
   if (!type.fields) return type;
   const fields = [...type.fields].map(([name, field]) => {
@@ -92,21 +91,21 @@ const authorizer = { authorizer: authorizerTypes.authorizer, "authorizer.request
 
 const patching = { types: patchTypes, functions: { ...authorizerFunctions, ...jsonPatch } };
 
-/** What not all expressions see. */
+/** The optional parts of the environment. */
 export interface Scope {
   readonly hasParams?: boolean;
-  /** Objects and patches can be written down. */
+  /** Enables Object and JSONPatch literals. */
   readonly hasPatchTypes?: boolean;
-  /** Messages say what is wrong, and not who may do it. */
+  /** Message expressions have no `authorizer`. */
   readonly withoutAuthorizer?: boolean;
   /** The variables of a policy that come before the expression. */
   readonly composed?: ReadonlyMap<string, types.Type>;
-  /** What the object and the parameters are, where that is known; anything by default. */
+  /** The types of the object and the parameters. Both default to dyn. */
   readonly object?: types.Type;
   readonly params?: types.Type;
-  /** It is about to be stored. */
+  /** Whether the expression is new, rather than already stored. */
   readonly isNew?: boolean;
-  /** Of the cluster that it is about to be stored in. */
+  /** The feature gates that apply to a new expression. */
   readonly gates?: FeatureGates;
 }
 
@@ -115,7 +114,7 @@ export interface Expression {
   readonly compiled: Compiled | { readonly error: string };
 }
 
-/** @param result names of the types that it may have; any without them */
+/** @param result the required result type, or "" for any */
 export function compile(
   source: string,
   result: "" | "bool" | "string" | "string or null" | "Object" | "list(JSONPatch)",
@@ -168,14 +167,14 @@ export function variablesOf(
 
 const EXHAUSTED = "validation failed due to running out of cost budget, no further validation rules will be run";
 
-/** What expressions of one request may spend together. */
+/** A runtime cost budget that several expressions share. */
 export class Budget {
   #left: number;
   constructor(units: number) {
     this.#left = units;
   }
 
-  /** Throws a CelError or a CostExceeded where there is no value, and an OutOfBudget when nothing is left. */
+  /** Throws CelError or CostExceeded if evaluation fails, and OutOfBudget if the budget is exhausted. */
   run({ program }: Compiled, variables: Variables): Value {
     const meter = new Meter(CALL_LIMIT);
     let result: { value: Value } | { error: unknown };
@@ -206,10 +205,10 @@ export class OutOfBudget extends Error {
   override name = "OutOfBudget";
 }
 
-/** Units that the conditions of a webhook or a policy may cost together. */
+/** The total cost limit of a webhook's or policy's match conditions. */
 const CONDITIONS_BUDGET = 2_500_000;
 
-/** Whether all conditions hold, or why nobody can tell. One that does not hold outweighs others that can't be evaluated. */
+/** Evaluates match conditions. A false condition takes precedence over errors in the others. */
 export function areMet(conditions: readonly Expression[], variables: Variables, failurePolicy = "Fail"): boolean | { error: string } {
   const budget = new Budget(CONDITIONS_BUDGET);
   const errors: string[] = [];

@@ -15,7 +15,7 @@ export interface Criteria {
   /** Absent: every resource. */
   readonly rules?: Rules;
   readonly excluded: Rules;
-  /** Other versions of the objects that rules name do not count. */
+  /** Whether matchPolicy is Exact rather than Equivalent. */
   readonly isExact: boolean;
 }
 
@@ -30,7 +30,7 @@ export const criteriaOf = (
   ...(rules && { rules }),
 });
 
-/** The version of a request's objects that the criteria name; undefined where the request does not meet them. */
+/** The API version in which the request matches, or undefined if it does not match. */
 export async function versionFor(criteria: Criteria, request: AdmissionRequest, source: AdmissionSource): Promise<Resource | undefined> {
   const { objects, rules, excluded } = criteria;
   const { object, old, operation, resource } = request;

@@ -1,4 +1,4 @@
-// What webhooks and policies that change objects have in common.
+// Helpers shared by mutating webhooks and policies.
 import { decodeManagers } from "../../../api/apply/managers.ts";
 import { copy, deepEqual } from "../../../api/equal.ts";
 import { kindOf } from "../../../api/kinds/mod.ts";
@@ -9,16 +9,16 @@ import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import { checkNamespace } from "../../registry/steps.ts";
 import { returned } from "./review.ts";
 
-const SPOILT_MANAGERS =
+const INVALID_MANAGED_FIELDS =
   ".metadata.managedFields was in an invalid state after admission; this could be caused by an outdated mutating admission controller; please fix your requests";
 
-/** What the first round leaves for the second: who has seen an object that has changed since, and is willing to see it again. */
+/** Tracks which webhooks or policies need reinvocation because the object changed after they ran. */
 export class Round<Who> {
   #willing = new Set<Who>();
   readonly #wanted = new Set<Who>();
   #left: Fresh | undefined;
 
-  /** The object has changed since they saw it. */
+  /** Marks all reinvocable mutators so far for reinvocation. */
   changed(): void {
     for (const who of this.#willing) this.#wanted.add(who);
     this.#willing = new Set();
@@ -27,7 +27,7 @@ export class Round<Who> {
     if (reinvocationPolicy === "IfNeeded") this.#willing.add(who);
   }
   isWanted = (who: Who): boolean => this.#wanted.has(who);
-  /** Other plugins come between the rounds. */
+  /** Snapshots the object, to detect changes by other plugins between the rounds. */
   leave(object: Fresh): void {
     this.#left = copy(object) as Fresh;
   }
@@ -36,10 +36,10 @@ export class Round<Who> {
   }
 }
 
-/** The kind of a request's object, as one is shown it who asks for a version. */
+/** The kind of the request's object in the version that a mutator matched. */
 export const shownKind = (request: AdmissionRequest, as: Resource): Kind => (request.body ? kindOf(request.body)! : as.info);
 
-/** Puts what somebody has made of the object that he was shown into the request. Resolves with whether that changes anything. */
+/** Replaces the request's object with a mutator's result. Resolves with whether it changed. */
 export async function replaceObject(request: AdmissionRequest, as: Resource, shown: unknown, next: unknown): Promise<boolean> {
   const context = { ...request.context, fieldValidation: "Ignore" } as const;
   const decode = (value: unknown) => decodeBody({ info: shownKind(request, as), gates: request.gates, context }, { value });
@@ -53,10 +53,10 @@ export async function replaceObject(request: AdmissionRequest, as: Resource, sho
   const object = await returned(decoded, as, request.resource);
   checkNamespace(request.resource, object, metadata.namespace);
   if (request.generated) object.metadata.name ??= metadata.name;
-  // These are the server's.
+  // The server owns these fields.
   for (const field of ["uid", "creationTimestamp"] as const) if (metadata[field]) object.metadata[field] = metadata[field];
   if (!decodeManagers(object.metadata.managedFields)) {
-    request.context.warn?.(SPOILT_MANAGERS);
+    request.context.warn?.(INVALID_MANAGED_FIELDS);
     object.metadata.managedFields = metadata.managedFields;
   }
   request.object = object;

@@ -1,4 +1,4 @@
-// What the expressions of mutations can make: Object{…}, Object.spec{…} and so on, with any fields, and JSONPatch{…}.
+// The CEL types that mutations construct: JSONPatch{…}, and Object{…}, Object.spec{…} and so on with any fields.
 import { types } from "../../../api/cel/mod.ts";
 
 const { dynType, stringType } = types;

@@ -1,12 +1,11 @@
-// What webhooks and expressions are told of a request: its objects in the
-// version that they ask for, and who asks.
+// Builds the AdmissionRequest for webhooks and CEL, with objects in the API version that they matched.
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
 import type { GroupVersionKind, KubeObject } from "../../../api/object.ts";
 import type { Fresh } from "../../model/object.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 
-/** An object on its way through the pipeline, as a resource of the same objects shows it. */
+/** Converts an object in the write pipeline to an equivalent resource's version. */
 export async function shown(object: KubeObject, from: Resource, to: Resource): Promise<KubeObject> {
   if (from === to && !from.strategy.conversion) return object;
   const stored = from.strategy.conversion ? object : ((await from.strategy.versions?.store(object as Fresh)) ?? object);
@@ -15,7 +14,7 @@ export async function shown(object: KubeObject, from: Resource, to: Resource): P
   return versions ? (versions.show(stored) ?? (await versions.ask!([stored]))[0]!) : stored;
 }
 
-/** The way back of `shown`. */
+/** The inverse of `shown`. */
 export async function returned(object: Fresh, from: Resource, to: Resource): Promise<Fresh> {
   if (from === to && !from.strategy.conversion) return object;
   const { conversion, versions } = from.strategy;
@@ -27,13 +26,13 @@ export async function returned(object: Fresh, from: Resource, to: Resource): Pro
 const kindOf = ({ group, version, kind }: GroupVersionKind) => ({ group, version, kind });
 const resourceOf = ({ group, version, plural }: Kind) => ({ group, version, resource: plural });
 
-/** A new object as the mutating phase shows it: without what the server is yet to say. */
+/** As upstream, the mutating phase sees a new object without its UID and generated name. */
 function unnamed(object: KubeObject, generated = false): KubeObject {
   const { uid: _, name, ...metadata } = object.metadata;
   return { ...object, metadata: { ...(!generated && { name }), ...metadata, creationTimestamp: null as never } };
 }
 
-/** Options of a connection have no name of their own: what they carry is the target's. */
+/** Connect options have no metadata. The metadata here is the target's. */
 const optionsOf = ({ metadata: _, ...options }: KubeObject) => options as KubeObject;
 
 export async function question(request: AdmissionRequest, as: Resource, isMutating: boolean): Promise<admission.AdmissionRequest> {

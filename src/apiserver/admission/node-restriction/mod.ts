@@ -1,6 +1,5 @@
-// NodeRestriction: what a kubelet writes is of its own node and its pods
-// (k8s.io/kubernetes/plugin/pkg/admission/noderestriction). The Node authorizer
-// decides what it reads.
+// NodeRestriction limits a kubelet's writes to its own node and pods
+// (k8s.io/kubernetes/plugin/pkg/admission/noderestriction). The Node authorizer limits its reads.
 
 import { copy, deepEqual } from "../../../api/equal.ts";
 import type * as certificates from "../../../api/gen/certificates/v1.ts";
@@ -19,7 +18,7 @@ import { claimOfOwnVolume, ownVolume } from "./volumes.ts";
 const LEASES = "kube-node-lease";
 const signers = ["kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet"];
 
-/** Of a claim a kubelet tells how large its volume has become. */
+/** A kubelet may only update the volume expansion fields of a PVC's status. */
 function claimStatus(asked: NodeRequest): void {
   const { node, request } = asked;
   if (request.subresource !== "status") throw refusal(asked, "may only update PVC status");

@@ -1,5 +1,4 @@
-// A kubelet does all that it needs by the rights of its node, and nothing that is
-// another node's. The kubelet's own code asks here, without a runtime.
+// Runs the kubelet's own code, without a container runtime, with the permissions of its node.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { tmpdir } from "node:os";
 import type * as core from "../../../api/gen/core/v1.ts";
@@ -70,12 +69,12 @@ afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
 });
 
-test("a kubelet registers its node, and tells of it", async () => {
+test("a kubelet registers its node and reports its status", async () => {
   const { body } = await s.call("GET", "/api/v1/nodes/one");
   expect(body.status.conditions.find((c: core.NodeCondition) => c.type === "Ready").status).toBe("True");
 });
 
-test("it reads what its pods use, and gets their tokens", async () => {
+test("a kubelet reads the objects and tokens that its pods use", async () => {
   const objects = new ObjectCache(one, () => {});
   expect((await objects.secret(mine, "mine")).metadata.name).toBe("mine");
   await objects.stop();
@@ -85,7 +84,7 @@ test("it reads what its pods use, and gets their tokens", async () => {
   );
 });
 
-test("it gets no token of another node's pods, and none for whom its pods name nobody", async () => {
+test("a kubelet gets no tokens for other nodes' pods or for unused audiences", async () => {
   expect(await said(new TokenManager(one).get(other, { path: "token" }))).toContain("no relationship found");
   const stolen = { ...other, spec: { ...other.spec, serviceAccountName: "robot" } };
   expect(await said(new TokenManager(one).get(stolen, { path: "token" }))).toContain("bound to a pod scheduled on a different node");
@@ -98,7 +97,7 @@ test("it gets no token of another node's pods, and none for whom its pods name n
   );
 });
 
-test("it shows the pods that it runs from files, and makes no others", async () => {
+test("a kubelet creates only mirror pods", async () => {
   const { uid } = (await s.call("GET", "/api/v1/nodes/one")).body.metadata;
   const file = { apiVersion: "v1", kind: "Pod", metadata: { name: "static" }, spec: { containers: [{ name: "c", image: "i" }] } };
   const mirrors = new MirrorPods(one, () => uid, log);
@@ -115,7 +114,7 @@ test("it shows the pods that it runs from files, and makes no others", async () 
   expect(await said(one.create({ ...pods, namespace: "default" }, reading))).toContain("can not create pods that reference secrets");
 });
 
-test("it tells of its own pods alone, and evicts and deletes no others", async () => {
+test("a kubelet updates, evicts and deletes only its own pods", async () => {
   const at = (name: string, subresource?: string) => ({ ...of("pods"), ...team, name, ...(subresource && { subresource }) });
   expect(await said(one.patch(at("mine", "status"), "merge", { status: { phase: "Running" } }))).toBe("done");
   expect(await said(one.patch(at("mine", "status"), "merge", { metadata: { labels: { a: "b" } } }))).toContain("cannot update labels");
@@ -126,7 +125,7 @@ test("it tells of its own pods alone, and evicts and deletes no others", async (
   expect(await said(one.delete(at("other")))).toContain("can only delete pods with spec.nodeName set to itself");
 });
 
-test("it gives up on a pod whose name has gone to one of another node", async () => {
+test("a kubelet stops reporting a pod that was recreated on another node", async () => {
   const statuses = new StatusManager(one, log);
   const before = { ...other, metadata: { ...other.metadata, uid: "of the one before" }, spec: { ...other.spec, nodeName: "one" } };
   statuses.set(before, { phase: "Failed" });
@@ -135,7 +134,7 @@ test("it gives up on a pod whose name has gone to one of another node", async ()
   expect((await s.call("GET", "/api/v1/namespaces/team/pods/other")).body.status.phase).toBe("Pending");
 });
 
-test("it can't make its node attractive, or change another", async () => {
+test("a kubelet cannot attract pods to its node, or change another node", async () => {
   const node = (name: string) => ({ ...of("nodes"), name });
   const label = (key: string) => said(one.patch(node("one"), "merge", { metadata: { labels: { [key]: "x" } } }));
   expect(await label("example.com/rack")).toBe("done");
@@ -152,7 +151,7 @@ test("it can't make its node attractive, or change another", async () => {
   ).toContain("can only access node lease with the same name as the requesting node");
 });
 
-test("it asks for certificates in its own name", async () => {
+test("a kubelet requests certificates only in its own name", async () => {
   const ask = async (name: string, subject: string) => {
     const spec = { request: await certificateRequest(subject), signerName: "kubernetes.io/kubelet-serving", usages: ["server auth"] };
     return said(one.create(of("certificatesigningrequests", "certificates.k8s.io"), { metadata: { name }, spec }));

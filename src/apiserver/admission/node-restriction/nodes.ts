@@ -1,5 +1,4 @@
-// What a kubelet may say of its own Node: nothing that would bring pods there
-// which are not meant for it.
+// Restricts a kubelet's updates of its Node, so that it cannot attract pods that are meant for other nodes.
 
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";

@@ -1,5 +1,4 @@
-// What a kubelet may do with pods: show in the API those that it runs from files,
-// and tell of, evict and remove those of its node.
+// A kubelet may create mirror pods, and may report the status of, evict and delete its own pods.
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { apiReferenceOf } from "../../../api/rules/pod-references.ts";

@@ -1,5 +1,4 @@
-// Which tokens of service accounts a kubelet may ask for: those of its pods, for
-// whom these pods, or the drivers of their volumes, need them.
+// A kubelet may request service account tokens only for its own pods, with audiences that they or their CSI drivers use.
 import type * as authentication from "../../../api/gen/authentication/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as storage from "../../../api/gen/storage/v1.ts";
@@ -27,7 +26,7 @@ export async function podToken(asked: NodeRequest): Promise<void> {
   if (await isNeeded(source, pod, audience)) return;
   const { user } = request.context;
   const { name, namespace } = metadata;
-  // Whoever runs the cluster can let nodes ask for more (KEP-4412): the audience stands in place of a resource.
+  // An administrator can authorize more audiences (KEP-4412). The audience is checked as the resource.
   const about = { group: "", version: "v1", resource: audience, ...(namespace && { namespace }), ...(name && { name }) };
   if (await source.allowed({ user, verb: "request-serviceaccounts-token-audience", path: "", resource: about })) return;
   throw refuse(
@@ -46,7 +45,7 @@ async function isNeeded(source: AdmissionSource, pod: core.Pod, audience: string
   return false;
 }
 
-/** The drivers that have taken over what Kubernetes once had built in (k8s.io/csi-translation-lib). */
+/** The CSI drivers that replace in-tree volume plugins (k8s.io/csi-translation-lib). */
 const migrated = {
   awsElasticBlockStore: "ebs.csi.aws.com",
   azureDisk: "disk.csi.azure.com",
@@ -63,7 +62,7 @@ function driverIn(volume: core.Volume | core.PersistentVolumeSpec): string | und
   return undefined;
 }
 
-/** The CSI driver that brings a volume of the pod, if one does. */
+/** The CSI driver of a pod's volume, if any. */
 async function driverOf(source: AdmissionSource, pod: core.Pod, volume: core.Volume): Promise<string | undefined> {
   const name = claimOf(pod, volume);
   if (!name) return driverIn(volume);

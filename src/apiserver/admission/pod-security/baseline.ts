@@ -1,9 +1,9 @@
-// The baseline standard: what lets a pod out of its own.
+// The Baseline Pod Security Standard, which prevents known privilege escalations.
 import { APP_ARMOR_ANNOTATION } from "../../../api/rules/apparmor.ts";
 import { counted, forbiddenSetting, named, namesOf, quoted, setters, sorted } from "./messages.ts";
 import type { Check, Rule } from "./rule.ts";
 
-/** Of profiles of seccomp and AppArmor. */
+/** The allowed types of seccomp and AppArmor profiles. */
 const isDefaultOrLocal = (type: string) => type === "RuntimeDefault" || type === "Localhost";
 
 const appArmor: Check = (pod) => {
@@ -64,7 +64,7 @@ const hostPorts: Check = (pod) => {
   };
 };
 
-/** Hosts that a kubelet is sent to by probes and hooks: it may reach what a pod can't. */
+/** Probes and hooks must not set a host, because the kubelet can reach addresses that the pod cannot. */
 const probedHosts: Check = (pod) => {
   const hostsOf = (c: (typeof pod.containers)[number]) =>
     [c.livenessProbe, c.readinessProbe, c.startupProbe, c.lifecycle?.postStart, c.lifecycle?.preStop].flatMap((h) =>
@@ -93,8 +93,8 @@ export const procMount: Check = (pod) => {
   return { reason: "procMount", detail: `${named("container", containers)} must not set securityContext.procMount to ${types}` };
 };
 
-/** Root of a user namespace of its own is nobody outside. */
-export const unlessOwnUsers =
+/** Root in a user namespace is unprivileged on the host. */
+export const unlessUserNamespace =
   (check: Check): Check =>
   (pod) =>
     pod.spec.hostUsers === false ? undefined : check(pod);
@@ -124,7 +124,7 @@ export const seccomp: Check = forbiddenSetting(
   }),
 );
 
-/** Before 1.19 the profile stood in annotations. */
+/** Before 1.19, annotations set the profile. */
 const seccompAnnotations: Check = ({ annotations, containers }) => {
   const keys = [
     "seccomp.security.alpha.kubernetes.io/pod",
@@ -161,7 +161,7 @@ const hostProcess: Check = forbiddenSetting(
   (who) => ({ reason: "hostProcess", detail: `${who} must not set securityContext.windowsOptions.hostProcess=true` }),
 );
 
-/** In the order in which they are told. */
+/** Violations are reported in this order. */
 export const baseline: readonly Rule[] = [
   { name: "appArmorProfile", since: [[0, appArmor]] },
   { name: "capabilities", since: [[0, capabilities]] },
@@ -174,7 +174,7 @@ export const baseline: readonly Rule[] = [
     name: "procMount",
     since: [
       [0, procMount],
-      [35, unlessOwnUsers(procMount)],
+      [35, unlessUserNamespace(procMount)],
     ],
   },
   {

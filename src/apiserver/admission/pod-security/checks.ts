@@ -1,5 +1,4 @@
-// What the Pod Security Standards forbid: a row a rule, with the versions in
-// which it changed, and upstream's words (k8s.io/pod-security-admission/policy).
+// Evaluates pods against a version of the Pod Security Standards (k8s.io/pod-security-admission/policy).
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { allContainers } from "../../../api/rules/pods.ts";
@@ -18,7 +17,7 @@ function checksOf({ level, minor }: Standard): Check[] {
   return [...baseline.filter((r) => !replaced.has(r.name)), ...strict].flatMap((r) => checkOf(r, minor) ?? []);
 }
 
-/** All that a standard forbids of a pod, in upstream's order. */
+/** A pod's violations of a standard, in upstream's order. */
 export function violations(
   { level, minor }: Standard,
   gates: FeatureGates,

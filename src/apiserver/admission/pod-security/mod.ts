@@ -1,5 +1,4 @@
-// PodSecurity: pods that a namespace's labels forbid are refused, and who makes
-// one, or what would make one, is warned (k8s.io/pod-security-admission).
+// The PodSecurity plugin enforces, audits and warns about the standards in a namespace's labels (k8s.io/pod-security-admission).
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { nameOfKind } from "../../../api/object.ts";
@@ -9,17 +8,17 @@ import type { AdmissionSource, MakePlugin } from "../model/admission.ts";
 import type { Violation } from "./rule.ts";
 import { isSame, isStricter, nameOf, type Policy, PREFIX, policyOf, type Standard } from "./standards.ts";
 
-/** Doors through which a pod's spec comes in. */
-const podDoors = new Set(["", "ephemeralcontainers", "resize"]);
-/** Existing pods that a namespace's new level is held against. */
+/** The subresources that can change a pod's spec. */
+const checkedSubresources = new Set(["", "ephemeralcontainers", "resize"]);
+/** The most existing pods that are checked when a namespace's level changes. */
 const MAX_PODS = 3000;
 
-const told = (found: readonly Violation[]): string => found.map((v) => `${v.reason} (${v.detail})`).join(", ");
+const formatViolations = (found: readonly Violation[]): string => found.map((v) => `${v.reason} (${v.detail})`).join(", ");
 
-/** What the standards ask of a pod. Most clusters keep no namespace to one, and do without the checks. */
+/** Loaded lazily, because most clusters enforce no standard. */
 const checks = () => import("./checks.ts");
 
-/** What the plugin may ask, and was told. */
+/** The plugin's dependencies and configuration. */
 interface Guard extends Pick<AdmissionSource, "get" | "list" | "gates"> {
   readonly general: Policy;
   isExempt(request: AdmissionRequest, spec: core.PodSpec): boolean;
@@ -30,7 +29,7 @@ async function policyIn(namespace: string, source: Guard): Promise<Policy> {
   return policyOf(found?.metadata.labels, source.general).policy;
 }
 
-/** What a pod, or one of a template, would violate; undefined where that is nothing. */
+/** Describes the violations of a pod or template, if any. */
 async function wouldViolate(
   standard: Standard,
   gates: FeatureGates,
@@ -40,7 +39,7 @@ async function wouldViolate(
   if (standard.level === "privileged") return undefined;
   const { violations } = await checks();
   const found = violations(standard, gates, metadata, spec);
-  return found.length ? `would violate PodSecurity ${JSON.stringify(nameOf(standard))}: ${told(found)}` : undefined;
+  return found.length ? `would violate PodSecurity ${JSON.stringify(nameOf(standard))}: ${formatViolations(found)}` : undefined;
 }
 
 async function warn(
@@ -61,7 +60,7 @@ async function audit(
   if (text) context.audit?.annotate("pod-security.kubernetes.io/audit-violations", text);
 }
 
-/** Only images and new ephemeral containers change what was let in before. */
+/** An update is checked again only if it changes images or adds ephemeral containers. */
 function isSignificant({ spec }: core.Pod, { spec: old }: core.Pod): boolean {
   const image = (name: string, list: readonly { name: string; image?: string }[] | undefined) => list?.find((c) => c.name === name)?.image;
   return (["containers", "initContainers", "ephemeralContainers"] as const).some(
@@ -82,7 +81,11 @@ async function checkPod(request: AdmissionRequest, source: Guard): Promise<void>
   const { violations } = await checks();
   const found = violations(enforce, request.gates, metadata, spec);
   if (found.length)
-    throw forbidden({ resource: "pods" }, metadata.name ?? "", `violates PodSecurity ${JSON.stringify(nameOf(enforce))}: ${told(found)}`);
+    throw forbidden(
+      { resource: "pods" },
+      metadata.name ?? "",
+      `violates PodSecurity ${JSON.stringify(nameOf(enforce))}: ${formatViolations(found)}`,
+    );
   await warn(request, policy, metadata, spec);
 }
 
@@ -102,7 +105,7 @@ async function checkNamespace({ object, old, context, kind }: AdmissionRequest, 
   const { name = "", labels } = object.metadata;
   const { policy, errors } = policyOf(labels, source.general);
   const before = old && policyOf(old.metadata.labels, source.general);
-  // What was stored with wrong labels can still be changed.
+  // A namespace whose labels were already invalid can still be updated.
   if (errors.list.length && JSON.stringify(errors.list) !== JSON.stringify(before?.errors.list)) throw invalid(kind, name, errors.list);
   const { enforce } = policy;
   if (!before || !context.warn || enforce.level === "privileged" || isSame(enforce, before.policy.enforce)) return;
@@ -110,7 +113,7 @@ async function checkNamespace({ object, old, context, kind }: AdmissionRequest, 
   for (const text of await existing(name, enforce, source)) context.warn(text);
 }
 
-/** What is to say of pods that are there and would not be let in any more. */
+/** Warnings about existing pods that violate the new standard. */
 async function existing(namespace: string, standard: Standard, source: Guard): Promise<string[]> {
   const { violations } = await checks();
   const pods = [...source.list("", "pods", namespace)] as core.Pod[];
@@ -137,9 +140,9 @@ async function existing(namespace: string, standard: Standard, source: Guard): P
   ];
 }
 
-export const podSecurity: MakePlugin = ({ get, list, gates }, _settings, { PodSecurity: told }) => {
-  const { usernames = [], namespaces = [], runtimeClasses = [] } = told?.exemptions ?? {};
-  const labels = Object.entries(told?.defaults ?? {}).map(([mode, value]) => [PREFIX + mode, value]);
+export const podSecurity: MakePlugin = ({ get, list, gates }, _settings, { PodSecurity: formatViolations }) => {
+  const { usernames = [], namespaces = [], runtimeClasses = [] } = formatViolations?.exemptions ?? {};
+  const labels = Object.entries(formatViolations?.defaults ?? {}).map(([mode, value]) => [PREFIX + mode, value]);
   const source: Guard = {
     get,
     list,
@@ -157,7 +160,7 @@ function guard(request: AdmissionRequest, source: Guard): Promise<void> | void {
   const { operation, kind, subresource = "", object } = request;
   if (operation === "delete") return;
   const name = nameOfKind(kind);
-  if (name === "v1/Pod") return podDoors.has(subresource) ? checkPod(request, source) : undefined;
+  if (name === "v1/Pod") return checkedSubresources.has(subresource) ? checkPod(request, source) : undefined;
   if (subresource) return;
   if (name === "v1/Namespace") return checkNamespace(request, source);
   const { context } = request;

@@ -1,5 +1,4 @@
-// Pod Security labels of a namespace, as clients meet them; the expected words
-// are upstream's.
+// Pod Security admission. The expected messages are upstream's.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { defaultGates } from "../../../api/features/gates.ts";
@@ -23,7 +22,7 @@ const told = (level: Level, spec: Partial<core.PodSpec>, minor = Number.POSITIVE
   );
 
 describe("the standards", () => {
-  test("the baseline forbids what lets a pod out, in upstream's words", () => {
+  test("Baseline forbids privilege escalations", () => {
     const rows: [spec: Partial<core.PodSpec>, told: string][] = [
       [{ hostNetwork: true, hostPID: true }, "host namespaces (hostNetwork=true, hostPID=true)"],
       [{ volumes: [{ name: "v", hostPath: { path: "/" } }] }, 'hostPath volumes (volume "v")'],
@@ -67,7 +66,7 @@ describe("the standards", () => {
     expect(rows.flatMap(([spec]) => told("privileged", spec))).toEqual([]);
   });
 
-  test("the restricted one asks for a hardened pod, in upstream's words", () => {
+  test("Restricted requires a hardened pod", () => {
     expect(told("restricted", {})).toEqual([
       'allowPrivilegeEscalation != false (container "c" must set securityContext.allowPrivilegeEscalation=false)',
       'unrestricted capabilities (container "c" must set securityContext.capabilities.drop=["ALL"])',
@@ -84,7 +83,7 @@ describe("the standards", () => {
     expect(told("restricted", { ...root, hostUsers: false })).toEqual([]);
   });
 
-  test("a version stands for its own rules", () => {
+  test("a pinned version uses that version's rules", () => {
     const keepalive = { securityContext: { sysctls: [{ name: "net.ipv4.tcp_keepalive_time", value: "1" }] } };
     expect(told("baseline", keepalive, 28)).toHaveLength(1);
     expect(told("baseline", keepalive, 29)).toHaveLength(0);
@@ -95,7 +94,7 @@ describe("the standards", () => {
     );
   });
 
-  test("labels that can't be read are as strict as can be where they guard", () => {
+  test("invalid labels enforce the strictest level", () => {
     const { policy, errors } = policyOf({ [`${LABEL}enforce`]: "bogus", [`${LABEL}warn-version`]: "1.30" });
     expect([nameOf(policy.enforce), nameOf(policy.warn)]).toEqual(["restricted:latest", "privileged:latest"]);
     expect(errors.list.map((e) => `${e.field}: ${e.message}`)).toEqual([
@@ -126,7 +125,7 @@ describe("in a cluster", () => {
     return { code, message: body.message, warning: headers.get("warning") };
   };
 
-  test("a pod that violates what is enforced is refused, and one that violates what is warned of is made", async () => {
+  test("enforce rejects a violating pod, and warn admits it", async () => {
     expect(await make("guarded", "host", { hostNetwork: true })).toMatchObject({
       code: 403,
       message: 'pods "host" is forbidden: violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)',
@@ -139,7 +138,7 @@ describe("in a cluster", () => {
     expect(await make("open", "host", { hostNetwork: true })).toMatchObject({ code: 201, warning: null });
   });
 
-  test("nothing gets in through an ephemeral container", async () => {
+  test("ephemeral containers are checked", async () => {
     const path = "/api/v1/namespaces/guarded/pods/plain/ephemeralcontainers";
     const debug = (securityContext: object) => ({ spec: { ephemeralContainers: [{ name: "debug", image: "i", securityContext }] } });
     const type = "application/strategic-merge-patch+json";
@@ -156,7 +155,7 @@ describe("in a cluster", () => {
     expect([code, headers.get("warning")]).toEqual([201, expect.stringContaining("host namespaces (hostPID=true)")]);
   });
 
-  test("labels are checked, and a stricter level tells of the pods that are there", async () => {
+  test("labels are validated, and a stricter level warns about existing pods", async () => {
     const wrong = { metadata: { name: "wrong", labels: { [`${LABEL}enforce`]: "bogus" } } };
     expect((await s.call("POST", "/api/v1/namespaces", wrong)).body.message).toStartWith('Namespace "wrong" is invalid: metadata.labels[');
     const enforce = (level: string) =>

@@ -1,5 +1,5 @@
-// The restricted standard: what a hardened pod has to give up besides.
-import { procMount, seccomp, unlessOwnUsers } from "./baseline.ts";
+// The Restricted Pod Security Standard, which adds hardening rules to Baseline.
+import { procMount, seccomp, unlessUserNamespace } from "./baseline.ts";
 import { counted, forbiddenSetting, named, namesOf, quoted, sorted } from "./messages.ts";
 import type { Check, Rule } from "./rule.ts";
 
@@ -56,7 +56,7 @@ const volumes: Check = ({ spec }) => {
   };
 };
 
-/** What the pod sets holds for containers that set nothing. */
+/** Containers inherit the pod's setting. */
 const mustSet =
   (isSet: (s: { runAsNonRoot?: boolean; seccompProfile?: object } | undefined) => boolean, reason: string, what: string): Check =>
   (pod) => {
@@ -94,13 +94,13 @@ const confined = both(
   ),
 );
 
-/** Windows has none of it. */
+/** Windows pods are exempt from Linux-only checks. */
 const unlessWindows =
   (check: Check): Check =>
   (pod) =>
     pod.spec.os?.name === "windows" ? undefined : check(pod);
 
-/** In the order in which they are told. */
+/** Violations are reported in this order. */
 export const restricted: readonly Rule[] = [
   {
     name: "allowPrivilegeEscalation",
@@ -123,14 +123,14 @@ export const restricted: readonly Rule[] = [
     name: "runAsNonRoot",
     since: [
       [0, nonRoot],
-      [35, unlessOwnUsers(nonRoot)],
+      [35, unlessUserNamespace(nonRoot)],
     ],
   },
   {
     name: "runAsUser",
     since: [
       [23, userZero],
-      [35, unlessOwnUsers(userZero)],
+      [35, unlessUserNamespace(userZero)],
     ],
   },
   {

@@ -1,4 +1,4 @@
-// What a rule of the Pod Security Standards is made of.
+// The types of Pod Security rules.
 import type * as core from "../../../api/gen/core/v1.ts";
 
 type Container = core.Container | core.EphemeralContainer;
@@ -7,7 +7,7 @@ type Container = core.Container | core.EphemeralContainer;
 export interface Subject {
   readonly annotations: Readonly<Record<string, string>>;
   readonly spec: core.PodSpec;
-  /** Of all sorts, in the order in which they start. */
+  /** Init, regular and ephemeral containers. */
   readonly containers: readonly Container[];
 }
 
@@ -22,8 +22,8 @@ export type Check = (pod: Subject) => Violation | undefined;
 
 export interface Rule {
   readonly name: string;
-  /** By the minor version of Kubernetes from which on it holds, in rising order. */
+  /** Each check with the first Kubernetes minor version that it applies to, in ascending order. */
   readonly since: readonly (readonly [minor: number, check: Check])[];
-  /** Rules of the baseline that it stands in for. */
+  /** The Baseline rule that this rule overrides. */
   readonly replaces?: string;
 }

@@ -5,7 +5,7 @@ import { Errors } from "../../../api/validation/errors.ts";
 const levels = ["privileged", "baseline", "restricted"] as const;
 export type Level = (typeof levels)[number];
 
-/** A level, as a minor version of Kubernetes had it; Infinity is "latest". */
+/** A level at a Kubernetes minor version. Infinity means "latest". */
 export interface Standard {
   readonly level: Level;
   readonly minor: number;
@@ -14,9 +14,9 @@ export interface Standard {
 export interface Policy {
   /** Pods that violate it are refused. */
   readonly enforce: Standard;
-  /** What violates it is told of in the audit log. */
+  /** Violations are recorded in the audit log. */
   readonly audit: Standard;
-  /** Who makes something that violates it is told. */
+  /** Violations cause a warning to the client. */
   readonly warn: Standard;
 }
 
@@ -41,15 +41,15 @@ function read(labels: NonNullable<Labels>, mode: string, errors: Errors): { leve
   const minor = version === "latest" ? Number.POSITIVE_INFINITY : /^v1\.(0|[1-9]\d*)$/.exec(version ?? "")?.[1];
   if (version !== undefined && minor === undefined) errors.invalid(at(`${mode}-version`), version, 'must be "latest" or "v1.x"');
   return {
-    // What can't be read is as strict as can be where it guards, and says nothing elsewhere.
+    // An invalid level means restricted for enforce, and privileged for audit and warn.
     ...(level === undefined ? {} : { level: known ?? (mode === "enforce" ? "restricted" : "privileged") }),
     ...(version === undefined ? {} : { minor: Number(minor ?? Number.POSITIVE_INFINITY) }),
   };
 }
 
 /**
- * The policy of a namespace with such labels, and what is wrong with them.
- * @param general holds where the labels say nothing
+ * Parses a namespace's labels.
+ * @param general the defaults for missing labels
  */
 export function policyOf(labels: Labels, general = open): { policy: Policy; errors: Errors } {
   const errors = new Errors();
@@ -58,7 +58,7 @@ export function policyOf(labels: Labels, general = open): { policy: Policy; erro
   const enforce = { ...general.enforce, ...found };
   const audit = { ...general.audit, ...read(labels, "audit", errors) };
   const warn = read(labels, "warn", errors);
-  // Whoever enforces a level wants to hear of it in templates too.
+  // The warn level defaults to the enforced one, so that pod templates get warnings.
   const known = levels.some((l) => l === labels[`${PREFIX}enforce`]);
   const fallback = warn.level === undefined && known && enforce.level !== "privileged" ? enforce : general.warn;
   return { policy: { enforce, audit, warn: { ...fallback, ...warn } }, errors };

@@ -1,4 +1,4 @@
-// Which policies a request is held against: by which bindings, and with which parameters.
+// Finds the policies, bindings and parameters that apply to a request.
 import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { StatusError } from "../../../api/status.ts";
@@ -8,7 +8,7 @@ import { criteriaOf, versionFor } from "../model/matching.ts";
 import { Misconfigured, paramResource, paramsOf } from "./params.ts";
 import { type Policy, type PolicyObject, policyOf } from "./policy.ts";
 
-/** Units that a policy may cost for one parameter. */
+/** A policy's CEL cost budget per parameter. */
 export const POLICY_BUDGET = 10_000_000;
 
 type Binding = KubeObject & { readonly spec: MutatingAdmissionPolicyBinding["spec"] };
@@ -18,8 +18,8 @@ export interface Use<B> {
   readonly param: KubeObject | undefined;
 }
 
-/** Told what is wrong with a policy, or with one of its bindings. */
-type Complain<B> = (message: string, binding?: B) => void;
+/** Reports a misconfigured policy or binding. */
+type ReportError<B> = (message: string, binding?: B) => void;
 
 const byName = (a: KubeObject, b: KubeObject) => ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1);
 
@@ -29,7 +29,7 @@ export interface PolicySet {
   readonly bindings: readonly KubeObject[];
 }
 
-/** The policies that have bindings, with these: set by set, and within one by their names. */
+/** Policies with their bindings, ordered by set and then by name. Unbound policies are omitted. */
 export const withBindings = <B extends Binding>(sets: readonly PolicySet[]): [Policy, B[]][] =>
   sets.flatMap(({ policies, bindings }) =>
     policies.toSorted(byName).flatMap((object): [Policy, B[]][] => {
@@ -42,15 +42,15 @@ export const withBindings = <B extends Binding>(sets: readonly PolicySet[]): [Po
 export const namespaceOf = async ({ object: { metadata } }: AdmissionRequest, source: AdmissionSource) =>
   metadata.namespace ? source.get("", "namespaces", undefined, metadata.namespace) : undefined;
 
-/** In which version a policy sees a request, and how often; undefined where it is not for it. */
+/** The matched API version and the binding and parameter pairs, or undefined if the policy does not match. */
 export async function usesOf<B extends Binding>(
   { criteria, spec }: Policy,
   bindings: readonly B[],
   request: AdmissionRequest,
   source: AdmissionSource,
-  complain: Complain<B>,
+  complain: ReportError<B>,
 ): Promise<{ as: Resource; uses: Use<B>[] } | undefined> {
-  /** Runs what a wrong configuration may stop: that refuses the request, unless the policy may fail. */
+  /** A configuration error denies the request, unless failurePolicy is Ignore. */
   const configured = async <T>(run: () => Promise<T> | T, binding?: B): Promise<T | undefined> => {
     try {
       return await run();

@@ -1,5 +1,4 @@
-// What is wrong with a policy or a binding, in upstream's words
-// (k8s.io/kubernetes/pkg/apis/admissionregistration/validation).
+// Validates admission policies and bindings (k8s.io/kubernetes/pkg/apis/admissionregistration/validation).
 
 import { deepEqual } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
@@ -23,11 +22,11 @@ import { checkConditions, checkRule } from "../webhooks/check.ts";
 import { compileMutation, composed, type PolicySpec } from "./policy.ts";
 
 const MAX_ANNOTATIONS = 20;
-const LONGEST_ANNOTATION = 5 * 1024;
+const MAX_ANNOTATION_LENGTH = 5 * 1024;
 const IDENTIFIER = /^[_a-zA-Z][_a-zA-Z0-9]*$/;
 const RESERVED = "true false null in as break const continue else for function if import let loop package namespace return var void while";
 
-/** What policies of both kinds have. Returns what their other expressions see. */
+/** Validates the fields that both policy kinds share. Returns the CEL scope for their other expressions. */
 function checkCommon(spec: PolicySpec, old: PolicySpec | undefined, errors: Errors, isMutating = false): Scope {
   const { failurePolicy, paramKind, matchConstraints, matchConditions = [] } = spec;
   if (failurePolicy !== undefined && !["Fail", "Ignore"].includes(failurePolicy))
@@ -75,8 +74,8 @@ export function checkPolicy(
     errors.names(`${at}.key`, name, qualifiedName(name));
     const source = valueExpression.trim();
     if (!source) errors.required(`${at}.valueExpression`, "valueExpression is not specified");
-    else if (Buffer.byteLength(source) > LONGEST_ANNOTATION)
-      errors.required(`${at}.valueExpression`, `must not exceed ${LONGEST_ANNOTATION} bytes in length`);
+    else if (Buffer.byteLength(source) > MAX_ANNOTATION_LENGTH)
+      errors.required(`${at}.valueExpression`, `must not exceed ${MAX_ANNOTATION_LENGTH} bytes in length`);
     else checkExpression(source, "string or null", scope, errors, `${at}.valueExpression`);
     if (keys.has(key)) errors.duplicate(`${at}.key`, key);
     keys.add(key);
@@ -113,7 +112,7 @@ function checkMutation(mutation: Mutation, scope: Scope, errors: Errors, at: str
   if (mutation[other]) errors.invalid(`${at}.${other}`, `{${other}}`, `must not be specified when patchType is ${patchType}`);
 }
 
-/** What is deleted can't be changed. */
+/** DELETE requests cannot be mutated. */
 function checkMutable({ resourceRules = [] }: MatchResources, errors: Errors, at: string): void {
   const supported = ["*", "CONNECT", "CREATE", "UPDATE"];
   for (const operation of resourceRules.flatMap((rule) => rule.operations ?? []))
@@ -173,7 +172,7 @@ function checkMatch(match: MatchResources, errors: Errors, at: string): void {
     }
 }
 
-/** What bindings of both kinds have. */
+/** Validates the fields that both binding kinds share. */
 function checkBound({ policyName = "", paramRef, matchResources }: MutatingAdmissionPolicyBinding["spec"]): Errors {
   const errors = new Errors();
   if (!policyName) errors.required("spec.policyName");

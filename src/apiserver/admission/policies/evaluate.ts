@@ -1,5 +1,4 @@
-// Holds a request against the policies that are bound to it
-// (k8s.io/apiserver/pkg/admission/plugin/policy/validating).
+// Evaluates ValidatingAdmissionPolicies (k8s.io/apiserver/pkg/admission/plugin/policy/validating).
 import type { Variables } from "../../../api/cel/mod.ts";
 import type { ValidatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
 import { forbidden, StatusError } from "../../../api/status.ts";
@@ -11,9 +10,9 @@ import { question } from "../model/review.ts";
 import { namespaceOf, POLICY_BUDGET, type PolicySet, usesOf, withBindings } from "./bound.ts";
 import { type Policy, withComposed } from "./policy.ts";
 
-const LONGEST_MESSAGE = 5 * 1024;
+const MAX_MESSAGE_LENGTH = 5 * 1024;
 
-const LONGEST_ANNOTATION = 10 * 1024;
+const MAX_ANNOTATION_LENGTH = 10 * 1024;
 
 interface Failure {
   readonly message: string;
@@ -31,7 +30,7 @@ function refusal({ kind, object }: AdmissionRequest, message: string, reason = "
   return new StatusError({ ...status, reason, code: codes[reason] ?? 422, details: { ...status.details, causes: [{ message }] } });
 }
 
-/** Throws the first refusal, once all policies have been heard: others may have warnings. */
+/** Throws the first denial after evaluating all policies, since later ones may add warnings. */
 export async function evaluate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<void> {
   const denied: StatusError[] = [];
   for (const [policy, own] of withBindings<ValidatingAdmissionPolicyBinding>(sets))
@@ -62,7 +61,7 @@ async function refusalsOf(
     const bound = binding.metadata.name;
     const variables = variablesOf(asked, request.context.user, decisions.allowed, { params: param, namespace });
     const started = performance.now();
-    const result = await decisions.evaluate(() => judged(policy, variables));
+    const result = await decisions.evaluate(() => evaluatePolicy(policy, variables));
     for (const { message, reason, index, errorType } of result.failures) {
       const isIgnored = errorType && policy.spec.failurePolicy === "Ignore";
       const labels = { error_type: errorType ?? "no_error", policy: name, policy_binding: bound! };
@@ -84,16 +83,15 @@ async function refusalsOf(
   return denied;
 }
 
-interface Judged {
+interface PolicyResult {
   readonly failures: readonly Failure[];
-  /** What the policy has to say in the audit log. */
+  /** Audit annotations. */
   readonly annotations: readonly (readonly [key: string, value: string])[];
-  /** Why it could not say that: it refuses the request, unless it may fail. */
+  /** Errors in audit annotations. They deny the request, unless failurePolicy is Ignore. */
   readonly broken: readonly string[];
 }
 
-/** Holds a request against a policy. */
-function judged(policy: Policy, request: Variables): Judged {
+function evaluatePolicy(policy: Policy, request: Variables): PolicyResult {
   const { conditions, spec } = policy;
   const met = areMet(conditions, request, spec.failurePolicy);
   if (met !== true)
@@ -101,7 +99,7 @@ function judged(policy: Policy, request: Variables): Judged {
   return { failures: failures(policy, request), ...annotationsOf(policy, request) };
 }
 
-function annotationsOf(policy: Policy, request: Variables): Omit<Judged, "failures"> {
+function annotationsOf(policy: Policy, request: Variables): Omit<PolicyResult, "failures"> {
   const annotations: [string, string][] = [];
   const broken: string[] = [];
   if (policy.annotations.length === 0) return { annotations, broken };
@@ -120,9 +118,9 @@ function annotationsOf(policy: Policy, request: Variables): Omit<Judged, "failur
   return { annotations, broken: policy.spec.failurePolicy === "Ignore" ? [] : broken };
 }
 
-const shortened = (text: string) => Buffer.from(text).subarray(0, LONGEST_ANNOTATION).toString();
+const shortened = (text: string) => Buffer.from(text).subarray(0, MAX_ANNOTATION_LENGTH).toString();
 
-/** What a request fails of a policy. */
+/** The validations that the request fails. */
 function failures(policy: Policy, request: Variables): Failure[] {
   const budget = new Budget(POLICY_BUDGET);
   const variables = withComposed(policy, request, budget);
@@ -135,7 +133,7 @@ function failures(policy: Policy, request: Variables): Failure[] {
       } else if (result.value !== true) {
         const said = message && budget.evaluate(message, variables);
         const text = said && "value" in said && typeof said.value === "string" ? said.value.trim() : "";
-        const isFit = text !== "" && Buffer.byteLength(text) <= LONGEST_MESSAGE && !text.includes("\n");
+        const isFit = text !== "" && Buffer.byteLength(text) <= MAX_MESSAGE_LENGTH && !text.includes("\n");
         const why = (isFit && text) || validation.message?.trim() || `failed expression: ${validation.expression.trim()}`;
         found.push({ message: why, index, ...(validation.reason && { reason: validation.reason }) });
       }

@@ -1,4 +1,4 @@
-// MutatingAdmissionPolicy and ValidatingAdmissionPolicy: rules of the cluster's users, as expressions.
+// The MutatingAdmissionPolicy and ValidatingAdmissionPolicy plugins, which evaluate user-defined CEL rules.
 import type { KubeObject } from "../../../api/object.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { WatchCache } from "../../storage/watch-cache.ts";
@@ -8,7 +8,7 @@ import type { PolicySet } from "./bound.ts";
 
 const GROUP = "admissionregistration.k8s.io";
 
-/** Returns what finds the policies of a kind for a request: those from files, then those in the API. */
+/** Returns a function that lists a request's policies: static manifests first, then those in the API. */
 function policySets(kind: string, source: AdmissionSource, manifests: Manifests | undefined): (request: AdmissionRequest) => PolicySet[] {
   const bucketOf = (name: string) => (source.ofKind(`${GROUP}/v1`, name) ?? source.ofKind(`${GROUP}/v1beta1`, name))?.bucket;
   const objects = (bucket: WatchCache): KubeObject[] => bucket.all().map(({ object }) => object);
@@ -41,7 +41,7 @@ export const validatingAdmissionPolicy: MakePlugin = (source, _settings, configu
   return {
     validate(request) {
       const sets = setsFor(request);
-      // Most clusters have none, and do without the code.
+      // Loaded lazily, because most clusters have no policies.
       return sets.length > 0 ? import("./evaluate.ts").then(({ evaluate }) => evaluate(request, sets, source)) : undefined;
     },
   };

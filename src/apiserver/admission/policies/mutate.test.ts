@@ -1,4 +1,4 @@
-// kube-apiserver answers the same, but that it asks policies in no certain order, and has other words for a field that a JSONPatch lacks.
+// kube-apiserver behaves the same, except that its policy order is unspecified and its message for a missing JSONPatch field differs.
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { lacks } from "../../../testing/needs.ts";

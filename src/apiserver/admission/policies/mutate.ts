@@ -1,5 +1,4 @@
-// Has the policies that are bound to a request change its object, one after the other
-// (k8s.io/apiserver/pkg/admission/plugin/policy/mutating).
+// Applies MutatingAdmissionPolicies in order (k8s.io/apiserver/pkg/admission/plugin/policy/mutating).
 import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { forbidden, StatusError } from "../../../api/status.ts";
@@ -41,14 +40,14 @@ function refusal({ kind, object }: AdmissionRequest, failures: readonly Failure[
 
 const rounds = new WeakMap<AdmissionRequest, Round<string>>();
 
-/** Throws a StatusError, once all policies have been heard, where one that may not fail has. */
+/** Runs all policies, then throws a StatusError if one with failurePolicy Fail has failed. */
 export async function mutate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<Admitted> {
   const before = rounds.get(request);
   const round = before ?? new Round<string>();
   before?.resume(request.object);
   rounds.set(request, round);
   const failures: Failure[] = [];
-  // Who is asked follows from the object as it came.
+  // Policies are matched against the object before any mutation.
   const invocations: Invocation[] = [];
   for (const [policy, own] of withBindings<MutatingAdmissionPolicyBinding>(sets)) {
     const found = await usesOf(policy, own, request, source, (why, binding) => failures.push(failure(policy, binding, why)));

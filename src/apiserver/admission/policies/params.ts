@@ -1,4 +1,4 @@
-// The objects that a binding hands to its policy.
+// Resolves the paramRef of a policy binding.
 import type { ParamKind, ParamRef } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { labelSelectorAsSelector } from "../../../api/rules/selectors.ts";
@@ -6,7 +6,7 @@ import { viewed } from "../../registry/view.ts";
 import { spanOf } from "../../storage/watch-cache.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 
-/** Throws an Error that says what is wrong with the policy or its binding. */
+/** An error in the configuration of a policy or binding. */
 export class Misconfigured extends Error {
   override name = "Misconfigured";
 }
@@ -19,8 +19,8 @@ export function paramResource({ apiVersion = "", kind = "" }: ParamKind, source:
 }
 
 /**
- * What the policy is evaluated with, once for each; [undefined] where there are no parameters.
- * @param namespace of the request, in which parameters lie that the binding gives no namespace of
+ * The parameter objects, each of which gets one evaluation; [undefined] for a policy without parameters.
+ * @param namespace the request's namespace, used if the paramRef has none
  */
 export async function paramsOf(
   resource: ReturnType<typeof paramResource> | undefined,

@@ -1,4 +1,4 @@
-// What the value of a mutation's expression makes of an object. Pure.
+// Applies the result of a mutation expression to an object. No I/O.
 import { merge } from "../../../api/apply/merge.ts";
 import { keyOf, mergeTypeOf } from "../../../api/apply/types.ts";
 import { Entries, isMap, List, runtimeType, Uint, type Value } from "../../../api/cel/model/values.ts";
@@ -10,12 +10,12 @@ import { PatchError } from "../../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { internalError } from "../../../api/status.ts";
 
-/** A mutation can't be carried out: that refuses the request, unless its policy may fail. */
+/** A failed mutation. It denies the request, unless failurePolicy is Ignore. */
 export class MutationError extends Error {
   override name = "MutationError";
 }
 
-/** @param typeName what an object has to be called here, which is the path to it; undefined for any name */
+/** @param typeName the required CEL type name, such as "Object.spec"; undefined allows any */
 function toJson(value: Value, typeName?: string): unknown {
   if (typeof value === "bigint" || value instanceof Uint) {
     const whole = value instanceof Uint ? value.value : value;
@@ -39,7 +39,7 @@ function toJson(value: Value, typeName?: string): unknown {
   );
 }
 
-/** Paths of lists and maps that are replaced as a whole: to merge into one would take away what others have put there. */
+/** The paths of atomic lists and maps. Applying one would drop its existing entries. */
 function atomicsIn(type: MergeType | undefined, value: unknown, path: string): string[] {
   if (typeof value !== "object" || value === null) return [];
   if (type?.kind === "leaf") return [path];
@@ -78,12 +78,12 @@ export function applied(kind: Kind, object: object, value: Value): unknown {
   return merge(type, object, config);
 }
 
-/** Carries a list of JSONPatch{…} out. One whose test fails changes nothing. */
+/** Applies a list of JSONPatch{…} values. If a test operation fails, the object is unchanged. */
 export function patched(kind: Kind, object: object, value: Value): unknown {
   const operations = (toJson(value) as object[]).map((operation) => ({ op: "", path: "", ...operation }));
   try {
     const next = applyJsonPatch(object, operations);
-    // Of a custom resource they are pruned.
+    // Unknown fields of custom resources are pruned instead.
     const unknown = kind.schema.own ? [] : unknownIn(kind, next);
     if (unknown.length > 0) throw internalError(`strict decoding error: ${unknown.join(", ")}`);
     return next;

@@ -38,7 +38,7 @@ const create = (name: string, data: object = {}) => store(MAPS, { metadata: { na
 const denied = (name: string, why: string) =>
   `configmaps "${name}" is forbidden: ValidatingAdmissionPolicy 'p' with binding 'b' denied request: ${why}`;
 
-test("a policy refuses what its expressions do not hold for, in its own words", async () => {
+test("a failed validation denies the request with the policy's message", async () => {
   await policy({
     variables: [
       { name: "size", expression: "has(object.data) ? size(object.data) : 0" },
@@ -57,7 +57,7 @@ test("a policy refuses what its expressions do not hold for, in its own words", 
   expect([named.code, named.body.reason, named.body.message]).toEqual([403, "Forbidden", denied("no", "not this name")]);
 });
 
-test("parameters come from the binding, and their absence is what it says", async () => {
+test("a binding supplies parameters, and decides what happens if they are missing", async () => {
   const paramRef = { name: "limits", parameterNotFoundAction: "Deny" };
   const spec = {
     paramKind: { apiVersion: "v1", kind: "ConfigMap" },
@@ -76,7 +76,7 @@ test("parameters come from the binding, and their absence is what it says", asyn
   );
 });
 
-test("an expression that fails refuses, unless the policy may fail", async () => {
+test("an evaluation error denies the request, unless failurePolicy is Ignore", async () => {
   const validations = [{ expression: "object.data.absent == '1'" }];
   await policy({ validations });
   expect((await create("a")).body.message).toBe(denied("a", "expression 'object.data.absent == '1'' resulted in error: no such key: data"));
@@ -85,7 +85,7 @@ test("an expression that fails refuses, unless the policy may fail", async () =>
   expect((await create("a")).code).toBe(201);
 });
 
-test("a binding can warn, and be for some requests alone", async () => {
+test("a binding can warn, and can narrow the matched requests", async () => {
   const matchResources = { objectSelector: { matchLabels: { l: "1" } } };
   await policy({ validations: [{ expression: "false", message: "old" }] }, { validationActions: ["Warn"], matchResources });
   expect((await create("other")).headers.get("warning")).toBeNull();
@@ -96,7 +96,7 @@ test("a binding can warn, and be for some requests alone", async () => {
   ]);
 });
 
-test("policies and bindings that could not work are refused in upstream's words", async () => {
+test("invalid policies and bindings get upstream's errors", async () => {
   const causes = async (kind: string, spec: object) => {
     const { code, body } = await s.call("POST", `${GROUP}/${kind}`, { metadata: { name: "bad" }, spec });
     expect(code).toBe(422);
@@ -133,7 +133,7 @@ test("expressions see the request as upstream declares it", async () => {
   expect((await create("a")).body.message).toBeUndefined();
 });
 
-test("a policy's status tells which expressions can't be right for its kinds", async () => {
+test("a policy's status has type checking warnings", async () => {
   const names = { plural: "widgets", singular: "widget", kind: "Widget", listKind: "WidgetList" };
   const properties = { spec: { type: "object", properties: { size: { type: "integer" } } } };
   await store("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {

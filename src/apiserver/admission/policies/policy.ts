@@ -12,7 +12,7 @@ import type { KubeObject } from "../../../api/object.ts";
 import { type Budget, compile, type Expression, type Scope } from "../model/expressions.ts";
 import { type Criteria, criteriaOf } from "../model/matching.ts";
 
-/** Of either kind, which has its own of these fields. */
+/** The fields of both validating and mutating policies. */
 export type PolicySpec = ValidatingAdmissionPolicy["spec"] & MutatingAdmissionPolicy["spec"];
 export type PolicyObject = KubeObject & { readonly spec: PolicySpec };
 

@@ -1,4 +1,4 @@
-// Writes into the status of each policy which of its expressions can't be right.
+// Writes type checking warnings to the status of each ValidatingAdmissionPolicy.
 import { deepEqual } from "../../../api/equal.ts";
 import type { ValidatingAdmissionPolicy } from "../../../api/gen/admissionregistration/v1.ts";
 import { WorkQueue } from "../../../client/workqueue.ts";
@@ -17,7 +17,7 @@ export class PolicyStatus {
     this.#queue = new WorkQueue("validatingadmissionpolicy-status", (name) => this.#check(name), { log: logger("kube-apiserver") });
   }
 
-  /** The cache is loaded. */
+  /** The cache must be loaded. */
   start(): void {
     const { bucket, storage } = this.#policies;
     const all = () => {
@@ -38,7 +38,7 @@ export class PolicyStatus {
     const policy = bucket.get(name)?.object as ValidatingAdmissionPolicy | undefined;
     const { generation } = policy?.metadata ?? {};
     if (!policy || policy.status?.observedGeneration === generation) return;
-    // CEL is much code, which a cluster without policies never needs.
+    // Loaded lazily, because CEL is large.
     const { expressionWarnings: check } = await import("./type-check.ts");
     const expressionWarnings = check(policy, this.#resources);
     const typeChecking = expressionWarnings.length ? { expressionWarnings } : {};

@@ -12,11 +12,11 @@ import { composed } from "./policy.ts";
 import { typeOfKind } from "./types.ts";
 
 /** Kinds that one policy is checked for. */
-const MOST_KINDS = 10;
+const MAX_KINDS = 10;
 
 const named = (list: readonly string[] = []) => (list.some((name) => name.includes("*")) ? [] : [...list].sort());
 
-/** Which expressions of a policy can't be right for the kinds that it is about. */
+/** Type checks a policy's expressions against the kinds that it matches. */
 export function expressionWarnings({ spec }: ValidatingAdmissionPolicy, resources: Resources): ExpressionWarning[] {
   const { apiVersion: version, kind: name } = spec.paramKind ?? {};
   const params = name && [...resources.all()].find(({ info }) => info.kind === name && apiVersion(info) === version)?.info;
@@ -39,7 +39,7 @@ export function expressionWarnings({ spec }: ValidatingAdmissionPolicy, resource
   );
 }
 
-/** The kinds that a policy names; one that is about all of something is about too many. */
+/** The kinds that a policy matches. Wildcard rules are skipped. */
 function kindsOf({ matchConstraints }: ValidatingAdmissionPolicy["spec"], resources: Resources): Kind[] {
   const found = (matchConstraints?.resourceRules ?? []).flatMap((rule) =>
     named(rule.apiGroups).flatMap((group) =>
@@ -50,7 +50,7 @@ function kindsOf({ matchConstraints }: ValidatingAdmissionPolicy["spec"], resour
       ),
     ),
   );
-  return [...new Set(found)].sort((a, b) => (apiVersion(a) + a.kind < apiVersion(b) + b.kind ? -1 : 1)).slice(0, MOST_KINDS);
+  return [...new Set(found)].sort((a, b) => (apiVersion(a) + a.kind < apiVersion(b) + b.kind ? -1 : 1)).slice(0, MAX_KINDS);
 }
 
 function typeOf(kind: Kind, resources: Resources) {

@@ -1,4 +1,4 @@
-// What CEL knows of the objects of a kind.
+// Derives the CEL type of a kind from its schema.
 import { type Schema, typeOfSchema, types } from "../../../api/cel/mod.ts";
 import type { FieldSchema, MessageSchema } from "../../../api/schema.ts";
 
@@ -27,7 +27,7 @@ function schemaOfField(f: FieldSchema, above: readonly MessageSchema[]): Schema 
   return f.map ? { type: "object", additionalProperties: one() } : one();
 }
 
-/** @param above messages that this one is a part of: one that holds itself has no end */
+/** @param above the enclosing messages, to stop at recursive types */
 function schemaOfMessage(message: MessageSchema, above: readonly MessageSchema[] = []): Schema {
   const below = [...above, message];
   return { type: "object", properties: Object.fromEntries(message.jsonFields.map((f) => [f.json, schemaOfField(f, below)])) };

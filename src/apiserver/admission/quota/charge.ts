@@ -1,5 +1,4 @@
-// What a write adds to a quota's usage, and whether there is that much left
-// (k8s.io/apiserver/pkg/admission/plugin/resourcequota).
+// Charges a write to a quota, and checks its limits (k8s.io/apiserver/pkg/admission/plugin/resourcequota).
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { formatQuantity, parseQuantity, sumOf } from "../../../api/quantity.ts";
@@ -9,21 +8,22 @@ import type { Quantities } from "../../../api/rules/resources.ts";
 export interface Charged {
   readonly evaluator: Evaluator;
   readonly object: KubeObject;
-  /** As it is stored; absent for a new one. */
+  /** The stored object; absent on create. */
   readonly old?: KubeObject;
   readonly subresource?: string;
   /** Milliseconds since the epoch. */
   readonly now: number;
 }
 
-/** More than is left, in upstream's words. */
+/** The write would exceed a quota. */
 export class Exceeded extends Error {
   override name = "Exceeded";
 }
 
-const told = (names: readonly string[], value: (name: string) => string): string => names.map((name) => `${name}=${value(name)}`).join(",");
+const formatUsage = (names: readonly string[], value: (name: string) => string): string =>
+  names.map((name) => `${name}=${value(name)}`).join(",");
 
-/** The usage with the write in it; undefined where the quota is not about it. Throws Exceeded. */
+/** The usage including the write, or undefined if the quota does not apply. Throws Exceeded. */
 export function charge({ metadata, spec, status }: core.ResourceQuota, write: Charged): Record<string, string> | undefined {
   const { evaluator, object, old, subresource, now } = write;
   const { hard = {}, used = {} } = status ?? {};
@@ -41,14 +41,14 @@ export function charge({ metadata, spec, status }: core.ResourceQuota, write: Ch
   const next = new Map(asked.map((name) => [name, sumOf(parseQuantity(used[name]!), added.get(name)!)]));
   const over = subresource === "status" ? [] : asked.filter((name) => next.get(name)!.nano > parseQuantity(hard[name]!).nano);
   if (over.length > 0) {
-    const requested = told(over, (name) => formatQuantity(added.get(name)!));
-    const [is, most] = [told(over, (name) => used[name]!), told(over, (name) => hard[name]!)];
+    const requested = formatUsage(over, (name) => formatQuantity(added.get(name)!));
+    const [is, most] = [formatUsage(over, (name) => used[name]!), formatUsage(over, (name) => hard[name]!)];
     throw new Exceeded(`exceeded quota: ${metadata.name}, requested: ${requested}, used: ${is}, limited: ${most}`);
   }
   return { ...used, ...Object.fromEntries([...next].map(([name, quantity]) => [name, formatQuantity(quantity)])) };
 }
 
-/** What is used more than before. Less is left to the controller to find. */
+/** The increase in usage. Decreases are left to the quota controller. */
 function more(usage: Quantities, before: Quantities | undefined): Quantities {
   const added: Quantities = new Map();
   for (const [name, quantity] of usage) {

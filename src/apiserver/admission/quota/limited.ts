@@ -1,4 +1,4 @@
-// What nobody may use unless a quota allows for it
+// Limited resources, which may only be consumed under a covering quota
 // (https://kubernetes.io/docs/concepts/policy/resource-quotas/#limit-priority-class-consumption-by-default).
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
@@ -16,7 +16,7 @@ const scopesOf = ({ spec }: core.ResourceQuota): Scope[] => [
 /** As Go prints it. */
 const shown = ({ scopeName, operator, values = [] }: Scope) => `{${scopeName} ${operator} [${values.join(" ")}]}`;
 
-/** Why an object is refused, in upstream's words; undefined where quotas cover all that is limited. */
+/** The denial message, or undefined if quotas cover all limited resources. */
 export function uncovered(
   limited: readonly LimitedResource[],
   evaluator: Evaluator,

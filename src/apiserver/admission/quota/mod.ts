@@ -1,4 +1,4 @@
-// ResourceQuota: what a namespace may hold in all.
+// The ResourceQuota plugin, which limits a namespace's total usage.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { type DeviceLookup, evaluatorOf } from "../../../api/rules/quota/mod.ts";
@@ -29,9 +29,8 @@ function chargedFor({ operation, kind, subresource, object, old }: AdmissionRequ
 }
 
 /**
- * A quota's usage is stored in the transaction that stores the object. So there
- * is nothing to give back when a write fails, and another apiserver or the
- * controller can't come between: the transaction fails, and is charged anew.
+ * Usage is updated in the object's own transaction, so a failed write needs no rollback. A concurrent update of the
+ * quota fails the transaction, and the write is charged again.
  */
 export const resourceQuota: MakePlugin = (source, _settings, { ResourceQuota: limited = [] }) => ({
   validate(request) {

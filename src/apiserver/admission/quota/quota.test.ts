@@ -12,7 +12,7 @@ afterAll(async () => {
 
 type List = Record<string, string>;
 
-/** A namespace with one quota, of which so much is used. */
+/** Creates a namespace with one quota and the given usage. */
 async function limited(name: string, hard: List, used: List = {}, spec: object = {}) {
   const core = `/api/v1/namespaces/${name}`;
   await s.call("POST", "/api/v1/namespaces", { metadata: { name } });
@@ -33,7 +33,7 @@ const pod = (requests?: List, limits?: List, more: object = {}) => ({
   spec: { containers: [{ name: "c", image: "i", resources: { ...(requests && { requests }), ...(limits && { limits }) } }], ...more },
 });
 
-test("what does not fit is refused in upstream's words, and costs nothing", async () => {
+test("a write over quota is rejected and not charged", async () => {
   const { create, used } = await limited("words", { pods: "2", "requests.cpu": "1", "limits.memory": "1Gi" });
   expect((await create("pods", "a", pod({ cpu: "600m" }, { memory: "1Gi" }))).code).toBe(201);
   expect(await used()).toEqual({ pods: "1", "requests.cpu": "600m", "limits.memory": "1Gi" });
@@ -49,7 +49,7 @@ test("what does not fit is refused in upstream's words, and costs nothing", asyn
   expect(await used()).toEqual({ pods: "1", "requests.cpu": "600m", "limits.memory": "1Gi" });
 });
 
-test("a write that fails or only tries uses nothing", async () => {
+test("failed writes and dry runs are not charged", async () => {
   const { create, used } = await limited("failing", { configmaps: "5", "count/configmaps": "5" });
   expect((await create("configmaps", "a")).code).toBe(201);
   expect((await create("configmaps", "a")).code).toBe(409);
@@ -59,7 +59,7 @@ test("a write that fails or only tries uses nothing", async () => {
 });
 
 test("writes that use the same quota don't wait for each other", async () => {
-  /** Takes up creates of ConfigMaps only once as many have come. */
+  /** Holds ConfigMap creates until `together` of them have arrived. */
   class Gate extends MemoryStore {
     together = 0;
     #release = Promise.withResolvers<void>();
@@ -83,7 +83,7 @@ test("writes that use the same quota don't wait for each other", async () => {
   expect((await server.call("GET", `${core}/resourcequotas/q`)).body.status.used).toEqual({ configmaps: "5" });
 });
 
-test("a quota holds for objects that lie in another store", async () => {
+test("a quota applies to objects in another etcd cluster", async () => {
   await using other = await startApiServer({ storeOverrides: new Map([["/configmaps", new MemoryStore()]]) });
   const core = "/api/v1/namespaces/default";
   const hard = { configmaps: "1" };
@@ -98,7 +98,7 @@ test("a dry run is refused as the write would be", async () => {
   expect((await create("configmaps", "a", {}, "?dryRun=All")).body.message).toContain("exceeded quota: q, requested: configmaps=1");
 });
 
-test("before anybody has counted, nothing is let in", async () => {
+test("writes are rejected until the quota's usage is known", async () => {
   const { core, create } = await limited("uncounted", { configmaps: "1" });
   const { body } = await s.call("GET", `${core}/resourcequotas/q`);
   await s.call("PUT", `${core}/resourcequotas/q/status`, { ...body, status: { hard: { configmaps: "1" } } });
@@ -107,7 +107,7 @@ test("before anybody has counted, nothing is let in", async () => {
   );
 });
 
-test("a Service that becomes of another type is charged for what it has more", async () => {
+test("changing a Service's type is charged for the increase", async () => {
   const hard = { services: "2", "services.nodeports": "3", "services.loadbalancers": "1" };
   const { core, create, used } = await limited("services", hard);
   const ports = [80, 81].map((port) => ({ port, name: `p${port}` }));
@@ -125,7 +125,7 @@ test("a Service that becomes of another type is charged for what it has more", a
   expect((await as("LoadBalancer", more)).body.message).toContain("requested: services.nodeports=2, used: services.nodeports=2");
 });
 
-test("a quota holds for what is in its scopes", async () => {
+test("a quota applies only within its scopes", async () => {
   const high = { matchExpressions: [{ scopeName: "PriorityClass", operator: "In", values: ["high"] }] };
   await s.call("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", { metadata: { name: "high" }, value: 1 });
   const prior = await limited("prior", { pods: "0" }, {}, { scopeSelector: high });
@@ -137,7 +137,7 @@ test("a quota holds for what is in its scopes", async () => {
   expect((await effort.create("pods", "c", pod())).code).toBe(403);
 });
 
-test("many who create at once get exactly what there is", async () => {
+test("concurrent creates use exactly the available quota", async () => {
   const { create, used, core } = await limited("many", { configmaps: "10", "count/configmaps": "12" });
   const answers = await Promise.all(Array.from({ length: 40 }, (_, i) => create("configmaps", `c${i}`)));
   expect(answers.filter(({ code }) => code === 201)).toHaveLength(10);

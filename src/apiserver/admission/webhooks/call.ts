@@ -1,4 +1,4 @@
-// Asks one webhook, and tells apart what it refuses and what went wrong.
+// Calls one admission webhook, and distinguishes denials from failures.
 import type { AdmissionResponse } from "../../../api/gen/admission/v1.ts";
 import { badRequest, internalError } from "../../../api/status.ts";
 import { logger } from "../../../platform/log.ts";
@@ -9,7 +9,7 @@ import { denied, reviewVersion, verifyResponse } from "./response.ts";
 
 const log = logger("kube-apiserver");
 
-/** The answer of a webhook that lets the request pass; undefined where it gave none and may be passed over. Throws a StatusError otherwise. */
+/** Returns an allowing response, or undefined for an ignored failure. Otherwise throws a StatusError. */
 export async function call(
   { hook: { webhook }, question }: Invocation,
   isMutating: boolean,

@@ -1,5 +1,4 @@
-// What is wrong with the webhooks of a configuration, in upstream's words
-// (k8s.io/kubernetes/pkg/apis/admissionregistration/validation).
+// Validates webhook configurations (k8s.io/kubernetes/pkg/apis/admissionregistration/validation).
 
 import { deepEqual } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
@@ -17,8 +16,8 @@ const reviewVersions = ["v1", "v1beta1"];
 const withoutEffects = ["None", "NoneOnDryRun"];
 const MAX_CONDITIONS = 64;
 
-/** What earlier versions let through stays possible for configurations that have it. */
-interface Asked {
+/** The checks to apply. Those that the stored configuration already fails are skipped. */
+interface ValidationOptions {
   readonly conditions: boolean;
   readonly noSideEffects: boolean;
   readonly knownReview: boolean;
@@ -26,18 +25,18 @@ interface Asked {
   readonly validSelectors: boolean;
 }
 
-const isFree = ({ sideEffects }: Webhook) => withoutEffects.includes(sideEffects ?? "");
-const isUnderstood = ({ admissionReviewVersions: versions = [] }: Webhook) =>
+const hasNoSideEffects = ({ sideEffects }: Webhook) => withoutEffects.includes(sideEffects ?? "");
+const hasKnownReviewVersion = ({ admissionReviewVersions: versions = [] }: Webhook) =>
   versions.length === 0 || versions.some((v) => reviewVersions.includes(v));
 
-function askedOf(webhooks: readonly Webhook[], old: readonly Webhook[] | undefined): Asked {
+function validationOptions(webhooks: readonly Webhook[], old: readonly Webhook[] | undefined): ValidationOptions {
   if (!old) return { conditions: true, noSideEffects: true, knownReview: true, uniqueNames: true, validSelectors: true };
   const selectors = new Errors();
   for (const w of old) for (const s of [w.namespaceSelector, w.objectSelector]) labelSelector(s, "", selectors);
   return {
     conditions: webhooks.length !== old.length || old.some((w, i) => !deepEqual(w.matchConditions, webhooks[i]!.matchConditions)),
-    noSideEffects: old.every(isFree),
-    knownReview: old.every(isUnderstood),
+    noSideEffects: old.every(hasNoSideEffects),
+    knownReview: old.every(hasKnownReviewVersion),
     uniqueNames: new Set(old.map((w) => w.name)).size === old.length,
     validSelectors: selectors.list.length === 0,
   };
@@ -45,7 +44,7 @@ function askedOf(webhooks: readonly Webhook[], old: readonly Webhook[] | undefin
 
 export function checkWebhooks(webhooks: readonly Webhook[] = [], old?: readonly Webhook[], gates?: FeatureGates): readonly FieldError[] {
   const errors = new Errors(gates);
-  const asked = askedOf(webhooks, old);
+  const asked = validationOptions(webhooks, old);
   const names = new Set<string>();
   for (const [i, webhook] of webhooks.entries()) {
     const at = `webhooks[${i}]`;
@@ -57,7 +56,7 @@ export function checkWebhooks(webhooks: readonly Webhook[] = [], old?: readonly 
   return errors.list;
 }
 
-function checkWebhook(webhook: Webhook, asked: Asked, errors: Errors, at: string): void {
+function checkWebhook(webhook: Webhook, asked: ValidationOptions, errors: Errors, at: string): void {
   const { name, rules = [], sideEffects, timeoutSeconds = 10, clientConfig } = webhook;
   checkName(name, errors, `${at}.name`);
   for (const [i, rule] of rules.entries()) checkRule(rule, errors, `${at}.rules[${i}]`);
@@ -89,7 +88,7 @@ function checkName(name: string, errors: Errors, at: string): void {
   else if (name.split(".").length < 3) errors.invalid(at, name, "should be a domain with at least three segments separated by dots");
 }
 
-function checkReviewVersions(versions: readonly string[], { knownReview }: Asked, errors: Errors, at: string): void {
+function checkReviewVersions(versions: readonly string[], { knownReview }: ValidationOptions, errors: Errors, at: string): void {
   if (versions.length === 0) return errors.required(at, `must specify one of ${reviewVersions.join(", ")}`);
   for (const [i, version] of versions.entries()) {
     if (versions.indexOf(version) < i) errors.invalid(`${at}[${i}]`, version, "duplicate version");
@@ -119,7 +118,7 @@ export function checkRule(rule: RuleWithOperations, errors: Errors, at: string):
   if (rule.scope !== undefined && !scopes.includes(rule.scope)) errors.notSupported(`${at}.scope`, rule.scope, scopes);
 }
 
-/** A wildcard has to come after what it covers to be taken, as upstream has it. */
+/** As upstream, an overlap is an error only if the wildcard comes first. */
 function checkResources(resources: readonly string[], errors: Errors, at: string): void {
   if (resources.length === 0) errors.required(at);
   const wholeResources = new Set<string>();

@@ -1,5 +1,4 @@
-// Webhooks as their configurations describe them, and whether one is asked
-// about a request (k8s.io/apiserver/pkg/admission/plugin/webhook/generic).
+// Compiles webhook configurations, and matches them against requests (k8s.io/apiserver/pkg/admission/plugin/webhook/generic).
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { MutatingWebhook, MutatingWebhookConfiguration, ValidatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
@@ -36,15 +35,15 @@ function compiled(configuration: KubeObject): readonly Hook[] {
   return hooks;
 }
 
-/** A webhook that is to be asked, and what. */
+/** A matched webhook, and the request to send to it. */
 export interface Invocation {
   readonly hook: Hook;
-  /** The version that it wants to see. */
+  /** The API version that its rules matched. */
   readonly as: Resource;
   readonly question: admission.AdmissionRequest;
 }
 
-/** Undefined where the request is none of the webhook's business. Throws a StatusError where nobody can tell. */
+/** Returns undefined if the webhook does not match. Throws a StatusError if matching fails. */
 export async function invocationOf(
   hook: Hook,
   request: AdmissionRequest,

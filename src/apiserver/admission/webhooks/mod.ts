@@ -1,5 +1,4 @@
-// MutatingAdmissionWebhook and ValidatingAdmissionWebhook: programs of the
-// cluster's users that change or refuse what is written.
+// The MutatingAdmissionWebhook and ValidatingAdmissionWebhook plugins.
 import type { KubeObject } from "../../../api/object.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource, MakePlugin } from "../model/admission.ts";
@@ -24,7 +23,7 @@ function configurations(request: AdmissionRequest, source: AdmissionSource, kind
 export const mutatingAdmissionWebhook: MakePlugin = (source, _settings, configured) => ({
   async admit(request) {
     const found = configurations(request, source, "MutatingWebhookConfiguration", configured.MutatingAdmissionWebhook);
-    // Most clusters have none, and do without the code.
+    // Loaded lazily, because most clusters have no webhooks.
     if (found.length === 0) return;
     const calls = (await import("./mutate.ts")).mutate(request, found, source);
     return request.context.waits?.during(calls) ?? calls;

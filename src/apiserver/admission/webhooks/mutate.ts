@@ -1,5 +1,4 @@
-// Mutating webhooks are asked one after the other, each with what the ones
-// before it made of the object; and some once more where it has changed since.
+// Calls mutating webhooks in order, and reinvokes them according to their reinvocationPolicy.
 
 import type { KubeObject } from "../../../api/object.ts";
 import { PatchError } from "../../../api/patch/errors.ts";
@@ -34,7 +33,7 @@ export async function mutate(request: AdmissionRequest, configurations: readonly
   return again ? "again" : undefined;
 }
 
-/** Asks a webhook; resolves with whether it has changed the object. The audit log is told under `turn`. */
+/** Calls a webhook, and resolves with whether it changed the object. `turn` is part of the audit annotation keys. */
 async function changes(request: AdmissionRequest, invocation: Invocation, turn: string, source: AdmissionSource): Promise<boolean> {
   const { configuration, webhook } = invocation.hook;
   const { audit } = request.context;
@@ -72,7 +71,7 @@ async function patch(request: AdmissionRequest, { hook, as, question }: Invocati
     if (error instanceof PatchError || error instanceof SyntaxError) throw internalError(error.message);
     throw error;
   }
-  // The client's body was right: it is the webhook that has made something else of it.
+  // The webhook caused this error, so it is not reported as a bad request.
   return replaceObject(request, as, question.object, next).catch((error: unknown) => {
     throw error instanceof Undecodable ? internalError(error.why) : error;
   });

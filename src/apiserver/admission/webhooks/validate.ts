@@ -1,4 +1,4 @@
-// Validating webhooks are asked all at once; one that refuses is enough.
+// Calls validating webhooks in parallel. Any denial rejects the request.
 import type { KubeObject } from "../../../api/object.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";

@@ -77,7 +77,7 @@ async function create(name: string, more: object = {}, query = "") {
 }
 const paths = () => asked.map((a) => a.path);
 
-test("a validating webhook refuses in its own words, and is told what is asked, and by whom", async () => {
+test("a validating webhook receives the request and user, and can deny with a message", async () => {
   answers["/no"] = ({ operation }) =>
     operation === "DELETE" ? {} : { allowed: false, status: { metadata: {}, message: "not today", code: 418 } };
   await configure("validating", "v", webhook("no"));
@@ -96,7 +96,7 @@ test("a validating webhook refuses in its own words, and is told what is asked, 
   });
 });
 
-test("a deletion is asked about with the object that goes", async () => {
+test("a DELETE review contains the old object", async () => {
   await create("going", { data: { x: "1" } });
   answers["/keep"] = () => ({ allowed: false, status: { metadata: {}, message: "needed" } });
   await configure("validating", "v", webhook("keep"));
@@ -118,7 +118,7 @@ test("mutating webhooks change the object in the order of their configurations' 
   delete answers["/one"];
 });
 
-test("one that asks for it sees what later ones changed, once", async () => {
+test("a webhook with IfNeeded is reinvoked once after later mutations", async () => {
   answers["/first"] = () => ({});
   answers["/second"] = () => patch({ op: "add", path: "/data", value: { late: "1" } });
   await configure("mutating", "m", webhook("first", { reinvocationPolicy: "IfNeeded" }), webhook("second"));
@@ -151,7 +151,7 @@ test("selectors, conditions and scope say which requests a webhook is for", asyn
   await s.call("DELETE", made.pop()!);
 });
 
-test("one that knows another version is shown that, and its patch comes back", async () => {
+test("objects and patches are converted for a webhook that matches another version", async () => {
   const scaler = {
     apiGroups: ["autoscaling"],
     apiVersions: ["v1"],
@@ -174,7 +174,7 @@ test("one that knows another version is shown that, and its patch comes back", a
   expect(body).toMatchObject({ apiVersion: "autoscaling/v2", spec: { metrics: [{ resource: { target: { averageUtilization: 70 } } }] } });
 });
 
-test("a custom object is shown in the version that a webhook knows, and loses what its schema does not", async () => {
+test("a custom resource is converted to the webhook's version, and pruned afterwards", async () => {
   const schema = {
     openAPIV3Schema: { type: "object", properties: { spec: { type: "object", properties: { size: { type: "integer" } } } } },
   };
@@ -202,7 +202,7 @@ test("a custom object is shown in the version that a webhook knows, and loses wh
   expect([updated.code, updated.body.spec, updated.body.metadata.labels]).toEqual([200, { size: 2 }, { a: "b" }]);
 });
 
-test("a webhook that gives no answer stops the request, unless it may fail", async () => {
+test("a failed call denies the request, unless failurePolicy is Ignore", async () => {
   answers["/down"] = () => new Response("broken", { status: 500 });
   answers["/slow"] = () => new Promise(() => undefined);
   answers["/patches"] = () => patch({ op: "remove", path: "/data" });
@@ -235,7 +235,7 @@ test("warnings reach the client, and a dry run says that it is one", async () =>
   expect(asked[0]!.request.dryRun).toBe(true);
 });
 
-test("bodies of subresources are shown as they are sent, and what follows from them is not asked about", async () => {
+test("webhooks see subresource bodies, but not the resulting writes", async () => {
   const on = (...resources: string[]) => [{ ...rule, apiGroups: ["*"], resources, operations: ["*"] as never }];
   const subresources = ["deployments/scale", "pods/binding", "pods/eviction", "pods/status", "pods", "nodes/proxy"];
   const template = { metadata: { labels: { a: "b" } }, spec: { containers: [{ name: "c", image: "c" }] } };
@@ -273,7 +273,7 @@ test("webhooks are never asked about their own configurations", async () => {
   expect(asked).toEqual([]);
 });
 
-test("a configuration that could not work is refused in upstream's words", async () => {
+test("an invalid configuration gets upstream's errors", async () => {
   const bad = {
     ...webhook("x", { name: "short", timeoutSeconds: 31, matchConditions: [{ name: "c", expression: "1" }] }),
     ...{ sideEffects: "Some", admissionReviewVersions: ["v2"], clientConfig: { url: "http://a.com" } },
@@ -296,7 +296,7 @@ test("a configuration that could not work is refused in upstream's words", async
   ]);
 });
 
-test("the audit log has what webhooks did, and what they had to say", async () => {
+test("the audit log records webhook mutations and annotations", async () => {
   const change = { op: "add", path: "/data", value: { a: "b" } };
   answers["/change"] = () => ({ ...patch(change), auditAnnotations: { why: "because" } });
   answers["/down"] = () => new Response("broken", { status: 500 });
@@ -319,7 +319,7 @@ test("the audit log has what webhooks did, and what they had to say", async () =
   });
 });
 
-test("what a webhook spoils is not blamed on the client, and spoilt managers are not stored", async () => {
+test("an invalid patch is not the client's error, and invalid managedFields are not stored", async () => {
   await configure("mutating", "spoils", webhook("spoils"));
   answers["/spoils"] = () => patch({ op: "add", path: "/data", value: 1 });
   expect((await s.call("POST", MAPS, { metadata: { name: "spoilt" } })).code).toBe(500);

@@ -1,4 +1,4 @@
-// What the parts of a cluster and those who look after it may do.
+// The roles of cluster components and administrators.
 import { ALL, events, READ, type Rules, rule, urls } from "./rule.ts";
 
 export const components: Rules = {

@@ -1,7 +1,7 @@
-// Rights of upstream's controllers, each of which has an account of its own in kube-system.
+// The roles of upstream's controllers, each of which has a service account in kube-system.
 import { events, READ, type Rules, rule } from "./rule.ts";
 
-/** By the account's name; the role's has "system:controller:" before it. */
+/** By service account name. Role names add the prefix "system:controller:". */
 export const controllers: Rules = {
   "attachdetach-controller": [
     rule("list watch", "core", "persistentvolumeclaims persistentvolumes"),

@@ -1,4 +1,4 @@
-// Roles and bindings of namespaces: what components need there alone.
+// The bootstrap Roles and RoleBindings.
 import type * as rbac from "../../../api/gen/rbac/v1.ts";
 import { AGENT_GROUP, JOIN_GROUP, settingsConfigMap } from "../../../api/rules/node-join.ts";
 import { events, READ, rule } from "./rule.ts";
@@ -26,7 +26,7 @@ export const namespaced: readonly NamespacedRole[] = [
     rules: [rule(READ, "core", "configmaps"), rule("update", "core", "configmaps", "cluster-info"), events],
     accounts: ["bootstrap-signer"],
   },
-  // Who runs an API server behind this one may be let read how to know its users.
+  // Lets aggregated API servers read the authentication configuration.
   {
     namespace: "kube-system",
     name: "extension-apiserver-authentication-reader",
@@ -34,7 +34,7 @@ export const namespaced: readonly NamespacedRole[] = [
     binding: "system::extension-apiserver-authentication-reader",
     users: [managers, scheduler],
   },
-  // CoreDNS has its configuration as a volume; ours is a process of the node.
+  // CoreDNS mounts its ConfigMap, but kubun's DNS server runs on the node and watches it.
   {
     namespace: "kube-system",
     name: "system:coredns",

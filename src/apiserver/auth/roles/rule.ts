@@ -1,4 +1,4 @@
-// Rules of roles as rows: lists are words with a blank between them, and "core" is the group without a name.
+// A shorthand for RBAC rules: lists are space-separated, and "core" is the empty API group.
 import type * as rbac from "../../../api/gen/rbac/v1.ts";
 
 /** Rules by the name of their role. */
@@ -10,7 +10,7 @@ export const ALL = `${READ} ${WRITE}`;
 
 const words = (text: string) => text.split(" ");
 
-/** @param names of the only objects that it is for */
+/** @param names the resourceNames */
 export const rule = (verbs: string, groups: string, resources: string, names?: string): rbac.PolicyRule => ({
   verbs: words(verbs).sort(),
   apiGroups: words(groups).map((group) => (group === "core" ? "" : group)),
@@ -20,5 +20,5 @@ export const rule = (verbs: string, groups: string, resources: string, names?: s
 
 export const urls = (paths: string, verbs = "get"): rbac.PolicyRule => ({ verbs: words(verbs), nonResourceURLs: words(paths) });
 
-/** To tell of what happens, which most components do. */
+/** Permission to record Events. */
 export const events: rbac.PolicyRule = rule("create update patch", "core events.k8s.io", "events");

@@ -1,5 +1,4 @@
-// Tokens by which new nodes ask for a certificate: Secrets of kube-system
-// (k8s.io/kubernetes/plugin/pkg/auth/authenticator/token/bootstrap).
+// Authenticates bootstrap tokens, which are Secrets in kube-system (k8s.io/kubernetes/plugin/pkg/auth/authenticator/token/bootstrap).
 import { timingSafeEqual } from "node:crypto";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
@@ -8,12 +7,12 @@ import type { TokenSource } from "./source.ts";
 
 const FORM = /^([a-z0-9]{6})\.([a-z0-9]{16})$/;
 const GROUP = /^system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]$/;
-const EVERYBODY = "system:bootstrappers";
+const DEFAULT_GROUP = "system:bootstrappers";
 
 const isSame = (a: string, b: string) => a.length === b.length && timingSafeEqual(Buffer.from(a), Buffer.from(b));
 
-/** Why a Secret makes nobody known by this token; undefined where it does. */
-function objection(secret: core.Secret, id: string, word: string, now: number): string | undefined {
+/** Why the Secret does not authenticate this token, or undefined if it does. */
+function rejectionReason(secret: core.Secret, id: string, word: string, now: number): string | undefined {
   if (secret.metadata.deletionTimestamp) return "it is deleted and awaiting removal";
   if (secret.type !== BOOTSTRAP_TOKEN) return "it has an invalid type";
   if (!isSame(bootstrapField(secret, "token-secret"), word)) return "it has an invalid value for token-secret";
@@ -24,19 +23,19 @@ function objection(secret: core.Secret, id: string, word: string, now: number): 
     : "it is not marked usage-bootstrap-authentication";
 }
 
-/** @param secret finds one of kube-system */
+/** @param secret looks up a Secret in kube-system */
 export function bootstrapTokens(secret: (name: string) => KubeObject | undefined, now: () => number): TokenSource {
   return {
     async vouch(token) {
       const [, id = "", word = ""] = FORM.exec(token) ?? [];
       const found = id ? (secret(`${BOOTSTRAP_PREFIX}${id}`) as core.Secret | undefined) : undefined;
       if (!found) return undefined;
-      const why = objection(found, id, word, now());
+      const why = rejectionReason(found, id, word, now());
       if (why) throw new Error(`bootstrap token ${id}: ${why}`);
       const groups = bootstrapField(found, "auth-extra-groups").split(",").filter(Boolean);
       const wrong = groups.find((group) => !GROUP.test(group));
       if (wrong !== undefined) throw new Error(`bootstrap token ${id}: bootstrap group ${JSON.stringify(wrong)} is invalid`);
-      return { user: { name: `system:bootstrap:${id}`, groups: [...new Set([EVERYBODY, ...groups])] } };
+      return { user: { name: `system:bootstrap:${id}`, groups: [...new Set([DEFAULT_GROUP, ...groups])] } };
     },
   };
 }

@@ -1,5 +1,4 @@
-// Who the claims of a token say that somebody is
-// (k8s.io/apiserver/plugin/pkg/authenticator/token/oidc).
+// Maps the claims of a JWT to a user (k8s.io/apiserver/plugin/pkg/authenticator/token/oidc).
 import { CALL_LIMIT, type Compiled, compileExpression, escapeName, Meter, typeOfSchema, types, type Value } from "../../../api/cel/mod.ts";
 import { List } from "../../../api/cel/model/values.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
@@ -25,9 +24,9 @@ const variables = {
 
 type Rule = { readonly compiled: Compiled; readonly source: string; readonly message?: string };
 
-/** What a configuration says, with its expressions compiled. */
+/** An authenticator's compiled claim mappings and validation rules. */
 export interface ClaimReader {
-  /** Throws an Error that says why nobody is known by these claims. */
+  /** Throws if the claims are invalid. */
   userOf(claims: Claims): UserInfo;
 }
 
@@ -57,7 +56,7 @@ function textsOf(value: Value): string[] {
   return (list as string[]).filter((text) => text !== "");
 }
 
-/** Compiles the expressions of an authenticator, and adds what is wrong with them. */
+/** Compiles an authenticator's expressions, and adds compilation errors to `errors`. */
 export function claimReader(config: JwtConfig, at: string, errors: Errors): ClaimReader {
   const compile = (source: string | undefined, field: string, over: "claims" | "user", isRule = false): Compiled | undefined => {
     if (!source) return undefined;

@@ -15,7 +15,7 @@ export interface Issuer {
   readonly egressSelectorType?: string;
 }
 
-/** What something of a user is: a claim, or what an expression makes of all of them. */
+/** The source of a user attribute: a claim or a CEL expression. */
 export interface ClaimOrExpression {
   readonly claim?: string;
   readonly prefix?: string;
@@ -39,7 +39,7 @@ export interface JwtConfig {
     readonly extra?: readonly { readonly key: string; readonly valueExpression: string }[];
   };
   readonly userValidationRules?: readonly { readonly expression: string; readonly message?: string }[];
-  /** Of the flag --oidc-signing-algs; the file has no place for it, and takes all. */
+  /** From --oidc-signing-algs. The file has no such field, and accepts all algorithms. */
   readonly algorithms?: readonly string[];
 }
 
@@ -81,8 +81,8 @@ const kind: ConfigKind = {
 };
 
 /**
- * Reads the file. Throws an Error with all that is wrong with it.
- * @param own issuers that this server is itself
+ * Parses and validates the file. Throws an Error that lists all problems.
+ * @param own this server's service account issuers
  */
 export function parseAuthenticationConfig(text: string, own: readonly string[]): AuthenticationConfig {
   const config = readConfig<AuthenticationConfig>(text, kind);
@@ -191,7 +191,7 @@ export function checkJwt(config: JwtConfig, at: string, own: readonly string[], 
   for (const [i, { expression }] of (config.userValidationRules ?? []).entries())
     if (!expression) errors.required(`${at}.userValidationRules[${i}].expression`);
   const others = [username?.expression, ...extra.map((e) => e.valueExpression), ...rules.map((r) => r.expression)];
-  // Whoever may write any address into a token would be whom he likes.
+  // An unverified email address would let a user claim any identity.
   if (reads(username?.expression, "email") && !others.some((e) => reads(e, "email_verified")))
     errors.invalid(
       `${maps}.username.expression`,

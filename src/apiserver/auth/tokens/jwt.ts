@@ -8,7 +8,7 @@ import { type ClaimReader, type Claims, claimReader } from "./claims.ts";
 import { type JwtConfig, refuse } from "./config.ts";
 import { checkClaims, claimSources, parseToken, timeClaim, type UnverifiedToken } from "./id-token.ts";
 import { IssuerClient } from "./issuer.ts";
-import type { TokenSource, Vouched } from "./source.ts";
+import type { TokenIdentity, TokenSource } from "./source.ts";
 
 /** What is accepted unless --oidc-signing-algs says otherwise. */
 const algorithms = ["RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "PS256", "PS384", "PS512"];
@@ -24,7 +24,7 @@ export class JwtAuthenticator implements TokenSource {
   readonly #reader: ClaimReader;
   readonly #clock: Clock;
   readonly #latency: Histogram;
-  readonly #known = new Map<string, { vouched: Vouched; until: number }>();
+  readonly #known = new Map<string, { vouched: TokenIdentity; until: number }>();
   /** The other issuers that sign distributed claims, by URL. */
   readonly #claimIssuers = new LruCache<IssuerClient>(MAX_CACHED);
 
@@ -39,7 +39,7 @@ export class JwtAuthenticator implements TokenSource {
     refuse(errors);
   }
 
-  async vouch(text: string): Promise<Vouched | undefined> {
+  async vouch(text: string): Promise<TokenIdentity | undefined> {
     const began = this.#clock.elapsed();
     const key = sha256(text);
     const known = this.#known.get(key);

@@ -1,5 +1,4 @@
-// Who sends a request, where that is for the configuration to say: issuers of
-// tokens, a webhook, and on which paths nobody has to say who he is.
+// Configurable authentication: JWT issuers, the token webhook and anonymous access.
 
 import { deepEqual } from "../../../api/equal.ts";
 import { Errors } from "../../../api/validation/errors.ts";
@@ -16,10 +15,10 @@ const RELOAD_RETRY = 10_000;
 
 /** `path` is an AuthenticationConfiguration. */
 export interface AuthenticationOptions extends Partial<ReloadOptions> {
-  /** Issuers that flags tell of. */
+  /** Issuers from the --oidc-* flags. */
   readonly jwt?: readonly JwtConfig[];
   readonly webhook?: TokenSource;
-  /** Issuers that this server is itself. */
+  /** This server's service account issuers. */
   readonly own: readonly string[];
 }
 
@@ -45,7 +44,7 @@ export class Authentication {
     for (const { issuer } of this.#authenticators) void issuer.discover();
   }
 
-  /** Rejects with what is wrong with the configuration. */
+  /** Rejects if the configuration is invalid. */
   static async open(options: AuthenticationOptions): Promise<Authentication> {
     const { path, jwt = [], own } = options;
     if (!path) {
@@ -64,13 +63,13 @@ export class Authentication {
     return configs.map((config, i) => new JwtAuthenticator(config, `jwt[${i}]`, this.#clock, this.#latency));
   }
 
-  /** Who is asked about a token, one after the other. */
+  /** The token authenticators, in order. */
   get sources(): readonly TokenSource[] {
     const { webhook } = this.#options;
     return [...this.#authenticators, ...(webhook ? [webhook] : [])];
   }
 
-  /** Whether a path is served to who shows nothing; undefined where the file leaves that to the flag. */
+  /** Whether a path allows anonymous requests. Undefined if the file leaves that to the flag. */
   allowsAnonymous(path: string): boolean | undefined {
     const anonymous = this.#anonymous;
     if (!anonymous?.enabled) return anonymous && false;

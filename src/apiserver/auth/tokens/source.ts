@@ -1,17 +1,17 @@
 import type { UserInfo } from "../../model/request.ts";
 
-/** Whom a token stands for. */
-export interface Vouched {
+/** The result of authenticating a token. */
+export interface TokenIdentity {
   readonly user: UserInfo;
-  /** Of those asked about, what the token is for; absent where it says nothing of that, and so is for the API. */
+  /** The requested audiences that the token is valid for. Absent means the API server's own. */
   readonly audiences?: readonly string[];
 }
 
-/** Somebody who knows bearer tokens that this server has not made. */
+/** An authenticator for bearer tokens that this server did not issue. */
 export interface TokenSource {
   /**
-   * Undefined for a token of somebody else. Rejects with what is wrong with one of its own.
-   * @param audiences what it has to be for
+   * Resolves with undefined for an unrecognized token, and rejects for a recognized but invalid one.
+   * @param audiences the acceptable audiences
    */
-  vouch(token: string, audiences: readonly string[]): Promise<Vouched | undefined>;
+  vouch(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined>;
 }

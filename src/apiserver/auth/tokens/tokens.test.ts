@@ -1,4 +1,4 @@
-// Users that others know: over a socket with an issuer and a webhook of the test's own.
+// Token authentication against a local OIDC issuer and webhook.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -49,7 +49,7 @@ const tokenOf = (more: object = {}, { key = keys.privateKey as KeyObject, audien
     .setExpirationTime(ends)
     .sign(key);
 
-/** Who the server says that a token's holder is, or the code that it refuses him with. */
+/** A token's authenticated user, or the error's status code. */
 async function whoIs(token: string | undefined): Promise<unknown> {
   const response = await fetch(`${api.server}/apis/authentication.k8s.io/v1/selfsubjectreviews`, {
     method: "POST",
@@ -93,7 +93,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-test("a token of an issuer makes the user that the configuration maps its claims to", async () => {
+test("a JWT's claims are mapped to a user", async () => {
   expect(await whoIs(await tokenOf())).toEqual({
     username: "oidc:jane",
     uid: "7",
@@ -102,7 +102,7 @@ test("a token of an issuer makes the user that the configuration maps its claims
   });
 });
 
-test("a token of an issuer that is not for here, over, forged or against a rule is refused", async () => {
+test("a JWT with a wrong audience, expiry, signature or claim is rejected", async () => {
   const refused = [
     tokenOf({}, { audience: "other" }),
     tokenOf({}, { ends: "-5m" }),
@@ -113,7 +113,7 @@ test("a token of an issuer that is not for here, over, forged or against a rule 
   expect(await Promise.all(refused.map(async (token) => whoIs(await token)))).toEqual([401, 401, 401, 401, 401]);
 });
 
-test("a webhook is asked about tokens that nobody else knows", async () => {
+test("unrecognized tokens go to the webhook", async () => {
   expect(await whoIs("opaque")).toEqual({ username: "joe", groups: ["ops", "system:authenticated"] });
   expect(await whoIs("wrong")).toBe(401);
   const review = { apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", spec: { token: "opaque" } };
@@ -128,7 +128,7 @@ test("requests without credentials are served on the paths of the configuration 
   expect([await code("/livez"), await code("/readyz"), await code("/version")]).toEqual([200, 401, 401]);
 });
 
-test("a Secret of kube-system lets a node join until it ends", async () => {
+test("a bootstrap token is valid until it expires", async () => {
   const secret = async (id: string, more: object = {}, type = "bootstrap.kubernetes.io/token") => {
     const stringData = { "token-id": id, "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true", ...more };
     const metadata = { name: `bootstrap-token-${id}` };
@@ -147,7 +147,7 @@ test("a Secret of kube-system lets a node join until it ends", async () => {
   expect(await secret("eeeeee", {}, "Opaque")).toBe(401);
 });
 
-test("a configuration is refused with what is wrong with it", () => {
+test("an invalid configuration is rejected with the reason", () => {
   const claimMappings = (username: object) => ({ claimMappings: { username } });
   const rows: [more: object, why: string][] = [
     [{ issuer: { url: "http://a", audiences: ["a"] } }, "jwt[0].issuer.url: Invalid value"],

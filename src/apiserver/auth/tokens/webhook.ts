@@ -1,21 +1,21 @@
-// Asks a webhook whom a token stands for (k8s.io/apiserver/plugin/pkg/authenticator/token/webhook).
+// Webhook token authentication (k8s.io/apiserver/plugin/pkg/authenticator/token/webhook).
 import { createHash } from "node:crypto";
 import type * as authentication from "../../../api/gen/authentication/v1.ts";
 import { LruCache } from "../../../platform/lru-cache.ts";
 import type { UserInfo } from "../../model/request.ts";
 import type { ReviewClient } from "../webhooks/review-client.ts";
-import type { TokenSource, Vouched } from "./source.ts";
+import type { TokenIdentity, TokenSource } from "./source.ts";
 
 export interface TokenWebhookOptions {
   readonly client: Pick<ReviewClient, "ask">;
-  /** Of TokenReviews that it is asked with. */
+  /** The TokenReview API version. */
   readonly version: string;
-  /** Milliseconds for which an answer holds. */
+  /** Milliseconds for which a response is cached. */
   readonly cacheTtl: number;
   readonly now?: () => number;
 }
 
-const MOST_CACHED = 4096;
+const MAX_CACHED = 4096;
 
 const userOf = ({ username = "", uid, groups = [], extra }: authentication.UserInfo): UserInfo => ({
   name: username,
@@ -26,25 +26,25 @@ const userOf = ({ username = "", uid, groups = [], extra }: authentication.UserI
 
 export class TokenWebhook implements TokenSource {
   readonly #options: TokenWebhookOptions;
-  readonly #cache = new LruCache<Promise<Vouched | undefined>>(MOST_CACHED, () => (this.#options.now ?? Date.now)());
+  readonly #cache = new LruCache<Promise<TokenIdentity | undefined>>(MAX_CACHED, () => (this.#options.now ?? Date.now)());
 
   constructor(options: TokenWebhookOptions) {
     this.#options = options;
   }
 
-  vouch(token: string, audiences: readonly string[]): Promise<Vouched | undefined> {
-    // The tokens themselves are not what a dump of the memory should show.
+  vouch(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined> {
+    // Hash the key, so that a memory dump of the cache reveals no tokens.
     const key = createHash("sha256")
       .update(JSON.stringify([token, audiences]))
       .digest("base64");
     const cached = this.#cache.get(key);
     if (cached) return cached;
-    const answer = this.#cache.set(key, this.#ask(token, audiences), this.#options.cacheTtl);
+    const answer = this.#cache.set(key, this.#review(token, audiences), this.#options.cacheTtl);
     answer.catch(() => this.#cache.delete(key));
     return answer;
   }
 
-  async #ask(token: string, audiences: readonly string[]): Promise<Vouched | undefined> {
+  async #review(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined> {
     const { client, version } = this.#options;
     const review = { apiVersion: `authentication.k8s.io/${version}`, kind: "TokenReview", spec: { token, audiences } };
     const said = await client.ask<authentication.TokenReviewStatus>(review);
@@ -52,7 +52,7 @@ export class TokenWebhook implements TokenSource {
       if (said.error) throw new Error(said.error);
       return undefined;
     }
-    // One that says nothing of audiences does not know them, and means the API.
+    // A response without audiences is valid for the API server's own.
     const user = userOf(said.user ?? {});
     return said.audiences?.length ? { user, audiences: audiences.filter((a) => said.audiences!.includes(a)) } : { user };
   }

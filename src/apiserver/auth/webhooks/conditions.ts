@@ -1,4 +1,4 @@
-// Which requests an authorization webhook is asked about: CEL over the review that it would get.
+// The CEL match conditions of an authorization webhook.
 import { CALL_LIMIT, type Compiled, compileExpression, fromJson, Meter, typeOfSchema } from "../../../api/cel/mod.ts";
 import type * as authorization from "../../../api/gen/authorization/v1.ts";
 
@@ -30,7 +30,7 @@ const spec = {
 
 const options = { variables: { request: typeOfSchema(spec)! } };
 
-/** Says whether the webhook is asked about a request; throws where an expression can't tell. */
+/** Whether to call the webhook. Throws if an expression fails. */
 export type Matcher = (request: authorization.SubjectAccessReviewSpec) => boolean;
 
 /** Throws an Error for an expression that can't be compiled. */
@@ -49,7 +49,7 @@ export function matcher(conditions: readonly { readonly expression: string }[], 
       try {
         if (program((name) => (name === "request" ? value : undefined), new Meter(CALL_LIMIT)) !== true) return false;
       } catch (error) {
-        // A later one may still say that the webhook has nothing to do with it.
+        // A later false condition takes precedence over this error.
         problem ??= error;
       }
     if (problem) throw problem;

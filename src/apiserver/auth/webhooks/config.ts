@@ -14,7 +14,7 @@ export interface WebhookConfig {
   readonly cacheUnauthorizedRequests?: boolean;
   readonly subjectAccessReviewVersion: string;
   readonly matchConditionSubjectAccessReviewVersion?: string;
-  /** What holds where the webhook says nothing. */
+  /** The decision if the webhook fails. */
   readonly failurePolicy: "NoOpinion" | "Deny";
   readonly connectionInfo: { readonly type: string; readonly kubeConfigFile?: string };
   readonly matchConditions?: readonly { readonly expression: string }[];
@@ -43,7 +43,7 @@ const kind: ConfigKind = {
 
 const types = ["AlwaysAllow", "AlwaysDeny", "Node", "RBAC", "Webhook"];
 
-/** Reads the file. Throws an Error with all that is wrong with it. */
+/** Parses and validates the file. Throws an Error that lists all problems. */
 export function parseAuthorizationConfig(text: string): readonly AuthorizerConfig[] {
   const { authorizers = [] } = readConfig<{ authorizers?: readonly AuthorizerConfig[] }>(text, kind);
   const errors = new Errors();

@@ -1,4 +1,4 @@
-// Who decides what users may do, where a file or a webhook is named for that.
+// Builds the authorizer chain from --authorization-config or the webhook flags.
 
 import { parseDuration } from "../../../api/codec/time.ts";
 import { MetricSet } from "../../../platform/metrics.ts";
@@ -42,7 +42,7 @@ export class Authorization {
     this.#steps = steps;
   }
 
-  /** Rejects with what is wrong with the file. */
+  /** Rejects if the file is invalid. */
   static async open(path: string): Promise<Authorization> {
     const text = await readConfigText(path);
     const opened = new Authorization(await load(text));
@@ -52,7 +52,7 @@ export class Authorization {
     return opened;
   }
 
-  /** Who decides, one after the other. */
+  /** The authorizers, in order. */
   get steps(): readonly Step[] {
     return this.#steps;
   }

@@ -1,5 +1,4 @@
-// Asks a webhook of somebody else's who a user is, or what he may do, or tells it of requests
-// (k8s.io/apiserver/pkg/util/webhook).
+// The HTTP client for authentication, authorization and audit webhooks (k8s.io/apiserver/pkg/util/webhook).
 
 import { readFile } from "node:fs/promises";
 import type { RestConfig } from "../../../client/http.ts";
@@ -9,7 +8,7 @@ import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
 
 /** Milliseconds that an answer may take. */
 const TIMEOUT = 30_000;
-/** Milliseconds before the second attempt, by default; each waits half as long again. */
+/** The default delay before the first retry, in milliseconds. It grows by a factor of 1.5. */
 const BACKOFF = 500;
 const ATTEMPTS = 5;
 
@@ -51,13 +50,13 @@ export class ReviewClient {
     return client;
   }
 
-  /** The status of the review that comes back. Rejects where none does, after some attempts. */
+  /** Sends a review, with retries, and returns the response's status field. */
   async ask<S>(review: object): Promise<S> {
     const response = await this.send(JSON.stringify(review));
     return ((await response.json()) as { status?: S }).status ?? ({} as S);
   }
 
-  /** The answer to a body that is JSON already. Rejects where none comes, after some attempts. */
+  /** Posts a JSON body, with retries. */
   async send(body: string): Promise<Response> {
     let wait = this.#options.backoff ?? BACKOFF;
     for (let left = ATTEMPTS - 1; ; left--) {

@@ -1,4 +1,4 @@
-// Asks a webhook what somebody may do (k8s.io/apiserver/plugin/pkg/authorizer/webhook).
+// The webhook authorizer (k8s.io/apiserver/plugin/pkg/authorizer/webhook).
 import type * as authorization from "../../../api/gen/authorization/v1.ts";
 import { logger } from "../../../platform/log.ts";
 import { LruCache } from "../../../platform/lru-cache.ts";
@@ -7,24 +7,23 @@ import type { Matcher } from "./conditions.ts";
 import type { ReviewClient } from "./review-client.ts";
 
 const log = logger("kube-apiserver");
-/** Answers that are remembered. */
-const MOST_CACHED = 8192;
+const MAX_CACHED = 8192;
 
 export interface AuthorizationWebhookOptions {
   readonly name: string;
   readonly client: Pick<ReviewClient, "ask">;
-  /** Of SubjectAccessReviews that it is asked with. */
+  /** The SubjectAccessReview API version. */
   readonly version: string;
-  /** Milliseconds for which permissions hold, and refusals. */
+  /** Milliseconds for which allowed and denied decisions are cached. */
   readonly authorizedTtl: number;
   readonly unauthorizedTtl: number;
-  /** Whether it refuses where the webhook can't be asked; it has no opinion by default. */
+  /** Whether a failed call denies the request. By default it yields no opinion. */
   readonly failsClosed?: boolean;
   readonly matches?: Matcher;
   readonly now?: () => number;
 }
 
-interface Known {
+interface CacheEntry {
   /** A promise while the webhook is being asked. */
   readonly decision: Decision | Promise<Decision>;
   readonly until: number;
@@ -32,7 +31,7 @@ interface Known {
 
 const noOpinion: Decision = { allowed: false, reason: "" };
 
-/** What somebody wants, as a webhook is told of it. */
+/** Converts attributes to a SubjectAccessReview spec. */
 export function specOf({ user, verb, path, resource }: Attributes): authorization.SubjectAccessReviewSpec {
   const { fieldSelector, ...names } = resource ?? {};
   const requirements = fieldSelector?.map(({ field, operator, value }) => ({
@@ -53,7 +52,7 @@ export function specOf({ user, verb, path, resource }: Attributes): authorizatio
 
 export class AuthorizationWebhook {
   readonly #options: AuthorizationWebhookOptions;
-  readonly #known = new LruCache<Known>(MOST_CACHED);
+  readonly #cache = new LruCache<CacheEntry>(MAX_CACHED);
 
   constructor(options: AuthorizationWebhookOptions) {
     this.#options = options;
@@ -69,17 +68,17 @@ export class AuthorizationWebhook {
       return this.#failed(error as Error);
     }
     const key = JSON.stringify(spec);
-    const known = this.#known.get(key);
+    const known = this.#cache.get(key);
     if (known && known.until > now()) return known.decision;
-    const decision = this.#ask(spec).then((found) => {
-      this.#known.set(key, found);
+    const decision = this.#review(spec).then((found) => {
+      this.#cache.set(key, found);
       return found.decision;
     });
-    this.#known.set(key, { decision, until: Number.POSITIVE_INFINITY });
+    this.#cache.set(key, { decision, until: Number.POSITIVE_INFINITY });
     return decision;
   }
 
-  async #ask(spec: authorization.SubjectAccessReviewSpec): Promise<Known> {
+  async #review(spec: authorization.SubjectAccessReviewSpec): Promise<CacheEntry> {
     const { client, version, authorizedTtl, unauthorizedTtl, now = Date.now } = this.#options;
     // Before v1, the groups were named in the singular.
     const { groups, ...rest } = spec;

@@ -1,4 +1,4 @@
-// Decisions of others: a webhook of the test's own, over a socket.
+// Authorization against a local webhook.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -81,13 +81,13 @@ async function code(user: string, method: string, path: string, body?: object): 
 
 const MAPS = "/api/v1/namespaces/default/configmaps";
 
-test("a webhook allows, refuses for good, or leaves it to the next", async () => {
+test("a webhook can allow, deny or have no opinion", async () => {
   expect(await code("jane", "POST", MAPS, { metadata: { name: "a" }, data: { a: "b" } })).toBe(201);
   expect(await code("jane", "GET", `${MAPS}/a`)).toBe(200);
   // It has no opinion, and no role allows it.
   expect(await code("jane", "DELETE", `${MAPS}/a`)).toBe(403);
   expect(await code("jane", "GET", "/api/v1/secrets")).toBe(403);
-  // Roles let everybody see the version, which a webhook's refusal comes before.
+  // RBAC lets all users read /version, but the webhook's denial comes first.
   expect([await code("outlaw", "GET", "/version"), await code("unasked", "GET", "/version")]).toEqual([403, 200]);
   expect(asked.map(({ user }) => user)).not.toContain("unasked");
   expect(asked.find((a) => a.resourceAttributes?.verb === "get")?.resourceAttributes).toEqual({
@@ -95,14 +95,14 @@ test("a webhook allows, refuses for good, or leaves it to the next", async () =>
   });
 });
 
-test("an answer holds for as long as the configuration says", async () => {
+test("decisions are cached for the configured TTL", async () => {
   await code("jane", "GET", `${MAPS}/a`);
   const before = asked.length;
   expect(await code("jane", "GET", `${MAPS}/a`)).toBe(200);
   expect(asked.length).toBe(before);
 });
 
-test("a SubjectAccessReview tells what the webhook says", async () => {
+test("a SubjectAccessReview returns the webhook's decision", async () => {
   const spec = { user: "joe", resourceAttributes: { verb: "create", resource: "secrets", namespace: "default" } };
   const { body } = await api.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", { spec });
   expect(body.status).toEqual({ allowed: false, denied: true, reason: "the test says so" });
@@ -147,7 +147,7 @@ test("a policy that asks the authorizer does not make admission run again", asyn
   expect(calls).toBe(1);
 });
 
-test("a configuration is refused with what is wrong with it", () => {
+test("an invalid configuration is rejected with the reason", () => {
   const rows: [more: object, why: string][] = [
     [{ timeout: "1m" }, "must be > 0s and <= 30s"],
     [{ authorizedTTL: undefined }, "authorizers[0].authorizedTTL: Required value"],

@@ -1,4 +1,4 @@
-// Groups of the Kubernetes project are for kinds that it has approved, which an annotation says.
+// CRDs in the Kubernetes project's API groups need an approval annotation.
 import { parseRequestUri } from "../../../api/rules/url.ts";
 
 export const APPROVAL_ANNOTATION = "api-approved.kubernetes.io";
@@ -10,7 +10,7 @@ export interface Approval {
 
 const isProtected = (group: string) => ["k8s.io", "kubernetes.io"].some((domain) => group === domain || group.endsWith(`.${domain}`));
 
-/** Undefined for groups that are anybody's. */
+/** Returns undefined for an unprotected group. */
 export function approvalOf(group: string, annotations: Readonly<Record<string, string>> = {}): Approval | undefined {
   if (!isProtected(group)) return undefined;
   const said = annotations[APPROVAL_ANNOTATION] ?? "";

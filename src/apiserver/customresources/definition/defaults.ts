@@ -1,4 +1,4 @@
-// Defaults are values that their own schema takes.
+// Validates the default values in a CRD's schema.
 import { copy, deepEqual } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { Errors } from "../../../api/validation/errors.ts";
@@ -9,7 +9,7 @@ import { checkRules, compileRules } from "../schema/rules.ts";
 
 const metaFields: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata"]);
 
-/** Drops what a schema doesn't know of a value that need not be an object of its own kind. */
+/** Prunes a value that need not be a whole resource. */
 function pruned(value: Json, schema: JSONSchemaProps): Json {
   const holder: { value: Json } = { value: copy<unknown>(value) as Json };
   prune(holder, { properties: { value: schema } });
@@ -38,7 +38,7 @@ function check(schema: JSONSchemaProps, errors: Errors, at: string, unpruned: bo
   }
 }
 
-/** The first kind of fault is told, as the others follow from it. */
+/** Reports only the first class of errors, since the others follow from it. */
 function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: string, isResource: boolean): void {
   const own = new Errors(errors.gates);
   checkEmbedded(value, { ...schema, "x-kubernetes-embedded-resource": isResource }, own, "");

@@ -9,7 +9,7 @@ import { schemaWarnings } from "./warnings.ts";
 
 type Change = (definition: CustomResourceDefinition) => void;
 
-/** A definition that nothing is wrong with, changed. */
+/** A valid CRD with a change applied. */
 function define(change: Change = () => {}, spec: JSONSchemaProps = { type: "object" }): CustomResourceDefinition {
   const definition: CustomResourceDefinition = {
     metadata: { name: "widgets.example.com" },
@@ -65,7 +65,7 @@ test.each<[string, Change, string]>([
     (d) => (d.spec.conversion = { strategy: "Webhook", webhook: { clientConfig: { url: "http://a" }, conversionReviewVersions: ["v1"] } }),
     `spec.conversion.webhookClientConfig.url: Invalid value: "http": 'https' is the only allowed URL scheme; desired format: https://host[/path]`,
   ],
-])("%s that can't be is refused", (_, change, text) => {
+])("%s is rejected if invalid", (_, change, text) => {
   const found = wrong(define(change));
   expect(found).toHaveLength(1);
   expect(found[0]).toContain(text);
@@ -114,19 +114,19 @@ test.each<[JSONSchemaProps, string[]]>([
   if (expected.length === 0) expect(found).toEqual([]);
 });
 
-test("a format that means nothing is warned of once", () => {
+test("an unknown format causes one warning", () => {
   const odd = define(undefined, { type: "string", format: "odd" });
   expect([schemaWarnings(odd), schemaWarnings(odd, odd)]).toEqual([['unrecognized format "odd"'], []]);
   expect(schemaWarnings(define(undefined, { type: "string", format: "date-time" }))).toEqual([]);
 });
 
-test("an update may keep what is wrong, and add nothing to it", () => {
+test("an update may keep existing violations, but not add any", () => {
   const old = define(undefined, { type: "file" });
   expect(wrong(define(undefined, { type: "file", description: "a" }), old)).toEqual([]);
   expect(wrong(define(undefined, { type: "file" }), define())).toHaveLength(1);
 });
 
-test("what objects are stored by stays as it was once they can be there", () => {
+test("storage-related fields are immutable once the CRD is established", () => {
   const old = define((d) => {
     d.status = { conditions: [{ type: "Established", status: "True" }], storedVersions: ["v1", "v0"] };
   });
@@ -163,7 +163,7 @@ test("a name belongs to the definition that had it first", () => {
   ]);
 });
 
-test("a status that says it all stays the same one", () => {
+test("an up-to-date status is returned unchanged", () => {
   const definition = define();
   definition.status = statusOf(definition, [definition], "2026-01-01T00:00:00Z");
   expect(statusOf(definition, [definition], "2026-01-02T00:00:00Z")).toBe(definition.status);

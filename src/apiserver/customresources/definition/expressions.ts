@@ -1,30 +1,29 @@
-// The rules of a schema before they are stored: they mean something, and even on
-// the largest object that a request has room for, they end soon.
+// Compiles a CRD's CEL rules, and checks their estimated worst-case cost.
 
 import { asResource, compileExpression, escapeName, type Schema, typeOfSchema, types } from "../../../api/cel/mod.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
 
-/** What one expression may cost, and all of a schema together. */
+/** The cost limits per expression and per schema. */
 const RULE_LIMIT = 10_000_000;
 const SCHEMA_LIMIT = 100_000_000;
 /** Bytes of the largest request. */
 const REQUEST = 3 * 1024 * 1024;
-const UNCOUNTABLE = 2 ** 64;
+const MAX_COST = 2 ** 64;
 
 interface Expensive {
   readonly at: string;
   readonly cost: number;
 }
 
-/** What all rules of a schema cost. */
+/** The total cost of a schema's rules. */
 class Total {
   cost = 0;
   readonly #most: Expensive[] = [];
 
   add(at: string, cost: number): void {
-    this.cost = Math.min(this.cost + cost, UNCOUNTABLE);
+    this.cost = Math.min(this.cost + cost, MAX_COST);
     if (cost >= SCHEMA_LIMIT / 100) this.#most.push({ at, cost });
   }
 
@@ -49,7 +48,7 @@ function exceeds(what: string, cost: number, limit: number): string {
 
 const MAX_NAME_LENGTH = 253;
 
-/** A resource whose name costs what a valid one can, and not what fits in a request. */
+/** Bounds metadata.name by the length of a valid name, rather than by the request size. */
 function withBoundedNames(schema: Schema): Schema {
   if (asResource(schema) === schema) return schema;
   const given = schema.properties?.metadata?.properties;
@@ -58,17 +57,17 @@ function withBoundedNames(schema: Schema): Schema {
   return { ...schema, properties: { ...asResource(schema).properties, metadata: { type: "object", properties } } };
 }
 
-/** A place of a schema, as its rules see it. */
+/** The CEL context of a schema node. */
 export class Scope {
   readonly #schema: JSONSchemaProps;
   readonly #parent: Scope | undefined;
-  /** How the type of this place is found in that of the parent. */
+  /** Derives this node's type from its parent's. */
   readonly #from: ((parent: types.Type) => types.Type | undefined) | undefined;
   readonly #total: Total;
   readonly #gates: FeatureGates;
-  /** How often the place can occur in an object; undefined where nothing says. */
+  /** The node's maximum cardinality, or undefined if it is unbounded. */
   readonly #occurs: number | undefined;
-  /** This place or one that holds it has rules. */
+  /** Whether this node or an ancestor has rules. */
   readonly isRuled: boolean;
   #type: { readonly found: types.Type | undefined } | undefined;
 
@@ -103,8 +102,8 @@ export class Scope {
   values = (schema: JSONSchemaProps): Scope => this.#below(schema, (parent) => parent.params[1]);
 
   #below(schema: JSONSchemaProps, from: (parent: types.Type) => types.Type | undefined): Scope {
-    const most = mostWithin(this.#schema);
-    const occurs = this.#occurs === undefined || most === undefined ? undefined : Math.min(this.#occurs * most, UNCOUNTABLE);
+    const most = maxElements(this.#schema);
+    const occurs = this.#occurs === undefined || most === undefined ? undefined : Math.min(this.#occurs * most, MAX_COST);
     return new Scope(schema, this.#total, this.#gates, occurs, this, from);
   }
 
@@ -120,7 +119,7 @@ export class Scope {
     return this.#type.found;
   }
 
-  /** @param lenient the rules are stored already, whatever one of them costs */
+  /** @param lenient skips the per-rule cost limit, for rules that are already stored */
   check(errors: Errors, at: string, uncorrelated: string | undefined, lenient: boolean): void {
     const rules = this.#schema["x-kubernetes-validations"] ?? [];
     if (rules.length === 0) return;
@@ -155,7 +154,7 @@ export class Scope {
       if (!lenient && cost > RULE_LIMIT) errors.forbidden(`${at}.${name}`, exceeds(`estimated ${what} cost`, cost, RULE_LIMIT));
       this.#total.add(`${at}.${name}`, cost);
     };
-    charge("rule", "rule", "error" in holds || error ? 0 : Math.min(holds.mostCost * occurs, UNCOUNTABLE));
+    charge("rule", "rule", "error" in holds || error ? 0 : Math.min(holds.mostCost * occurs, MAX_COST));
     if (error) errors.invalid(`${at}.rule`, asGo(rule), error);
     else if (rule.messageExpression) {
       const message = compileExpression(rule.messageExpression, environment);
@@ -176,14 +175,14 @@ export class Scope {
       errors.invalid(`${at}.optionalOldSelf`, rule.optionalOldSelf, "may not be set if oldSelf is not used in rule");
   }
 
-  /** Says so where all rules together cost too much. */
+  /** Reports an error if the total cost exceeds the limit. */
   tellTotal(errors: Errors, at: string): void {
     this.#total.tell(errors, at);
   }
 }
 
-/** How many values of what is below it one value of a schema can have; undefined where nothing says. */
-function mostWithin({ type, additionalProperties, maxProperties, maxItems }: JSONSchemaProps): number | undefined {
+/** The most children that a value can have, or undefined if that is unbounded. */
+function maxElements({ type, additionalProperties, maxProperties, maxItems }: JSONSchemaProps): number | undefined {
   if (type === "array") return maxItems === undefined ? undefined : Math.max(0, maxItems);
   if (type !== "object" || additionalProperties === undefined) return 1;
   return maxProperties === undefined ? undefined : Math.max(0, maxProperties);

@@ -1,10 +1,9 @@
-// What makes a list a set or a map, and an object atomic or granular, has to be
-// something that tells elements apart.
+// Validates x-kubernetes-list-type, x-kubernetes-list-map-keys and x-kubernetes-map-type.
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { itemsOf } from "../schema/fields.ts";
 
-/** Elements of a set are compared as a whole. Undefined where that is so, or the field that has to say it. */
+/** Set elements must be atomic. Returns the extension that violates this, if any. */
 function notAtomic(items: JSONSchemaProps | undefined): "x-kubernetes-list-type" | "x-kubernetes-map-type" | undefined {
   if (items?.type === "array" && (items["x-kubernetes-list-type"] ?? "atomic") !== "atomic") return "x-kubernetes-list-type";
   return items?.type === "object" && items["x-kubernetes-map-type"] !== "atomic" ? "x-kubernetes-map-type" : undefined;
@@ -13,7 +12,7 @@ function notAtomic(items: JSONSchemaProps | undefined): "x-kubernetes-list-type"
 export const isLooseSet = (schema: JSONSchemaProps): boolean =>
   schema["x-kubernetes-list-type"] === "set" && notAtomic(itemsOf(schema)) !== undefined;
 
-/** Elements and what identifies them are always there. */
+/** Elements must not be nullable, and map keys must always be present. */
 function checkIdentity(schema: JSONSchemaProps, errors: Errors, at: string): void {
   const items = itemsOf(schema);
   const type = schema["x-kubernetes-list-type"];

@@ -1,10 +1,10 @@
-// Names of a group are given to the definition that asks first. No I/O.
+// Resolves name conflicts between the CRDs of a group: first come, first served. No I/O.
 import { deepEqual } from "../../../api/equal.ts";
 import type { CustomResourceDefinition, CustomResourceDefinitionNames } from "../../../api/gen/apiextensions/v1.ts";
 
 export interface NamesVerdict {
   readonly accepted: CustomResourceDefinitionNames;
-  /** What is wrong with those that are asked for; the last counts. */
+  /** The last conflict among the requested names. */
   readonly conflict?: { readonly reason: string; readonly message: string };
 }
 

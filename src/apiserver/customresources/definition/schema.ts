@@ -1,4 +1,4 @@
-// What upstream lets a definition's schema say, besides that it is structural.
+// Upstream's restrictions on a CRD's schema, in addition to it being structural.
 import type { CustomResourceValidation, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { findField } from "../schema/field-path.ts";
@@ -9,7 +9,7 @@ import { Scope } from "./expressions.ts";
 import { checkListTypes, type ListLeniency } from "./lists.ts";
 import { someSchema } from "./walk.ts";
 
-/** What is taken because the definition that is stored has it. */
+/** Violations that are tolerated because the stored CRD has them. */
 export interface SchemaLeniency extends ListLeniency {
   readonly types: boolean;
   readonly notStructural: boolean;
@@ -20,7 +20,7 @@ export interface SchemaLeniency extends ListLeniency {
 const types = ["string", "number", "integer", "boolean", "array", "object"];
 const metaFields: ReadonlySet<string> = new Set(["metadata", "kind", "apiVersion"]);
 
-/** Fields that schemas can be converted without, and what is said of each. */
+/** Unsupported JSON Schema fields, with their error messages. */
 const unsupported = {
   id: "id is not supported",
   additionalItems: "additionalItems is not supported",
@@ -35,7 +35,7 @@ const isEmpty = (value: unknown) =>
 
 const withoutStructure = ["id", "$schema", "$ref", "patternProperties", "dependencies", "definitions"] as const;
 
-/** Why upstream has no structural form of a schema, whatever its structure. */
+/** Why upstream cannot convert a schema to its structural form, if it cannot. */
 export function unconvertible(schema: JSONSchemaProps): string | undefined {
   let why: string | undefined;
   someSchema(schema, (s) => {
@@ -52,7 +52,7 @@ export function unconvertible(schema: JSONSchemaProps): string | undefined {
 
 const structural = new WeakMap<JSONSchemaProps, boolean>();
 
-/** Of a schema that doesn't change any more. */
+/** The result is cached, so the schema must not change afterwards. */
 export function isStructural(schema: JSONSchemaProps): boolean {
   let known = structural.get(schema);
   if (known === undefined) {
@@ -66,7 +66,7 @@ export function isStructural(schema: JSONSchemaProps): boolean {
 
 export const hasUnknownType = ({ type = "" }: JSONSchemaProps): boolean => type !== "" && !types.includes(type);
 
-/** With a status of its own, the schema of that has to be found at one place, so that the root says little. */
+/** With the status subresource, the root may have only these fields, so that the status schema can be extracted. */
 const rootFields = (
   "Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum MaxLength MinLength Pattern MaxItems MinItems UniqueItems " +
   "MultipleOf Required Items Properties ExternalDocs Example XPreserveUnknownFields XValidations"
@@ -122,7 +122,7 @@ export function checkValidation(
     const before = own.list.length;
     checkStructural(schema, own, path);
     if (own.list.length === before) checkDefaults(schema, own, path, lenient.unprunedDefaults);
-    // Rules on what is no structure have no types.
+    // CEL types exist only for structural schemas.
     if (own.list.length === before) scope = Scope.root(schema, errors.gates);
   }
   const found = new Checker(lenient).check(schema, path, { isRoot: true, inMeta: false, scope });
@@ -132,13 +132,13 @@ export function checkValidation(
   errors.list.push(...own.list);
 }
 
-interface Place {
+interface NodeContext {
   readonly isRoot?: boolean;
-  /** Within what is said of every object's metadata. */
+  /** Whether the node is inside object metadata. */
   readonly inMeta: boolean;
   /** Why there can be no defaults. */
   readonly noDefaults?: string;
-  /** The nearest to the root of the places around this one whose values can't be compared with those before. */
+  /** The outermost enclosing path whose values cannot be correlated with their old values. */
   readonly uncorrelated?: string;
   readonly scope?: Scope;
 }
@@ -154,11 +154,11 @@ class Checker {
     this.#lenient = lenient;
   }
 
-  check(schema: JSONSchemaProps, at: string, place: Place): Findings {
+  check(schema: JSONSchemaProps, at: string, place: NodeContext): Findings {
     const found: Findings = { schema: new Errors(), rules: new Errors() };
     const errors = found.schema;
     this.#fields(schema, errors, at, place);
-    const below = (nested: JSONSchemaProps, path: string, within: Place) => {
+    const below = (nested: JSONSchemaProps, path: string, within: NodeContext) => {
       const { schema: s, rules } = this.check(nested, path, { ...within, isRoot: false });
       errors.list.push(...s.list);
       found.rules.list.push(...rules.list);
@@ -180,7 +180,7 @@ class Checker {
   }
 
   /** Fields of the schema itself. */
-  #fields(schema: JSONSchemaProps, errors: Errors, at: string, { noDefaults, inMeta }: Place): void {
+  #fields(schema: JSONSchemaProps, errors: Errors, at: string, { noDefaults, inMeta }: NodeContext): void {
     const { type = "" } = schema;
     if (!this.#lenient.types && hasUnknownType(schema)) errors.notSupported(`${at}.type`, type, types);
     if (schema.default !== undefined && schema.default !== null && noDefaults !== undefined)
@@ -202,7 +202,12 @@ class Checker {
       errors.forbidden(`${at}.additionalProperties`, "additionalProperties and properties are mutual exclusive");
   }
 
-  #structure(schema: JSONSchemaProps, at: string, place: Place, below: (schema: JSONSchemaProps, at: string, place: Place) => void): void {
+  #structure(
+    schema: JSONSchemaProps,
+    at: string,
+    place: NodeContext,
+    below: (schema: JSONSchemaProps, at: string, place: NodeContext) => void,
+  ): void {
     const { additionalProperties, properties = {} } = schema;
     const { scope, isRoot } = place;
     if (typeof additionalProperties === "object")
@@ -233,7 +238,7 @@ class Checker {
 const reasons = ["FieldValueRequired", "FieldValueForbidden", "FieldValueInvalid", "FieldValueDuplicate"];
 const hasLines = (text: string) => /[\n\r]/.test(text);
 
-/** What a rule says besides its expressions. */
+/** Validates a rule's fields other than its expressions. */
 function checkTexts(schema: JSONSchemaProps, errors: Errors, place: string): void {
   for (const [i, given] of (schema["x-kubernetes-validations"] ?? []).entries()) {
     const { rule, message = "", messageExpression = "", reason, fieldPath = "" } = given;

@@ -1,4 +1,4 @@
-// What the apiserver says of a definition: its names, and whether it is served. No I/O.
+// Computes a CRD's accepted names and conditions. No I/O.
 import { deepEqual } from "../../../api/equal.ts";
 import type {
   CustomResourceDefinition,
@@ -14,17 +14,17 @@ import { type Approval, approvalOf } from "./approval.ts";
 import { acceptNames } from "./names.ts";
 import { isStructural } from "./schema.ts";
 
-type Said = Omit<CustomResourceDefinitionCondition, "lastTransitionTime">;
+type ConditionUpdate = Omit<CustomResourceDefinitionCondition, "lastTransitionTime">;
 
-/** A list of conditions with one said anew; its time is that of the last change. */
+/** Sets a condition. Its lastTransitionTime changes only with its status. */
 export function withCondition(
   conditions: readonly CustomResourceDefinitionCondition[],
-  said: Said,
+  said: ConditionUpdate,
   now: string,
 ): CustomResourceDefinitionCondition[] {
   const before = conditions.find((c) => c.type === said.type);
   const lastTransitionTime = before?.status === said.status ? (before.lastTransitionTime ?? now) : now;
-  // The time stands before the reason, as Go writes it.
+  // Keep Go's field order.
   const { type, status, ...why } = said;
   const next = { type, status, lastTransitionTime, ...why };
   return before ? conditions.map((c) => (c === before ? next : c)) : [...conditions, next];
@@ -33,12 +33,12 @@ export function withCondition(
 export const isTrue = (definition: CustomResourceDefinition, type: string): boolean =>
   condition({ status: { conditions: definition.status?.conditions ?? [] } }, type)?.status === "True";
 
-const isSaid = (conditions: readonly CustomResourceDefinitionCondition[], said: Said) =>
+const hasCondition = (conditions: readonly CustomResourceDefinitionCondition[], said: ConditionUpdate) =>
   conditions.some((c) => c.type === said.type && c.status === said.status && c.reason === said.reason && c.message === said.message);
 
 /**
- * The status that a definition is to have; the same one where that says it all already.
- * @param group the definitions of its group, itself too
+ * A CRD's desired status. Returns the existing object if nothing changes.
+ * @param group all CRDs of its group, including itself
  * @param now RFC 3339
  */
 export function statusOf(
@@ -49,23 +49,23 @@ export function statusOf(
   const { status = {} } = definition;
   const { accepted, conflict } = acceptNames(definition, group);
   let conditions = status.conditions ?? [];
-  const say = (said: Said) => {
-    if (!isSaid(conditions, said)) conditions = withCondition(conditions, said, now);
+  const setCondition = (said: ConditionUpdate) => {
+    if (!hasCondition(conditions, said)) conditions = withCondition(conditions, said, now);
   };
-  if (conflict) say({ type: "NamesAccepted", status: "False", ...conflict });
-  else say({ type: "NamesAccepted", status: "True", reason: "NoConflicts", message: "no conflicts found" });
-  if (!isTrue(definition, "Established")) say({ type: "Established", ...established(definition.spec, conflict !== undefined) });
+  if (conflict) setCondition({ type: "NamesAccepted", status: "False", ...conflict });
+  else setCondition({ type: "NamesAccepted", status: "True", reason: "NoConflicts", message: "no conflicts found" });
+  if (!isTrue(definition, "Established")) setCondition({ type: "Established", ...established(definition.spec, conflict !== undefined) });
   const violations = notStructural(definition.spec);
-  if (violations !== "") say({ type: "NonStructuralSchema", status: "True", reason: "Violations", message: violations });
+  if (violations !== "") setCondition({ type: "NonStructuralSchema", status: "True", reason: "Violations", message: violations });
   else if (conditions.some((c) => c.type === "NonStructuralSchema"))
     conditions = conditions.filter((c) => c.type !== "NonStructuralSchema");
   const approval = approvalOf(definition.spec.group, definition.metadata.annotations);
-  if (approval) say(conformance(approval));
+  if (approval) setCondition(conformance(approval));
   if (deepEqual(accepted, status.acceptedNames) && conditions === status.conditions) return status;
   return { ...status, conditions, acceptedNames: accepted };
 }
 
-function established({ conversion }: CustomResourceDefinitionSpec, hasConflict: boolean): Omit<Said, "type"> {
+function established({ conversion }: CustomResourceDefinitionSpec, hasConflict: boolean): Omit<ConditionUpdate, "type"> {
   const { caBundle } = conversion?.webhook?.clientConfig ?? {};
   if (hasConflict) return { status: "False", reason: "NotAccepted", message: "not all names are accepted" };
   if (caBundle && !hasCertificates(caBundle))
@@ -73,14 +73,14 @@ function established({ conversion }: CustomResourceDefinitionSpec, hasConflict: 
   return { status: "True", reason: "InitialNamesAccepted", message: "the initial names have been accepted" };
 }
 
-const conformance = ({ state, why }: Approval): Said => ({
+const conformance = ({ state, why }: Approval): ConditionUpdate => ({
   type: "KubernetesAPIApprovalPolicyConformant",
   status: state === "Approved" ? "True" : "False",
   reason: `${state}Annotation`,
   message: why,
 });
 
-/** What of the schemas is not structural, as one sentence. */
+/** The message of the NonStructuralSchema condition. */
 function notStructural({ preserveUnknownFields, versions }: CustomResourceDefinitionSpec): string {
   const errors = new Errors();
   if (preserveUnknownFields) errors.invalid("spec.preserveUnknownFields", true, "must be false");

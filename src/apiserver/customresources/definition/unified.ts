@@ -1,5 +1,4 @@
-// A definition in the form that upstream checks: what all versions say alike
-// stands once, beside them. Errors name fields by it.
+// Upstream's internal form of a CRD, in which fields that all versions share are at the top level. Error paths use it.
 import { deepEqual } from "../../../api/equal.ts";
 import type { CustomResourceDefinitionSpec, CustomResourceDefinitionVersion, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 

@@ -1,5 +1,4 @@
-// What is wrong with a CustomResourceDefinition, with upstream's errors; what the
-// stored one has already is not held against an update.
+// Validates CRDs, with upstream's errors. An update may keep the stored CRD's violations.
 
 import { deepEqual } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
@@ -28,12 +27,12 @@ import { isTrue } from "./status.ts";
 import { schemasOf, type Unified, unify } from "./unified.ts";
 import { someSchema } from "./walk.ts";
 
-/** What is taken because the stored definition has it. */
+/** Violations that are tolerated because the stored CRD has them. */
 interface Leniency extends SchemaLeniency {
   readonly noSchema: boolean;
   readonly reviewVersions: boolean;
   readonly caBundle: boolean;
-  /** Versions whose schema is as it was; "" for what is said of all. */
+  /** Versions with an unchanged schema. "" is the shared schema. */
   readonly unchanged: ReadonlySet<string>;
   readonly manySelectable: ReadonlySet<string>;
 }
@@ -53,7 +52,7 @@ const strict: Leniency = {
 };
 
 const reviewVersions = ["v1", "v1beta1"];
-const MOST_SELECTABLE = 8;
+const MAX_SELECTABLE_FIELDS = 8;
 
 export function checkDefinition(definition: CustomResourceDefinition, old?: CustomResourceDefinition, gates?: FeatureGates): FieldError[] {
   const errors = new Errors(gates);
@@ -80,7 +79,7 @@ export function checkDefinition(definition: CustomResourceDefinition, old?: Cust
   return errors.list;
 }
 
-/** A status says names that are some. */
+/** Validates the accepted names in a status. */
 export function checkDefinitionStatus({ status = {} }: CustomResourceDefinition): FieldError[] {
   const errors = new Errors();
   if (status.acceptedNames) checkNames(status.acceptedNames, errors, "status.acceptedNames");
@@ -95,7 +94,7 @@ function leniencyFor(definition: CustomResourceDefinition, old: CustomResourceDe
   const same = definition.spec.versions.filter((v) => versions.has(v.name) && deepEqual(v.schema, versions.get(v.name)!.schema));
   const now = unify(definition.spec);
   const many = (next: readonly SelectableField[] = [], last: readonly SelectableField[] = []) =>
-    last.length > MOST_SELECTABLE && deepEqual(next, last);
+    last.length > MAX_SELECTABLE_FIELDS && deepEqual(next, last);
   const manySelectable = now.versions.filter((v) =>
     many(v.selectableFields, before.versions.find((b) => b.name === v.name)?.selectableFields),
   );
@@ -161,7 +160,7 @@ function checkSpec(spec: Unified, errors: Errors, lenient: Leniency): void {
   if (keeps && some((s) => s.default !== undefined && s.default !== null))
     errors.invalid("spec.preserveUnknownFields", true, "must be false in order to use defaults in the schema");
   const structural = !keeps || !lenient.notStructural || some(hasDefaultOrExtension);
-  /** `name` is absent for what all versions say alike, whose schema has another name. */
+  /** `name` is undefined for the shared fields, whose schema has another path. */
   const contents = (version: Unified["common"], name: string | undefined, at: string, hasStatus: boolean) => {
     const unchanged = { ...lenient, costs: lenient.unchanged.has(name ?? versions[0]?.name ?? "") };
     checkValidation(version.schema, errors, name === undefined ? `${at}validation` : `${at}schema`, hasStatus, structural, unchanged);
@@ -262,7 +261,7 @@ function checkColumn({ name, type, format, jsonPath }: CustomResourceColumnDefin
   checkPath(jsonPath, errors, `${at}.JSONPath`);
 }
 
-/** Whether it is a path at all; false where that is told. */
+/** Reports an error and returns false for an invalid JSON path. */
 function checkPath(path: string | undefined, errors: Errors, at: string): boolean {
   if (!path) errors.required(at);
   else if (!path.startsWith(".")) errors.invalid(at, path, "must be a simple json path starting with .");
@@ -321,7 +320,7 @@ function checkSelectable(
     if (seen.has(found.path)) errors.duplicate(field, jsonPath);
     seen.add(found.path);
   }
-  if (seen.size > MOST_SELECTABLE && !many) errors.tooMany(at, seen.size, MOST_SELECTABLE);
+  if (seen.size > MAX_SELECTABLE_FIELDS && !many) errors.tooMany(at, seen.size, MAX_SELECTABLE_FIELDS);
 }
 
 /** A list that is required is null where it was not given. */

@@ -1,4 +1,4 @@
-// What `kubectl get` shows of custom objects: the columns that their definition names.
+// Builds tables from a CRD's additionalPrinterColumns.
 import type { CustomResourceColumnDefinition } from "../../../api/gen/apiextensions/v1.ts";
 import { type Path, PathError, parsePath } from "../../../api/jsonpath.ts";
 import type { KubeObject } from "../../../api/object.ts";
@@ -24,7 +24,7 @@ interface Readable {
   readonly path: Path;
 }
 
-/** Those up to the first whose path says nothing, as upstream. */
+/** As upstream, stops at the first column with an invalid path. */
 function readable(columns: readonly CustomResourceColumnDefinition[]): Readable[] {
   const found: Readable[] = [];
   for (const column of columns) {
@@ -70,7 +70,7 @@ function textOf(value: unknown): string {
   return typeof value === "object" ? JSON.stringify(sorted(value)) : String(value);
 }
 
-/** Members by name, as Go writes maps. */
+/** Sorts keys, as Go does when it encodes maps. */
 function sorted(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(sorted);

@@ -1,5 +1,4 @@
-// Objects from one version to another through a webhook of their definition's:
-// ConversionReview, and what it may change of what every object has.
+// Calls a CRD's conversion webhook, and verifies its response.
 
 import { deepEqual } from "../../../api/equal.ts";
 import type { ConversionReview, CustomResourceDefinition, WebhookConversion } from "../../../api/gen/apiextensions/v1.ts";
@@ -9,20 +8,20 @@ import { Errors } from "../../../api/validation/errors.ts";
 import { annotations, labels } from "../../../api/validation/meta.ts";
 
 /** Sends a review and resolves with what came back. */
-export type Ask = (webhook: WebhookConversion, review: ConversionReview) => Promise<unknown>;
+export type SendReview = (webhook: WebhookConversion, review: ConversionReview) => Promise<unknown>;
 
 const versions: readonly string[] = ["v1", "v1beta1"];
 
 export class Converter {
   readonly #webhook: WebhookConversion;
-  readonly #ask: Ask;
+  readonly #sendReview: SendReview;
 
-  constructor({ spec }: CustomResourceDefinition, ask: Ask) {
+  constructor({ spec }: CustomResourceDefinition, ask: SendReview) {
     this.#webhook = spec.conversion!.webhook!;
-    this.#ask = ask;
+    this.#sendReview = ask;
   }
 
-  /** The objects in another version, in their order. Rejects with upstream's words where the webhook fails or does what it may not. */
+  /** Converts objects, preserving their order. Rejects if the webhook fails or its response is invalid. */
   async convert(objects: readonly KubeObject[], desiredAPIVersion: string): Promise<KubeObject[]> {
     if (objects.length === 0) return [];
     const { apiVersion = "", kind = "" } = objects[0]!;
@@ -35,7 +34,7 @@ export class Converter {
     const version = `apiextensions.k8s.io/${review}`;
     const uid = crypto.randomUUID();
     const request = { kind: "ConversionReview", apiVersion: version, request: { uid, desiredAPIVersion, objects: [...objects] } };
-    const answer = await this.#ask(this.#webhook, request).catch((error: Error) => fail(`failed: ${error.message}`));
+    const answer = await this.#sendReview(this.#webhook, request).catch((error: Error) => fail(`failed: ${error.message}`));
     const converted = convertedIn(answer as ConversionReview, version, uid);
     if (typeof converted === "string") return fail(`failed: ${converted}`);
     if (converted.length !== objects.length) return fail(`returned ${converted.length} objects, expected ${objects.length}`);
@@ -46,11 +45,11 @@ export class Converter {
   }
 }
 
-/** What a review answers, or what is wrong with it. */
+/** A response's converted objects, or an error message. */
 function convertedIn(answer: ConversionReview | null, version: string, uid: string): unknown[] | string {
   const { apiVersion = "", kind = "", response } = answer ?? {};
   const named = (v: string, k: string) => `${v}, Kind=${k}`;
-  // The older one did not say what it is.
+  // A v1beta1 response need not have a kind and apiVersion.
   const strict = version.endsWith("/v1");
   if (strict && (apiVersion !== version || kind !== "ConversionReview"))
     return `expected webhook response of ${named(version, "ConversionReview")}, got ${named(apiVersion, kind)}`;

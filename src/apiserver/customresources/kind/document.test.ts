@@ -10,7 +10,7 @@ function published(spec: JSONSchemaProps, dialect: 2 | 3): unknown {
   return (properties as Record<string, unknown>).spec;
 }
 
-test("the older dialect leaves out what kubectl would misread", () => {
+test("OpenAPI v2 omits what kubectl would misread", () => {
   expect(published({ type: "object", nullable: true, properties: { a: text } }, 2)).toEqual({});
   expect(published({ type: "object", "x-kubernetes-preserve-unknown-fields": true, properties: { a: text } }, 2)).toEqual({
     "x-kubernetes-preserve-unknown-fields": true,
@@ -25,7 +25,7 @@ test("the older dialect leaves out what kubectl would misread", () => {
   expect(published(chosen, 3)).toEqual(chosen);
 });
 
-test("objects within an object have what all have", () => {
+test("embedded resources have apiVersion, kind and metadata", () => {
   const embedded = published({ type: "object", "x-kubernetes-embedded-resource": true, properties: { spec: text } }, 3);
   expect(embedded).toMatchObject({
     required: ["kind", "apiVersion"],
@@ -41,7 +41,7 @@ test("a kind that keeps all fields names none, or kubectl would refuse the other
   expect(documentOf(undefined, 2)).toEqual({ type: "object" });
 });
 
-test("fields that can be selected by are told to clients that can read it", () => {
+test("selectable fields are published", () => {
   const selectable = { "x-kubernetes-selectable-fields": [{ fieldPath: "spec.a" }] };
   expect(documentOf({ type: "object" }, 3, ["spec.a"])).toMatchObject(selectable);
   expect(documentOf({ type: "object" }, 2, ["spec.a"])).not.toMatchObject(selectable);

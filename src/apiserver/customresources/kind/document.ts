@@ -1,5 +1,4 @@
-// The schema of custom objects as OpenAPI publishes it: kubectl checks, explains
-// and compares by it, and can't read all that a definition may say.
+// Builds the published OpenAPI schema of a custom resource, without the features that kubectl cannot handle.
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { type Dialect, reference, typeMeta } from "../../../api/openapi/schemas.ts";
 import { messageSchema } from "../../../api/schema.ts";
@@ -34,7 +33,7 @@ function describe(schema: JSONSchemaProps | undefined, dialect: Dialect): Docume
   return { ...rest, properties: { ...properties, ...resourceFields(dialect) } };
 }
 
-/** What OpenAPI knows of a schema besides what is below it. */
+/** The published keywords, other than those with subschemas. */
 const said = [
   "description",
   "type",

@@ -20,7 +20,7 @@ import { fillDefaults, type Json } from "../schema/fields.ts";
 import { compileRules, type Rules } from "../schema/rules.ts";
 import { ignoredFields, isShared, sharedStrategy, storageGroupOf } from "./calico.ts";
 import { tableOf } from "./columns.ts";
-import type { Ask } from "./conversion.ts";
+import type { SendReview } from "./conversion.ts";
 import { valueAt } from "./paths.ts";
 import { scaleOf } from "./scale.ts";
 import { schemaOfVersion } from "./schema.ts";
@@ -33,11 +33,11 @@ export interface CustomKind {
   readonly strategy: Strategy;
 }
 
-/** What the kinds of a definition need of the server. */
+/** The server functions that custom kinds depend on. */
 export interface Host {
   /** The definition is being deleted. */
   isTerminating(): boolean;
-  readonly ask: Ask;
+  readonly ask: SendReview;
   readonly gates: FeatureGates;
 }
 
@@ -45,7 +45,7 @@ export interface Host {
 export function kindsOf(definition: CustomResourceDefinition, host: Host): CustomKind[] {
   const { versions } = definition.spec;
   const served = versions.filter((v) => v.served);
-  // Objects of a definition that serves nothing have to be found when it is deleted.
+  // A CRD without served versions needs a hidden kind for cleanup when it is deleted.
   const isHidden = served.length === 0 && definition.metadata.deletionTimestamp !== undefined;
   const made = new Map<string, CustomKind>();
   const named = (name: string): CustomKind | undefined => {

@@ -6,7 +6,7 @@ type Object = Record<string, unknown>;
 
 export const namesOf = (path: string): string[] => path.replace(/^\./, "").split(".");
 
-/** What stands at a path; undefined where nothing does. */
+/** The value at a path, or undefined. */
 export function valueAt(object: KubeObject, path: string): unknown {
   let value: unknown = object;
   for (const name of namesOf(path)) value = typeof value === "object" && value !== null ? (value as Object)[name] : undefined;
@@ -14,7 +14,7 @@ export function valueAt(object: KubeObject, path: string): unknown {
 }
 
 interface Found<T> {
-  /** Zero or empty where there is none. */
+  /** Zero or empty if the field is missing. */
   readonly value: T;
   readonly missing?: true;
   readonly error?: string;
@@ -43,7 +43,7 @@ export function textAt(object: KubeObject, path: string): Found<string> {
   return typeof value === "string" ? { value } : { value: "", error: mismatch(path, value, "string") };
 }
 
-/** Sets a field, and makes the objects that it lies in. */
+/** Sets a field, creating its parents as needed. */
 export function setAt(object: Mutable<KubeObject>, path: string, value: unknown): void {
   const names = namesOf(path);
   const last = names.pop()!;

@@ -1,4 +1,4 @@
-// The scale subresource of custom objects, whose definition says where replicas stand.
+// The scale subresource of custom resources, using the paths in their CRD.
 import type { CustomResourceSubresourceScale } from "../../../api/gen/apiextensions/v1.ts";
 import type * as autoscaling from "../../../api/gen/autoscaling/v1.ts";
 import { badRequest, internalError } from "../../../api/status.ts";

@@ -1,11 +1,10 @@
-// Which schema objects of a version are held to.
+// Selects the schema of a CRD version.
 import type { CustomResourceDefinitionSpec, CustomResourceDefinitionVersion, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { isStructural } from "../definition/schema.ts";
 
 /**
- * The schema of a version's objects; undefined where they keep all that they are
- * given. A definition that an older version of kubun took may have one that is
- * no structure, which its status tells.
+ * Returns undefined if objects keep all fields. That includes a non-structural schema that an earlier release accepted,
+ * which the CRD's status reports.
  */
 export const schemaOfVersion = (
   { preserveUnknownFields }: CustomResourceDefinitionSpec,

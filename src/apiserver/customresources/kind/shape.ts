@@ -1,5 +1,4 @@
-// The shape of custom objects: what decoding, apply and OpenAPI go by, out of
-// the schema of one version of their definition.
+// Derives the MessageSchema for decoding, apply and OpenAPI from the schema of a CRD version.
 
 import { mergeTypeOf } from "../../../api/apply/types.ts";
 import { DecodeError, decodeJson } from "../../../api/codec/json.ts";
@@ -17,7 +16,7 @@ type Object = { [name: string]: Json };
 
 export const objectMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta");
 const metadata: FieldSchema = { json: "metadata", number: 1, message: objectMeta, omitEmpty: true };
-/** What every object has, whatever its schema says. */
+/** The fields that all objects have. */
 const resource = new MessageSchema("Object", () => ({ kind: true, fields: [metadata] }));
 
 /**
@@ -68,7 +67,7 @@ function decode(
 const LARGEST_KEPT = Number.MAX_SAFE_INTEGER;
 const LARGEST_WHOLE = 2 ** 63;
 
-/** Throws a DecodeError on a whole number whose last digits are lost already: it is no longer what was sent. */
+/** Throws a DecodeError for an integer that has already lost precision. */
 function refuseInexact(value: Json | undefined, schema: JSONSchemaProps | undefined, at: string): void {
   if (typeof value === "number") {
     const size = Math.abs(value);
@@ -83,7 +82,7 @@ function refuseInexact(value: Json | undefined, schema: JSONSchemaProps | undefi
 
 const unknownField = (path: string) => `unknown field "${path}"`;
 
-/** Gives an object's metadata the form that all have. Returns what of it nobody knows. Throws a DecodeError. */
+/** Decodes an object's metadata as ObjectMeta, and returns its unknown fields. Throws a DecodeError. */
 function decodeMeta(object: Object, at: string): string[] {
   if (!Object.hasOwn(object, "metadata")) return [];
   const { object: decoded, unknown } = decodeJson(resource, { metadata: object.metadata });

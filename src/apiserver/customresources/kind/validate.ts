@@ -1,4 +1,4 @@
-// What is wrong with a custom object, by the schema of its definition.
+// Validates a custom resource against its CRD.
 
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { CustomResourceSubresourceScale, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
@@ -25,7 +25,7 @@ export interface Verdict {
   readonly warnings: readonly string[];
 }
 
-/** Rules are not held against what is no object of the schema. */
+/** CEL rules are skipped after schema errors of these types. */
 const blocking: ReadonlySet<FieldError["reason"]> = new Set([
   "FieldValueNotSupported",
   "FieldValueRequired",
@@ -34,7 +34,7 @@ const blocking: ReadonlySet<FieldError["reason"]> = new Set([
   "FieldValueTypeInvalid",
 ]);
 
-/** @param door the subresource through which an update comes; "" is the object's own */
+/** Validates a create or update of the main resource ("") or of a subresource. */
 export function checkObject(checks: Checks, object: KubeObject, old: KubeObject | undefined, door = "", gates?: FeatureGates): Verdict {
   const { schema, scale } = checks;
   const errors = new Errors(gates);
@@ -67,14 +67,14 @@ function fails(check: typeof checkEmbedded, value: Json, schema: JSONSchemaProps
   return errors.list.length > 0;
 }
 
-const MOST_REPLICAS = 2 ** 31 - 1;
+const MAX_REPLICAS = 2 ** 31 - 1;
 
 function checkScale(scale: CustomResourceSubresourceScale, object: KubeObject, errors: Errors, door: string): void {
   const replicas = (path: string) => {
     const { value, error } = integerAt(object, path);
     if (error) errors.invalid(path, 0, error);
     else if (value < 0) errors.invalid(path, value, "should be a non-negative integer");
-    else if (value > MOST_REPLICAS) errors.invalid(path, value, `should be less than or equal to ${MOST_REPLICAS}`);
+    else if (value > MAX_REPLICAS) errors.invalid(path, value, `should be less than or equal to ${MAX_REPLICAS}`);
   };
   if (door !== "status") replicas(scale.specReplicasPath);
   replicas(scale.statusReplicasPath);

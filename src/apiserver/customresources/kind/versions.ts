@@ -1,20 +1,19 @@
-// What one version of a kind shows of the objects in the store, which may have
-// been written in another one, or before the schema was as it is.
+// Converts stored custom resources, which may have another version or predate the schema, to a served version.
 import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { Fresh } from "../../model/object.ts";
 import type { Versions } from "../../registry/versions.ts";
 import { dropNulls, fillDefaults, fits, type Json, prune } from "../schema/fields.ts";
-import { type Ask, Converter } from "./conversion.ts";
+import { Converter, type SendReview } from "./conversion.ts";
 import { schemaOfVersion } from "./schema.ts";
 
-export function versionsOf(definition: CustomResourceDefinition, version: string, ask: Ask): Versions {
+export function versionsOf(definition: CustomResourceDefinition, version: string, ask: SendReview): Versions {
   const { spec } = definition;
   const schemas = new Map(spec.versions.map((v) => [`${spec.group}/${v.name}`, schemaOfVersion(spec, v)]));
   const served = `${spec.group}/${version}`;
   const storage = `${spec.group}/${(spec.versions.find((v) => v.storage) ?? spec.versions[0]!).name}`;
-  /** An object as its own version has it today. */
+  /** Prunes and defaults an object with its own version's current schema. */
   const current = (stored: KubeObject) => {
     const schema = schemas.get(stored.apiVersion ?? "");
     if (schema && stored.metadata.generation && fits(stored as unknown as Json, schema)) return stored;
@@ -25,7 +24,7 @@ export function versionsOf(definition: CustomResourceDefinition, version: string
     return object;
   };
   const frozen = (object: KubeObject, stored: KubeObject) => (deepEqual(object, stored) ? stored : deepFreeze(object as KubeObject));
-  /** An object that has come from another version. */
+  /** Adapts a converted object to its new version's schema. */
   const arrived = (object: KubeObject, apiVersion: string): Fresh => {
     const next = { ...(copy(object) as KubeObject), apiVersion };
     fit(next, schemas.get(apiVersion));
@@ -56,7 +55,7 @@ export function versionsOf(definition: CustomResourceDefinition, version: string
   };
 }
 
-/** Drops what the version doesn't know. */
+/** Prunes unknown fields and nulls. */
 function fit(object: KubeObject, schema: JSONSchemaProps | undefined): void {
   if (!schema) return;
   prune(object as unknown as Json, schema);

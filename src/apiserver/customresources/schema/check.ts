@@ -1,6 +1,5 @@
-// Checks an object against the schema of its definition, with the words and the
-// choice of upstream's validator (kube-openapi). What an update leaves as it was
-// is not held against it.
+// Validates a value against a CRD's schema, with the errors of kube-openapi. Validation ratchets: an update may keep
+// invalid values unchanged.
 
 import { regex } from "../../../api/cel/library/regex.ts";
 import { runeCount } from "../../../api/cel/model/values.ts";
@@ -12,7 +11,7 @@ import type { Errors } from "../../../api/validation/errors.ts";
 import { itemsOf, type Json, schemaOf } from "./fields.ts";
 import { checkedFormat, hasFormat, isInRange } from "./formats.ts";
 
-/** The value that an update found, where it is clear which one that was. */
+/** The correlated old value in an update. */
 export interface Before {
   readonly value: Json;
 }
@@ -20,13 +19,13 @@ export interface Before {
 type Object = { [name: string]: Json };
 
 interface Found {
-  /** Empty for what is said of a place as a whole. */
+  /** Empty for an error without a field path. */
   readonly path: string;
   readonly message: string;
   readonly tell: (errors: Errors, path: string) => void;
 }
 
-/** What a schema found, and how much of it fitted: the best of several alternatives is told. */
+/** A schema's errors and match count. Among alternatives, the errors of the best match are reported. */
 class Result {
   found: Found[] = [];
   matches = 0;
@@ -38,7 +37,7 @@ class Result {
   #keep(found: Found): void {
     if (this.found.length <= MAX_CAUSES && !this.found.some((f) => f.message === found.message)) this.found.push(found);
   }
-  /** Of a place as a whole, which upstream names in the message alone. */
+  /** Adds an error whose path upstream includes only in the message. */
   addWhole(message: string): void {
     this.add("", message, (errors, at) => errors.invalid(at || "<nil>", "", message));
   }
@@ -108,7 +107,7 @@ class Checker {
     const actual = typeOf(value);
     if (value === null && (schema.nullable || types.length === 0)) return;
     const fits = types.includes(actual) || (actual === "integer" && types.includes("number"));
-    // A text with a format is checked by that.
+    // A string with a format is validated by the format check.
     if (fits || (format && !types.includes("number") && !types.includes("integer") && (actual === "string" || actual === "array"))) {
       result.matches++;
       return;
@@ -204,7 +203,7 @@ class Checker {
         errors.tooMany(at, size, maxProperties),
       );
     const old = isObject(before?.value) ? before.value : undefined;
-    // What an object is was converted, so that no change of it shows.
+    // kind and apiVersion do not ratchet, because conversion hides changes to them.
     const earlier = (name: string): Before | undefined =>
       old && Object.hasOwn(old, name) && !(path === "" && (name === "kind" || name === "apiVersion")) ? { value: old[name]! } : undefined;
     if (typeof additionalProperties === "object")
@@ -270,7 +269,7 @@ export function isUnchanged(value: Json, before: Before | undefined, schema: JSO
   );
 }
 
-/** Which element of a list was there before: only keys tell. */
+/** Correlates list elements with their old values. Only map lists can be correlated. */
 export function earlierItems(schema: JSONSchemaProps, old: Json): ((item: Json) => Before | undefined) | undefined {
   if (schema["x-kubernetes-list-type"] !== "map" || !Array.isArray(old)) return undefined;
   const keys = schema["x-kubernetes-list-map-keys"] ?? [];
@@ -287,7 +286,7 @@ export function earlierItems(schema: JSONSchemaProps, old: Json): ((item: Json) 
   };
 }
 
-/** Up to what binary fractions lose: 0.3 is three times 0.1. */
+/** Tolerates floating-point error, so that 0.3 is a multiple of 0.1. */
 function isMultiple(value: number, of: number): boolean {
   const times = value / of;
   return Number.isInteger(times) || (!Number.isInteger(of) && Math.abs(times - Math.round(times)) < 1e-9 * Math.abs(times));

@@ -1,4 +1,4 @@
-// Objects within custom objects.
+// Validates embedded resources (x-kubernetes-embedded-resource).
 
 import { isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
@@ -8,7 +8,7 @@ import { Errors } from "../../../api/validation/errors.ts";
 import { objectMeta } from "../../../api/validation/meta.ts";
 import { itemsOf, type Json, schemaOf } from "./fields.ts";
 
-/** Objects within an object have a kind and metadata like all others. */
+/** An embedded resource needs a valid apiVersion, kind and metadata. */
 export function checkEmbedded(value: Json, schema: JSONSchemaProps | undefined, errors: Errors, at: string): void {
   if (!schema || typeof value !== "object" || value === null) return;
   if (Array.isArray(value)) {

@@ -1,21 +1,20 @@
-// Paths that rules and selectable fields name a field of a schema by, such as
-// ".spec.items['a.b']".
+// Resolves the field paths of CEL rules and selectable fields, such as ".spec.items['a.b']".
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 
-export interface FieldPlace {
-  /** As errors name it. */
+export interface ResolvedField {
+  /** The path as it appears in errors. */
   readonly path: string;
-  /** The field at the top that it lies in. */
+  /** The top-level field that contains it. */
   readonly root: string;
   /** Absent where a map has values of any kind. */
   readonly schema: JSONSchemaProps | undefined;
 }
 
-/** Tokens: delimiters, texts in single quotes, and what is between. */
+/** Matches delimiters, single-quoted strings and bare names. */
 const TOKENS = /[.[\]]|'(?:\\.|[^'\\])*'|[^.[\]]+/g;
 
 /** Finds a field, or says why there is none. */
-export function findField(text: string, from: JSONSchemaProps, brackets = true): FieldPlace | { readonly error: string } {
+export function findField(text: string, from: JSONSchemaProps, brackets = true): ResolvedField | { readonly error: string } {
   const parts = text.match(TOKENS) ?? [];
   let schema: JSONSchemaProps | undefined = from;
   let path = "";

@@ -1,5 +1,4 @@
-// What the rows of a definition's schema say of the fields of an object: which
-// are kept, what stands where nothing was given.
+// Pruning and defaulting of custom resources.
 import { copy, isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { jsonSize, MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../../../api/limits.ts";
@@ -7,7 +6,7 @@ import { entityTooLarge } from "../../../api/status.ts";
 
 export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
 
-/** Of an object of its own kind, these are never a schema's to drop. */
+/** These fields of a resource are never pruned. */
 const metaFields: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata"]);
 
 /** The schema of a field, if it has one. */
@@ -22,14 +21,14 @@ export const itemsOf = (schema: JSONSchemaProps | undefined): JSONSchemaProps | 
 
 const child = (path: string, name: string) => (path === "" ? name : `${path}.${name}`);
 
-/** Removes what the schema doesn't know, and says where that was, in order. */
+/** Removes unknown fields, and returns their paths in order. */
 export function prune(object: Json, schema: JSONSchemaProps | undefined): string[] {
   const removed: string[] = [];
   pruneValue(object, { ...schema, "x-kubernetes-embedded-resource": true }, "", removed);
   return removed.sort();
 }
 
-/** `keeping`: within a list whose schema keeps what it doesn't know. */
+/** @param keeping whether an enclosing list preserves unknown fields */
 function pruneValue(value: Json, schema: JSONSchemaProps | undefined, path: string, removed: string[], keeping = false): void {
   const keeps = keeping || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
   if (keeps && !schema) return;
@@ -50,7 +49,7 @@ function pruneValue(value: Json, schema: JSONSchemaProps | undefined, path: stri
 const isUnwantedNull = (value: Json | undefined, schema: JSONSchemaProps | undefined): boolean =>
   value === null && schema !== undefined && schema.nullable !== true;
 
-/** Removes nulls where the schema has neither room for one nor a default. */
+/** Removes nulls from fields that are neither nullable nor defaulted. */
 export function dropNulls(value: Json, schema: JSONSchemaProps | undefined): void {
   if (Array.isArray(value)) for (const item of value) dropNulls(item, itemsOf(schema));
   else if (isObject(value))

@@ -1,5 +1,4 @@
-// What "format" may say of a text in a schema, as upstream's strfmt understands
-// it. Formats that it doesn't know mean nothing.
+// The "format" keyword, as upstream's strfmt implements it. Unknown formats are ignored.
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../../../api/names.ts";
@@ -10,7 +9,7 @@ const matches = (pattern: RegExp) => (text: string) => pattern.test(text);
 const uuid = (version: string, variant = "[0-9a-f]") =>
   matches(new RegExp(`^[0-9a-f]{8}-?[0-9a-f]{4}-?${version}[0-9a-f]{3}-?${variant}[0-9a-f]{3}-?[0-9a-f]{12}$`, "i"));
 
-/** Upstream still takes the numbers of an address with zeros in front. */
+/** Upstream accepts leading zeros in IP addresses. */
 const withoutZeros = (text: string) => text.replace(/(?<=^|\.)0+(?=\d)/g, "");
 
 function isDate(text: string): boolean {
@@ -109,7 +108,7 @@ const plain = (format: string) => format.replaceAll("-", "");
 
 export const isKnownFormat = (format: string): boolean => Object.hasOwn(formats, plain(format));
 
-/** Whether a text is of the format; true for formats that mean nothing. */
+/** Whether a string matches a format. True for unknown formats. */
 export const hasFormat = (text: string, format: string): boolean => !isKnownFormat(format) || formats[plain(format)]!(text);
 
 const fitsBits = (bits: number) => (n: number | bigint) =>

@@ -1,4 +1,4 @@
-// Lists that a schema calls sets or maps have each element, or each key, once.
+// Checks that set and map lists have no duplicates.
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
 import { itemsOf, type Json, schemaOf } from "./fields.ts";
@@ -30,7 +30,7 @@ function checkKeys(items: readonly Json[], keys: readonly string[], errors: Erro
   for (const i of repeated(identities)) errors.duplicate(`${at}[${i}]`, identities[i]);
 }
 
-/** Where something stands for the second time; a third is not told. */
+/** The index of each value's second occurrence. Later ones are not reported. */
 function repeated(values: readonly Json[]): number[] {
   const seen = new Map<string, number>();
   return values.flatMap((value, i) => {

@@ -1,5 +1,4 @@
-// The rules of a schema (x-kubernetes-validations): compiled once a definition,
-// and held against an object, and against what it was before.
+// Compiles and evaluates a CRD's CEL validation rules (x-kubernetes-validations).
 
 import {
   asResource,
@@ -28,12 +27,12 @@ import { itemsOf, type Json } from "./fields.ts";
 
 interface Rule {
   readonly rule: ValidationRule;
-  /** A rule that was taken by an older version may be wrong for this one. */
+  /** A rule that an earlier release accepted may no longer compile. */
   readonly holds: Compiled | { readonly error: string };
   readonly message?: Compiled;
 }
 
-/** The rules of one place of a schema, and of those below it. */
+/** The rules of a schema node and its descendants. */
 export interface Rules {
   readonly schema: JSONSchemaProps;
   readonly own: readonly Rule[];
@@ -69,12 +68,12 @@ export function compileRule(rule: ValidationRule, self: types.Type): Rule {
   return { rule, holds, ...(message && !("error" in message) && { message }) };
 }
 
-/** The rest is not looked at. */
+/** Stops evaluation when the cost budget is exhausted. */
 class Exhausted extends Error {}
 
 export interface Outcome {
   readonly errors: readonly FieldError[];
-  /** What would be wrong if it were new. */
+  /** Ratcheted errors in unchanged values. */
   readonly warnings: readonly string[];
 }
 
@@ -94,7 +93,7 @@ class Run {
   readonly warnings: string[] = [];
   #left = OBJECT_LIMIT;
 
-  /** `unchanged`: something that holds this value is as it was. */
+  /** @param unchanged whether an enclosing value is unchanged */
   check(value: Json, rules: Rules, at: string, before: Before | undefined, unchanged: boolean): void {
     if (value === null) return;
     const same = before ? isUnchanged(value, before, rules.schema) : unchanged;
@@ -119,7 +118,7 @@ class Run {
     const type = schema.type ?? "";
     const described = (isRoot ? asResource(schema as Schema) : schema) as Schema;
     const self = lazy(() => fromJson(value, described));
-    // There is nothing to compare with where nothing was.
+    // A missing or null old value has no oldSelf.
     const oldSelf = before && before.value !== null ? lazy(() => fromJson(before.value, described)) : undefined;
     for (const { rule, holds, message } of own) {
       if ("error" in holds) {
@@ -140,7 +139,7 @@ class Run {
       const below = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;
       const place = below && "path" in below ? `${at}${at === "" || below.path.startsWith("[") ? "" : "."}${below.path}` : field;
       const found = failure(place, value, why, rule.reason);
-      // What was so before stays possible, and is told.
+      // Ratcheting: an unchanged invalid value only causes a warning.
       if (!isTransition && unchanged) this.warnings.push(`${found.field}: ${found.message}`);
       else this.errors.list.push(found);
     }
@@ -151,7 +150,7 @@ class Run {
     throw new Exhausted();
   }
 
-  /** Undefined where it had no result, which is told. */
+  /** Records an error and returns undefined if evaluation fails. */
   #evaluate(
     { program }: Compiled,
     variables: (name: string) => Value | undefined,
@@ -184,7 +183,7 @@ class Run {
     return undefined;
   }
 
-  /** Undefined where it gives no text that can be told. */
+  /** Returns undefined unless the expression yields a valid message. */
   #message({ program }: Compiled, variables: (name: string) => Value | undefined): string | undefined {
     const meter = new Meter(CALL_LIMIT);
     try {

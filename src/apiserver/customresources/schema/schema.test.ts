@@ -41,7 +41,7 @@ const schema: JSONSchemaProps = {
 const wrap = (spec: Json): { [name: string]: Json } => ({ apiVersion: "x.io/v1", kind: "X", metadata: { name: "x" }, spec });
 const texts = (errors: readonly { field: string; message: string }[]) => errors.map((e) => `${e.field}: ${e.message}`);
 
-test("what the schema doesn't know is dropped, and told", () => {
+test("unknown fields are pruned and reported", () => {
   const object = wrap({
     name: "a",
     nope: 1,
@@ -53,7 +53,7 @@ test("what the schema doesn't know is dropped, and told", () => {
   expect(object.spec).toEqual({ name: "a", labels: { x: "y" }, free: { any: { thing: 1 }, known: {} }, ports: [{ port: 1 }] });
 });
 
-test("defaults stand where nothing is, also for a null that may not be", () => {
+test("defaults replace missing values and non-nullable nulls", () => {
   const object = wrap({ name: null, size: null, since: null, mode: "fast" });
   dropNulls(object, schema);
   fillDefaults(object, schema);
@@ -131,7 +131,7 @@ test("rules say why an object is refused", () => {
   ]);
 });
 
-test("rules of a transition are for updates, others let be what was before", () => {
+test("transition rules apply to updates, and other rules ratchet", () => {
   const grows = [{ rule: "self.size >= oldSelf.size" }];
   expect(judge(grows, { size: 1 }).errors).toEqual([]);
   expect(judge(grows, { size: 1 }, { size: 2 }).errors).toEqual(["spec: Invalid value: failed rule: self.size >= oldSelf.size"]);
@@ -143,7 +143,7 @@ test("rules of a transition are for updates, others let be what was before", () 
   expect([judge(optional, { size: 2 }).errors.length, judge(optional, { size: 2 }, { size: 2 }).errors.length]).toEqual([1, 0]);
 });
 
-test("an object may not take more time than its share", () => {
+test("an object cannot exceed its cost budget", () => {
   const dear = { rule: "lists.range(3000).all(x, lists.range(100).all(y, x + y >= 0))" };
   expect(judge([dear, { rule: "false" }], {}).errors).toEqual([expect.stringContaining("no further validation rules will be run")]);
 });
@@ -162,7 +162,7 @@ test.each<[JSONSchemaProps, string[]]>([
     { type: "object", properties: { metadata: { type: "object", properties: { labels: { type: "object" } } } } },
     ["s.properties[metadata]: Forbidden: must not specify anything other than name and generateName, but metadata is implicitly specified"],
   ],
-])("%j is structural, or told where not", (given, expected) => {
+])("%j is checked for being structural", (given, expected) => {
   const errors = new Errors();
   checkStructural(given, errors, "s");
   expect(texts(errors.list)).toEqual(expected);

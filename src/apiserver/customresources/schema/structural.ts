@@ -1,6 +1,5 @@
-// A definition's schema has to be structural: the type of every field stands
-// once, outside of allOf, anyOf, oneOf and not, so that objects can be pruned,
-// given defaults and published.
+// Checks that a CRD's schema is structural: every field has a type outside allOf, anyOf, oneOf and not. Pruning,
+// defaulting and OpenAPI depend on that.
 import { regex } from "../../../api/cel/library/regex.ts";
 import { CelError } from "../../../api/cel/mod.ts";
 import { deepEqual } from "../../../api/equal.ts";
@@ -60,7 +59,7 @@ function checkLevel(schema: JSONSchemaProps, errors: Errors, at: string, level: 
     );
 }
 
-/** What is the same for every object is not a schema's to say. */
+/** A schema must not redefine apiVersion, kind or metadata. */
 function checkResource(properties: Readonly<Record<string, JSONSchemaProps>>, errors: Errors, at: string, level: Level): void {
   for (const name of ["kind", "apiVersion"]) {
     const property = Object.hasOwn(properties, name) ? properties[name] : undefined;
@@ -91,7 +90,7 @@ function checkValues(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
   }
 }
 
-/** What only the structure may say, with what it has to be in an alternative. */
+/** Keywords that are forbidden inside allOf, anyOf, oneOf and not, with the wording of their errors. */
 const structural = {
   type: "empty",
   additionalProperties: "undefined",
@@ -128,8 +127,8 @@ function checkNested(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
 }
 
 /**
- * Every field that an alternative speaks of is one that the structure has.
- * @param place where that would stand
+ * Every field inside an alternative must also be specified outside it.
+ * @param place the path of `structure`
  */
 function checkComplete(schema: JSONSchemaProps, structure: JSONSchemaProps, errors: Errors, at: string, place = at): void {
   if (schema.not) checkWithin(schema.not, structure, errors, `${at}.not`, place);

@@ -1,13 +1,12 @@
-// What answers as a kubelet does, for logs and commands.
+// A fake kubelet that serves logs and exec.
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { acceptExec, execStreams, exitStatus, queryOf } from "../../../rpc/remotecommand/mod.ts";
 import type { TestApiServer } from "../../../testing/api-server.ts";
 
 /**
- * Puts a node there with the pod "p", whose log is two lines. Its commands
- * answer their input with "got INPUT" and their terminal's width, say on stderr
- * what they are, and end with 7.
+ * Registers a node with the pod "p", which has a two-line log. Commands print "got INPUT" and the terminal width, write
+ * their arguments to stderr, and exit with 7.
  */
 export async function startKubelet(s: TestApiServer): Promise<AsyncDisposable & { urls: string[] }> {
   const urls: string[] = [];

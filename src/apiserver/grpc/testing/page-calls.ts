@@ -1,11 +1,11 @@
-// What a page can do by gRPC-Web, for a test that runs it in a browser.
+// gRPC-Web calls that a test runs in a browser.
 import { createClient } from "@connectrpc/connect";
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
 import { Objects, Pods, WatchEvent_Type as Type } from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 
 const kind = { apiVersion: "v1", kind: "ConfigMap", namespace: "default" };
 
-/** Applies an object, lists and watches it, and runs a command in the pod "p": what came of each. */
+/** Applies, lists and watches an object, and runs a command in the pod "p". Returns the results. */
 export async function callAll(baseUrl: string) {
   const transport = createGrpcWebTransport({ baseUrl });
   const [objects, pods] = [createClient(Objects, transport), createClient(Pods, transport)];

@@ -3,7 +3,7 @@ import { checkStaticName } from "../../admission/model/reserved.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const validatingAdmissionPolicy: Strategy<ValidatingAdmissionPolicy> = {
-  // Clusters without policies do without what checks them.
+  // Loaded lazily, because most clusters have no policies.
   async validate(policy, old, subresource, context, gates) {
     if (subresource === "status") return [];
     const { checkPolicy } = await import("../../admission/policies/check.ts");

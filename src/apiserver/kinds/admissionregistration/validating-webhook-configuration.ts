@@ -3,7 +3,7 @@ import { checkStaticName, warnOfReviews } from "../../admission/model/reserved.t
 import type { Strategy } from "../../registry/registry.ts";
 
 export const validatingWebhookConfiguration: Strategy<ValidatingWebhookConfiguration> = {
-  // Clusters without webhooks do without what checks them.
+  // Loaded lazily, because most clusters have no webhooks.
   async validate(configuration, old, _subresource, context, gates) {
     const { checkWebhooks } = await import("../../admission/webhooks/check.ts");
     warnOfReviews(configuration.webhooks, context, gates);

@@ -11,14 +11,14 @@ const { defaults } = rules;
 
 type Definition = apiextensions.CustomResourceDefinition;
 
-/** Versions that objects may lie in the store in; nobody but an administrator says when they no longer do. */
+/** Adds the storage version to status.storedVersions. Only an administrator removes entries. */
 function noteStorage({ spec, status }: Definition): Definition["status"] {
   const stored = spec.versions?.find((v) => v.storage)?.name;
   const before = status?.storedVersions ?? [];
   return stored === undefined || before.includes(stored) ? status : { ...status, storedVersions: [...before, stored] };
 }
 
-/** Where objects are stored is the server's to say, and never changes. */
+/** The server sets the storage group, which is immutable. */
 function setStoredIn({ metadata }: Definition, group: string | undefined): void {
   if (!twinOf(metadata.name ?? "") || metadata.annotations?.[STORED_IN] === group) return;
   const { [STORED_IN]: _, ...others } = metadata.annotations ?? {};
@@ -38,7 +38,7 @@ function sharedStorage(definition: Definition, twin: Definition | undefined): st
 
 export const customResourceDefinition: Strategy<Definition> = {
   versions: {
-    // Older versions of kubun stored definitions as they came.
+    // Earlier releases stored CRDs without defaults.
     show(stored) {
       const definition = copy(stored) as Definition;
       defaults?.(definition, defaultGates);
@@ -61,7 +61,7 @@ export const customResourceDefinition: Strategy<Definition> = {
     },
   }),
   async validate(definition, old, subresource, { warn }, gates) {
-    // Clusters without definitions do without what checks them.
+    // Loaded lazily, for clusters without CRDs.
     const [{ checkDefinition, checkDefinitionStatus }, { schemaWarnings }] = await Promise.all([
       import("../../customresources/definition/validate.ts"),
       import("../../customresources/definition/warnings.ts"),

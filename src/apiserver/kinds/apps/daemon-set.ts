@@ -5,18 +5,18 @@ import { TEMPLATE_GENERATION } from "../../../api/kinds/apps/daemon-set.ts";
 import { kindNamed } from "../../../api/kinds/mod.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
-const countOf = ({ metadata }: apps.DaemonSet) => Number(metadata.annotations?.[TEMPLATE_GENERATION] ?? 1) || 1;
+const templateGeneration = ({ metadata }: apps.DaemonSet) => Number(metadata.annotations?.[TEMPLATE_GENERATION] ?? 1) || 1;
 
-function tell(set: apps.DaemonSet, count: number): void {
+function setTemplateGeneration(set: apps.DaemonSet, count: number): void {
   set.metadata.annotations = { ...set.metadata.annotations, [TEMPLATE_GENERATION]: String(count) };
 }
 
 export const daemonSet: Strategy<apps.DaemonSet> = {
-  prepareCreate: (set) => tell(set, Math.max(1, countOf(set))),
+  prepareCreate: (set) => setTemplateGeneration(set, Math.max(1, templateGeneration(set))),
   prepareUpdate(next, old, _context, gates) {
     // Fields that will not be stored are no change of the template.
     dropDisabled(kindNamed("apps/v1/DaemonSet").schema, gates, next, old);
-    tell(next, countOf(old) + (deepEqual(next.spec.template, old.spec.template) ? 0 : 1));
+    setTemplateGeneration(next, templateGeneration(old) + (deepEqual(next.spec.template, old.spec.template) ? 0 : 1));
   },
-  prepareStatus: (next, old) => tell(next, countOf(old)),
+  prepareStatus: (next, old) => setTemplateGeneration(next, templateGeneration(old)),
 };

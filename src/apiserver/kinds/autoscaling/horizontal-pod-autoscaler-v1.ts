@@ -4,7 +4,7 @@ import type { Strategy } from "../../registry/registry.ts";
 import type { Conversion } from "../../registry/versions.ts";
 import { fromGoFieldNames, specToV1, specToV2, statusToV1, statusToV2, toGoFieldNames } from "./v1-conversion.ts";
 
-/** Where the older version keeps what it has no fields for. */
+/** The annotations in which v1 carries the fields of v2. */
 const kept = {
   metrics: "autoscaling.alpha.kubernetes.io/metrics",
   currentMetrics: "autoscaling.alpha.kubernetes.io/current-metrics",
@@ -22,7 +22,7 @@ const cpu = (averageUtilization: number): v2.MetricSpec => ({
 
 const UTILIZATION = 80;
 
-/** What an annotation holds. Users can write there too, and what can't be read counts as not there. */
+/** Parses an annotation. Users can edit it, so an invalid value is ignored. */
 function read<T>(text: string | undefined, as: (value: unknown) => T): T | undefined {
   if (text === undefined) return undefined;
   try {

@@ -13,7 +13,7 @@ export const job: Strategy<batch.Job> = {
     labels["batch.kubernetes.io/controller-uid"] ??= uid;
     labels["job-name"] ??= name;
     labels["batch.kubernetes.io/job-name"] ??= name;
-    // Without labels it has those of its pods.
+    // A Job without labels gets those of its pod template.
     if (Object.keys(metadata.labels ?? {}).length === 0) metadata.labels = { ...labels };
     spec.selector ??= {};
     spec.selector.matchLabels ??= {};

@@ -5,7 +5,7 @@ import { whole } from "../../subresources/subresource.ts";
 
 type Request = certificates.CertificateSigningRequest;
 
-/** When a condition was reported and when it last changed, where who reports it leaves that out. */
+/** Fills in missing lastUpdateTime and lastTransitionTime values. */
 function dated(conditions: certificates.CertificateSigningRequestCondition[] | undefined, old: Request) {
   const now = timestamp(Date.now());
   return conditions?.map((condition) => {
@@ -19,7 +19,7 @@ function dated(conditions: certificates.CertificateSigningRequestCondition[] | u
 }
 
 export const certificateSigningRequest: Strategy<certificates.CertificateSigningRequest> = {
-  /** Who asks is not for him to say. */
+  /** The server sets the requester's identity. */
   prepareCreate({ spec }, { user }) {
     if (!spec) return;
     spec.username = user.name;
@@ -30,7 +30,7 @@ export const certificateSigningRequest: Strategy<certificates.CertificateSigning
   prepareUpdate(next, old) {
     next.spec = old.spec;
   },
-  /** Signers write the status that they have read, and may have lost what only /approval may say. */
+  /** Only /approval may change the Approved and Denied conditions. */
   prepareStatus(next, old) {
     const decided = old.status?.conditions?.find(({ type }) => type === "Approved" || type === "Denied");
     const conditions = next.status?.conditions?.map((c) => (c.type === decided?.type ? decided : c));

@@ -14,7 +14,7 @@ export function takeAppArmorAnnotations({ metadata: { annotations }, spec }: cor
       if (appArmorProfile && deepEqual(appArmorProfile, spec.securityContext?.appArmorProfile)) return;
       warn?.(`metadata.annotations[${key}]: ${APP_ARMOR_DEPRECATION}`);
       if (!appArmorProfile) return;
-      // Containers that many pods have alike are shared.
+      // Copy the container, because it may be shared between pods.
       spec[list] = spec[list]!.with(i, { ...container, securityContext: { ...container.securityContext, appArmorProfile } });
     });
 }

@@ -4,11 +4,11 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { kindNamed } from "../../../api/kinds/mod.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
-/** What the older of the two fields for a claim's content can name. */
+/** The kinds that dataSource supports. */
 const sources = new Set(["/PersistentVolumeClaim", "snapshot.storage.k8s.io/VolumeSnapshot"]);
 
-/** Both fields say the same; what the older one can't name counts as not there, as ever (KEP-1495). */
-function sameSource(claim: core.PersistentVolumeClaim, gates: FeatureGates, old?: core.PersistentVolumeClaim): void {
+/** Keeps dataSource and dataSourceRef equal, and drops an unsupported dataSource (KEP-1495). */
+function normalizeDataSources(claim: core.PersistentVolumeClaim, gates: FeatureGates, old?: core.PersistentVolumeClaim): void {
   // A reference that will not be stored must not decide what becomes of the other field.
   dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, gates, claim, old);
   const { spec } = claim;
@@ -26,7 +26,7 @@ function sameSource(claim: core.PersistentVolumeClaim, gates: FeatureGates, old?
 export const persistentVolumeClaim: Strategy<core.PersistentVolumeClaim> = {
   prepareCreate(claim, _context, gates) {
     claim.status = { phase: "Pending" };
-    sameSource(claim, gates);
+    normalizeDataSources(claim, gates);
   },
-  prepareUpdate: (next, old, _context, gates) => sameSource(next, gates, old),
+  prepareUpdate: (next, old, _context, gates) => normalizeDataSources(next, gates, old),
 };

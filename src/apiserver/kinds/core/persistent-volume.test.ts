@@ -4,7 +4,7 @@ import { persistentVolume } from "./persistent-volume.ts";
 
 const LONG_AGO = "2026-01-01T00:00:00Z";
 
-test("a volume tells since when it has its phase, whoever writes the status", () => {
+test("status updates maintain lastPhaseTransitionTime", () => {
   const of = (status: core.PersistentVolumeStatus) => ({ metadata: { name: "v" }, spec: {}, status }) as core.PersistentVolume;
   const old = of({ phase: "Available", lastPhaseTransitionTime: LONG_AGO });
   const after = (status: core.PersistentVolumeStatus) => {

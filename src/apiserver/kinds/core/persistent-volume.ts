@@ -12,7 +12,7 @@ export const persistentVolume: Strategy<core.PersistentVolume> = {
     const before = old.status?.lastPhaseTransitionTime;
     if (status.phase === old.status?.phase) {
       if (before !== undefined) status.lastPhaseTransitionTime ??= before;
-      // Whoever says when it was, knows.
+      // A transition time that the client sets is kept.
     } else if (status.lastPhaseTransitionTime === undefined || status.lastPhaseTransitionTime === before)
       status.lastPhaseTransitionTime = timestamp(Date.now());
   },

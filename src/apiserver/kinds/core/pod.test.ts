@@ -6,7 +6,7 @@ import { pod } from "./pod.ts";
 const container = (name: string, cpu: string, image = "i"): core.Container => ({ name, image, resources: { requests: { cpu } } });
 const of = (...containers: core.Container[]): core.Pod => ({ metadata: { name: "p" }, spec: { containers, nodeName: "n" } });
 
-test("a resize takes the resources alone, and shows validation containers that are not the pod's", () => {
+test("a resize takes only resources, and passes unknown containers on to validation", () => {
   const resize = (next: core.Pod) => {
     pod.subresources!.resize!.prepare!(next, of(container("a", "1"), container("b", "1")), defaultGates);
     return next.spec;

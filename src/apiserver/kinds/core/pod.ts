@@ -15,7 +15,7 @@ import { mergeLabelKeys } from "./label-keys.ts";
 
 type Containers = core.Container[];
 
-/** The containers as they are, but for their resources. What moves or renames some goes on as it is, for validation to refuse. */
+/** Takes only the resources from the new containers. Reordered or renamed containers pass through, so that validation rejects them. */
 function resized(before: Containers = [], given?: Containers | null): Containers {
   const next = given ?? [];
   if (before.some((c, i) => c.name !== next[i]!.name)) return next;
@@ -34,14 +34,14 @@ function resizedSpec(next: core.PodSpec | undefined, old: core.PodSpec, gates: F
   if (gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes") && (old.volumes || next?.volumes)) spec.volumes = next?.volumes ?? [];
   if (!gates.enabled("InPlacePodLevelResourcesVerticalScaling")) return spec;
   const isFixed = gates.enabled("PodLevelResourcesFixDefaulting");
-  // A client that knows of no pod-level resources leaves them as they are.
+  // Keep pod-level resources that an older client omits.
   if (next?.resources) spec.resources = next.resources;
   else if (!isFixed) delete spec.resources;
   if (isFixed) defaultPodResources(spec, gates);
   return spec;
 }
 
-/** A client that knows of no observed generations leaves them as they are. */
+/** Keeps observedGeneration values that an older client omits. */
 function keepObserved(next: core.PodStatus, old: core.PodStatus): void {
   if (!next.observedGeneration && old.observedGeneration) next.observedGeneration = old.observedGeneration;
   if (!next.conditions || !old.conditions?.some((c) => c.observedGeneration)) return;

@@ -1,5 +1,4 @@
-// Labels Secrets with the day on which their token was last used: who looks for
-// tokens that nobody needs any more goes by that.
+// Labels legacy token Secrets with the date of their last use, so that unused ones can be cleaned up.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { LAST_USED, TOKEN_TRACKING } from "../../../api/rules/account-secrets.ts";
@@ -13,7 +12,7 @@ import { update } from "../../registry/write.ts";
 const log = logger("kube-apiserver");
 const context = { user: loopback, fieldManager: "kube-apiserver" };
 
-/** Says since when that is so: before it, a Secret without such a label says nothing. */
+/** The ConfigMap that records when tracking began. */
 export const trackingSince = (now: number): core.ConfigMap & Record<string, unknown> => ({
   apiVersion: "v1",
   kind: "ConfigMap",

@@ -1,5 +1,4 @@
-// What an update of a Service leaves out is what was allocated for it before
-// (pkg/registry/core/service/strategy.go, patchAllocatedValues).
+// An update of a Service keeps the allocated values that it omits (pkg/registry/core/service/strategy.go, patchAllocatedValues).
 
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
@@ -15,7 +14,7 @@ function keepAllocated(spec: Spec, before: Spec): void {
   if (spec.type !== "ExternalName" && before.type !== "ExternalName") {
     spec.clusterIP ||= before.clusterIP;
     if (!spec.clusterIPs?.length) spec.clusterIPs = before.clusterIPs;
-    // A client that knows only the older field has changed that.
+    // An older client changed clusterIP without clusterIPs.
     if (spec.clusterIP && spec.clusterIP !== before.clusterIP && deepEqual(spec.clusterIPs, before.clusterIPs))
       spec.clusterIPs = [spec.clusterIP];
     spec.ipFamilies ??= before.ipFamilies;

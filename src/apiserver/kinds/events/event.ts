@@ -1,4 +1,4 @@
-// The same events as the core group's, under other names.
+// events.k8s.io serves the core group's Events with other field names.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as events from "../../../api/gen/events/v1.ts";
 import type { Strategy } from "../../registry/registry.ts";

@@ -1,5 +1,4 @@
-// Devices that others use can be looked at from namespaces that an administrator has
-// marked for it (KEP-5018).
+// Admin access to devices is allowed only in namespaces with this label (KEP-5018).
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";

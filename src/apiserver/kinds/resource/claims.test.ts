@@ -1,4 +1,4 @@
-// What the apiserver holds of ResourceClaims besides their shape.
+// The server-side rules for ResourceClaims.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
@@ -15,7 +15,7 @@ const API = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
 const asks = (more: object = {}) => ({ devices: { requests: [{ name: "r", exactly: { deviceClassName: "gpu", ...more } }] } });
 const device = { driver: "gpu.example.com", pool: "n", device: "d" };
 
-test("admin access takes a namespace that is marked for it", async () => {
+test("admin access requires a labeled namespace", async () => {
   const claim = { metadata: { name: "admin" }, spec: asks({ adminAccess: true }) };
   const templates = API.replace("claims", "claimtemplates");
   const text =
@@ -41,7 +41,7 @@ test("admin access takes a namespace that is marked for it", async () => {
   expect((await s.call("POST", API, claim)).code).toBe(201);
 });
 
-test("devices are given to a claim once, and what is told of them goes with them", async () => {
+test("an allocation is immutable, and device status is removed with it", async () => {
   const made = (await s.call("POST", API, { metadata: { name: "c" }, spec: asks() })).body as resource.ResourceClaim;
   const tell = async (status: object) => {
     const { metadata } = (await s.call("GET", `${API}/c`)).body as resource.ResourceClaim;

@@ -6,7 +6,7 @@ import { checkSelectors, selectorsOf } from "./selectors.ts";
 import { checkStatusAccess } from "./status-access.ts";
 
 export const resourceClaim: Strategy<resource.ResourceClaim> = {
-  // What it asks for can't be changed.
+  // The spec is immutable, so selectors are checked only on create.
   validate: ({ spec }, old) => (old ? [] : checkSelectors(selectorsOf(spec?.devices, "spec.devices"))),
   validateInCluster: (claim, old, parts) => (old ? checkResults(claim, old, parts) : checkRequests(claim, claim.spec?.devices, parts)),
   async guardStatus({ object, old, context, verb, gates }, parts) {

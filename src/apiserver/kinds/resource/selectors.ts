@@ -1,21 +1,20 @@
-// Whether the expressions that select devices mean something. Most clusters have
-// none, and do without CEL.
+// Validates CEL device selectors. CEL is loaded lazily.
 import { deepEqual } from "../../../api/equal.ts";
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 
 type Selectors = readonly resource.DeviceSelector[] | undefined;
-/** Selectors, and where they stand. */
-export type Placed = readonly (readonly [list: Selectors, field: string])[];
+/** Lists of selectors, with their field paths. */
+export type SelectorFields = readonly (readonly [list: Selectors, field: string])[];
 
-/** @param before the same of the stored object: what has not changed was good once */
-export function checkSelectors(now: Placed, before: Placed = []): readonly FieldError[] | Promise<readonly FieldError[]> {
+/** @param before the stored object's selectors; unchanged ones are not checked again */
+export function checkSelectors(now: SelectorFields, before: SelectorFields = []): readonly FieldError[] | Promise<readonly FieldError[]> {
   const fresh = now.filter(([list, field]) => list?.length && !before.some(([old, at]) => at === field && deepEqual(old, list)));
   return fresh.length ? compileAll(fresh) : [];
 }
 
-async function compileAll(placed: Placed): Promise<readonly FieldError[]> {
+async function compileAll(placed: SelectorFields): Promise<readonly FieldError[]> {
   const { compileSelector, isTooCostly } = await import("../../../api/cel/devices.ts");
   const errors = new Errors();
   for (const [list, field] of placed)
@@ -29,8 +28,8 @@ async function compileAll(placed: Placed): Promise<readonly FieldError[]> {
   return errors.list;
 }
 
-/** Of the requests of a claim. One that has both forms is invalid anyway. */
-export const selectorsOf = (claim: resource.DeviceClaim | undefined, field: string): Placed =>
+/** The selectors of a claim's requests. A request with both exactly and firstAvailable is invalid anyway. */
+export const selectorsOf = (claim: resource.DeviceClaim | undefined, field: string): SelectorFields =>
   (claim?.requests ?? []).flatMap(({ exactly, firstAvailable = [] }, i) =>
     exactly && firstAvailable.length > 0
       ? []
