@@ -130,11 +130,11 @@ export class App {
   /** Authenticates, authorizes and audits a request without serving it. Rejects with a StatusError unless the authorizer allows it. */
   async authorize(incoming: Incoming): Promise<Grant> {
     const { api } = this.#options;
-    const asked = parseRequestInfo(incoming);
+    const requestInfo = parseRequestInfo(incoming);
     let code = 200;
     try {
-      const known = await this.#identify(incoming, asked);
-      const attributes = attributesOf(asked, incoming.method, await this.#impersonate(incoming, asked, known));
+      const known = await this.#identify(incoming, requestInfo);
+      const attributes = attributesOf(requestInfo, incoming.method, await this.#impersonate(incoming, requestInfo, known));
       await api.check(attributes, incoming.audit);
       const wanted = wantedUser(incoming);
       const check = async (wider: Attributes): Promise<void> => {
@@ -155,18 +155,18 @@ export class App {
   async #serve(incoming: Incoming, isUpgrade: boolean): Promise<Response> {
     const started = performance.now();
     const { inflight, connect, aggregation, stalls } = this.#options;
-    let asked: RequestInfo | undefined;
+    let requestInfo: RequestInfo | undefined;
     let leave: (() => void) | undefined;
     let reply: Response;
     try {
-      asked = parseRequestInfo(incoming);
-      const { target, watch } = asked;
-      incoming.unhurried = isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.takesLong(asked);
-      const known = await this.#identify(incoming, asked);
-      const user = await this.#impersonate(incoming, asked, known);
-      if (this.#options.faults) await injectFaults(this.#options.faults, incoming, asked, user);
+      requestInfo = parseRequestInfo(incoming);
+      const { target, watch } = requestInfo;
+      incoming.unhurried = isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.takesLong(requestInfo);
+      const known = await this.#identify(incoming, requestInfo);
+      const user = await this.#impersonate(incoming, requestInfo, known);
+      if (this.#options.faults) await injectFaults(this.#options.faults, incoming, requestInfo, user);
       if (!incoming.unhurried) leave = inflight.enter(!isRead(incoming.method));
-      const turn = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, asked, user);
+      const turn = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, requestInfo, user);
       if (turn) {
         const uncount = leave;
         const done = turn instanceof Promise ? await incoming.waits.during(turn) : turn;
@@ -175,36 +175,36 @@ export class App {
           done();
         };
       }
-      const limit = incoming.unhurried ? undefined : requestedTimeout(asked.query);
-      const cause = () => ({ labels: labelsOf(incoming, this.#served(asked)), path: asked!.path, user: user.name });
+      const limit = incoming.unhurried ? undefined : requestedTimeout(requestInfo.query);
+      const cause = () => ({ labels: labelsOf(incoming, this.#served(requestInfo)), path: requestInfo!.path, user: user.name });
       incoming.resumed = () => stalls.mark(cause);
       incoming.resumed();
-      reply = await withRequestDeadline(limit, this.#dispatch(incoming, user, asked, isUpgrade));
+      reply = await withRequestDeadline(limit, this.#dispatch(incoming, user, requestInfo, isUpgrade));
     } catch (error) {
       reply = failure(error, incoming);
       // Handlers answer with their own errors, so these are the chain's: load shedding and timeouts.
       if (error instanceof StatusError && (error.code === 429 || error.code === 504))
-        this.metrics.terminated(labelsOf(incoming, this.#served(asked)), error.code);
+        this.metrics.terminated(labelsOf(incoming, this.#served(requestInfo)), error.code);
     }
     const plain = reply;
     // A webhook's Status may not fit the types of protobuf.
-    if (plain instanceof Failure && asked && !isUpgrade) reply = await plain.negotiated(incoming, asked).catch(() => plain);
+    if (plain instanceof Failure && requestInfo && !isUpgrade) reply = await plain.negotiated(incoming, requestInfo).catch(() => plain);
     stalls.mark(undefined);
     // A long-running request holds its seats only during initialization.
     if (incoming.unhurried) leave?.();
     const code = reply instanceof Reply ? reply.code : reply.status;
     const { audit } = incoming;
-    if (audit) reply = told(audit, incoming.unhurried, code, reply);
+    if (audit) reply = auditResponse(audit, incoming.unhurried, code, reply);
     else incoming.marks = [...incoming.marks, "audit-id", incoming.header("audit-id") || crypto.randomUUID()];
-    const labels = labelsOf(incoming, this.#served(asked));
-    if (asked?.target && labels.resource && this.#options.api.kind(asked.target)?.deprecated) this.metrics.deprecated(labels);
+    const labels = labelsOf(incoming, this.#served(requestInfo));
+    if (requestInfo?.target && labels.resource && this.#options.api.kind(requestInfo.target)?.deprecated) this.metrics.deprecated(labels);
     const left = incoming.unhurried ? this.metrics.enter(labels) : leave;
     incoming.onDone = (bytes) => {
       left?.();
       audit?.reach("ResponseComplete");
       // Its CRD may have been deleted meanwhile.
-      const counted = this.#served(asked) ? labels : labelsOf(incoming, undefined);
-      this.metrics.observe(counted, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds, dryRunOf(asked));
+      const counted = this.#served(requestInfo) ? labels : labelsOf(incoming, undefined);
+      this.metrics.observe(counted, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds, dryRunOf(requestInfo));
     };
     return reply;
   }
@@ -213,59 +213,60 @@ export class App {
   #acquireSeats(
     fairness: Fairness,
     incoming: Incoming,
-    asked: RequestInfo,
+    requestInfo: RequestInfo,
     user: UserInfo,
   ): ReleaseSeats | Promise<ReleaseSeats> | undefined {
-    if (incoming.unhurried && !asked.watch) return undefined;
-    const attributes = attributesOf(asked, incoming.method, user);
+    if (incoming.unhurried && !requestInfo.watch) return undefined;
+    const attributes = attributesOf(requestInfo, incoming.method, user);
     const flow = fairness.classify(attributes);
     incoming.marks = incoming.marks.length > 0 ? [...incoming.marks, ...flow.headers] : flow.headers;
-    const { target, query } = asked;
+    const { target, query } = requestInfo;
     const resource = target && this.#options.api.registry.resources.find(target.group, target.version, target.resource);
     const { seats, after } = resource ? workOf(attributes.verb, query, resource.bucket.size, resource.watchers.size) : oneSeat;
     return fairness.enter(flow, attributes, seats, after);
   }
 
   /** Authorizes non-resource URLs, and routes. Resources are authorized in the verbs, which in-process clients call too. */
-  async #dispatch(incoming: Incoming, user: UserInfo, asked: RequestInfo, isUpgrade: boolean): Promise<Response> {
-    if (!asked.target) await this.#options.api.check({ user, verb: incoming.method.toLowerCase(), path: asked.path }, incoming.audit);
-    return isUpgrade ? this.#routeUpgrade(incoming, user, asked) : this.#route(incoming, user, asked);
+  async #dispatch(incoming: Incoming, user: UserInfo, requestInfo: RequestInfo, isUpgrade: boolean): Promise<Response> {
+    if (!requestInfo.target)
+      await this.#options.api.check({ user, verb: incoming.method.toLowerCase(), path: requestInfo.path }, incoming.audit);
+    return isUpgrade ? this.#routeUpgrade(incoming, user, requestInfo) : this.#route(incoming, user, requestInfo);
   }
 
   /** The response to a request that timed out. */
   late(incoming: Incoming): Response {
     const reply = failure(timeout("request did not complete within the allotted timeout"), incoming);
     this.metrics.terminated(labelsOf(incoming, this.#served(parseRequestInfo(incoming))), reply.code);
-    return incoming.audit ? told(incoming.audit, false, reply.code, reply) : reply;
+    return incoming.audit ? auditResponse(incoming.audit, false, reply.code, reply) : reply;
   }
 
-  #route(incoming: Incoming, user: UserInfo, asked: RequestInfo): Response | Promise<Response> {
+  #route(incoming: Incoming, user: UserInfo, requestInfo: RequestInfo): Response | Promise<Response> {
     const { aggregation } = this.#options;
-    const server = aggregation.serverOf(asked.path);
-    if (server) return aggregation.handle(server, { incoming, user, ...asked });
-    const peer = aggregation.peerOf(incoming, asked);
-    if (peer) return aggregation.handleAtPeer(peer, { incoming, user, ...asked });
-    if (asked.target) return this.#resource(asked.target, { incoming, user, ...asked });
+    const server = aggregation.serverOf(requestInfo.path);
+    if (server) return aggregation.handle(server, { incoming, user, ...requestInfo });
+    const peer = aggregation.peerOf(incoming, requestInfo);
+    if (peer) return aggregation.handleAtPeer(peer, { incoming, user, ...requestInfo });
+    if (requestInfo.target) return this.#resource(requestInfo.target, { incoming, user, ...requestInfo });
     // For HEAD, Hono would replace the Reply with a plain Response and lose its fields.
     const request = incoming.method === "HEAD" ? { method: "GET", url: incoming.url } : incoming;
-    return this.#hono.fetch(request as Request, { incoming, user, ...asked });
+    return this.#hono.fetch(request as Request, { incoming, user, ...requestInfo });
   }
 
   /** The request info, or undefined if its resource is not served. */
-  #served(asked: RequestInfo | undefined): RequestInfo | undefined {
-    return asked?.target && !this.#options.api.serves(asked.target) ? undefined : asked;
+  #served(requestInfo: RequestInfo | undefined): RequestInfo | undefined {
+    return requestInfo?.target && !this.#options.api.serves(requestInfo.target) ? undefined : requestInfo;
   }
 
-  async #routeUpgrade(incoming: Incoming, user: UserInfo, asked: RequestInfo): Promise<Response> {
+  async #routeUpgrade(incoming: Incoming, user: UserInfo, requestInfo: RequestInfo): Promise<Response> {
     const { aggregation, connect } = this.#options;
-    const { target, query } = asked;
-    const server = aggregation.serverOf(asked.path);
-    if (server) return aggregation.upgrade(server, { incoming, user, ...asked });
-    const peer = aggregation.peerOf(incoming, asked);
-    if (peer) return aggregation.upgradeAtPeer(peer, { incoming, user, ...asked });
-    if (asked.path === TUNNEL_PATH) return acceptTunnel(this.#options.api.registry.resources, user);
-    if (wantsMessages(incoming, asked)) {
-      const reply = await this.#route(incoming, user, asked);
+    const { target, query } = requestInfo;
+    const server = aggregation.serverOf(requestInfo.path);
+    if (server) return aggregation.upgrade(server, { incoming, user, ...requestInfo });
+    const peer = aggregation.peerOf(incoming, requestInfo);
+    if (peer) return aggregation.upgradeAtPeer(peer, { incoming, user, ...requestInfo });
+    if (requestInfo.path === TUNNEL_PATH) return acceptTunnel(this.#options.api.registry.resources, user);
+    if (wantsMessages(incoming, requestInfo)) {
+      const reply = await this.#route(incoming, user, requestInfo);
       if (!(reply instanceof Reply) || typeof reply.payload !== "function") return reply;
       return new Switch(async ({ socket, head }) => (await import("./http/websocket.ts")).sendMessages(incoming, socket, head, reply));
     }
@@ -273,25 +274,25 @@ export class App {
     return connect.upgrade({ incoming, context: { user, audit: incoming.audit }, target, query });
   }
 
-  async #identify(incoming: Incoming, asked: RequestInfo): Promise<UserInfo> {
+  async #identify(incoming: Incoming, requestInfo: RequestInfo): Promise<UserInfo> {
     const { audit } = this.#options;
-    const known = await this.#authenticated(incoming, asked).catch((error: unknown) => {
+    const known = await this.#authenticated(incoming, requestInfo).catch((error: unknown) => {
       // Audit the failed authentication.
-      if (audit) incoming.audit = this.#received(audit, incoming, asked, undefined);
+      if (audit) incoming.audit = this.#received(audit, incoming, requestInfo, undefined);
       throw error;
     });
     if (audit) {
-      incoming.audit = this.#received(audit, incoming, asked, known);
+      incoming.audit = this.#received(audit, incoming, requestInfo, known);
       const told = incoming.audit && audit.confirmed(incoming.audit);
       if (told) await told;
     }
     return known;
   }
 
-  async #impersonate(incoming: Incoming, asked: RequestInfo, known: UserInfo): Promise<UserInfo> {
+  async #impersonate(incoming: Incoming, requestInfo: RequestInfo, known: UserInfo): Promise<UserInfo> {
     const wanted = wantedUser(incoming);
     if (!wanted) return known;
-    const { user, constraint } = await this.#impersonation.authorize(attributesOf(asked, incoming.method, known), wanted);
+    const { user, constraint } = await this.#impersonation.authorize(attributesOf(requestInfo, incoming.method, known), wanted);
     incoming.audit?.impersonates(user, constraint);
     impersonators.set(user, known.name);
     return user;
@@ -314,10 +315,10 @@ export class App {
     return known;
   }
 
-  #received(audit: Audit, incoming: Incoming, asked: RequestInfo, user: UserInfo | undefined): AuditRecord | undefined {
+  #received(audit: Audit, incoming: Incoming, requestInfo: RequestInfo, user: UserInfo | undefined): AuditRecord | undefined {
     return audit.begin({
       id: incoming.header("audit-id") || crypto.randomUUID(),
-      attributes: attributesOf(asked, incoming.method, user ?? nobody),
+      attributes: attributesOf(requestInfo, incoming.method, user ?? nobody),
       uri: incoming.target,
       userAgent: incoming.header("user-agent") ?? "",
       sourceIPs: sourcesOf(incoming),
@@ -432,7 +433,7 @@ const prometheus = { "content-type": METRICS_CONTENT_TYPE };
 const nobody: UserInfo = { name: "", groups: [] };
 
 /** Audits a response that is about to be sent. A long-running request is audited again when it ends. */
-function told(audit: AuditRecord, lasts: boolean, code: number, reply: Response): Response {
+function auditResponse(audit: AuditRecord, lasts: boolean, code: number, reply: Response): Response {
   audit.responded(code);
   if (lasts || audit.isUnknown) audit.reach("ResponseStarted");
   if (!lasts) audit.reach("ResponseComplete");

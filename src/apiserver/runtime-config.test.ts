@@ -1,4 +1,4 @@
-// --runtime-config as clients of an apiserver meet it.
+// The effect of --runtime-config on API clients.
 
 import { expect, test } from "bun:test";
 import { defaultGates, FeatureGates } from "../api/features/gates.ts";
@@ -13,7 +13,7 @@ const { parse } = runtimeConfig;
 const left = (text: string) =>
   new Set(resourceKinds.filter((kind) => isServed(kind, gated, parse(text))).map((kind) => `${kind.group}/${kind.version}`));
 
-test("a resource counts more than its version, that than its stage, and that than all", () => {
+test("the most specific key wins", () => {
   expect(left("api/v1=true,batch/v1/jobs,api/all=false")).toEqual(new Set(["/v1", "batch/v1", "metrics.k8s.io/v1beta1"]));
   expect(left("api/beta=true,storagemigration.k8s.io/v1beta1=0,metrics.k8s.io/v1beta1=false,api/all=false")).toEqual(
     new Set(["admissionregistration.k8s.io/v1beta1"]),
@@ -29,7 +29,7 @@ test.each([
   expect(() => parse(text)).toThrow(message);
 });
 
-test("what comes to nothing is told", () => {
+test("keys without effect cause a warning", () => {
   const config = parse("api/alpha=true,batch/v1=true,resource.k8s.io/v1beta1=true,storagemigration.k8s.io/v1beta1=true");
   expect(runtimeConfigWarnings(config, resourceKinds, defaultGates)).toEqual([
     "--runtime-config resource.k8s.io/v1beta1=true is ignored: this server has no such version or resource",
@@ -37,7 +37,7 @@ test("what comes to nothing is told", () => {
   ]);
 });
 
-test.skipIf(lacks("kubectl"))("what is off is neither served nor named, and its objects wait in the store", async () => {
+test.skipIf(lacks("kubectl"))("a disabled API is neither served nor in discovery, and its objects stay stored", async () => {
   const store = new MemoryStore();
   const budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
   {

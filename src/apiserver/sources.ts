@@ -70,14 +70,14 @@ export function fairnessSource(resources: Resources, now: () => number): Fairnes
     generation: () => levels.generation + schemas.generation,
     tell({ metadata, spec }, condition) {
       const conditions = [{ ...condition, lastTransitionTime: timestamp(now()) }];
-      const told = storage.update(schemas, metadata.name!, (current) => {
+      const updating = storage.update(schemas, metadata.name!, (current) => {
         const live = current?.object as flowcontrol.FlowSchema | undefined;
         // The spec has changed, which triggers another sync.
         if (!live || !deepEqual(live.spec, spec)) return { keep: true };
         return { put: { ...live, status: { ...live.status, conditions } } };
       });
       // The next change, or another API server, retries the update.
-      told.catch(() => undefined);
+      updating.catch(() => undefined);
     },
   };
 }

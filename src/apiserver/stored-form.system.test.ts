@@ -1,5 +1,4 @@
-// What lies in a real etcd: upstream's keys, and values in upstream's protobuf
-// form, as etcdctl shows them.
+// Checks with etcdctl that a real etcd holds upstream's keys and protobuf values.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -150,7 +149,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     await etcd?.[Symbol.asyncDispose]();
   });
 
-  test("lie under upstream's keys, as protobuf of the kind's stored version", () => {
+  test("are stored under upstream's keys, as protobuf of the storage version", () => {
     for (const [, key, object] of objects) {
       const value = etcdctl("get", key, "--print-value-only");
       expect([key, value.subarray(0, 4).toString("latin1")]).toEqual([key, "k8s\0"]);
@@ -160,7 +159,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     }
   });
 
-  test("all of them do, those that a new cluster has from the start too", () => {
+  test("all use protobuf, including the bootstrap objects", () => {
     const all = values("/registry/");
     expect(all.length).toBeGreaterThan(50);
     const other = all.filter(({ value }) => Buffer.from(value, "base64").subarray(0, 4).toString("latin1") !== "k8s\0");
@@ -169,7 +168,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     expect(other.map(({ key }) => Buffer.from(key, "base64").toString()).filter((key) => !key.startsWith(asJson))).toEqual([]);
   });
 
-  test("hold no resourceVersion, which is the store's to tell", async () => {
+  test("contain no resourceVersion", async () => {
     const target = { ...objects[3]![0], name: "c" };
     await api.update(target, { ...(await api.get<KubeObject>(target)), data: { changed: "yes" } });
     const { value } = values("/registry/configmaps/default/c")[0]!;
@@ -178,13 +177,13 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     expect(stored.metadata.resourceVersion ?? "").toBe("");
   });
 
-  test("expire with a lease of the store where they are events, or say which server runs", () => {
+  test("have an etcd lease if they are Events or endpoint leases", () => {
     const ids = etcdctl("lease", "list")
       .toString()
       .match(/^[0-9a-f]{16}$/gm)!;
     const told = ids.map((id) => etcdctl("lease", "timetolive", id, "--keys").toString());
     const granted = (key: string) => /granted with TTL\((\d+s)\)/.exec(told.find((t) => t.includes(key)) ?? "")?.[1];
-    // An hour, and what the lease is shared for.
+    // One hour, plus the lease reuse time.
     expect(granted("/registry/events/default/e")).toBe("3660s");
     expect(granted("/registry/masterleases/192.0.2.1")).toBe("15s");
   });
@@ -213,7 +212,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     }
   });
 
-  test("health is asked of etcd, and a failure of it told by name", async () => {
+  test("health checks query etcd, and name it when it fails", async () => {
     const get = async (path: string) => {
       const r = await fetch(`${server.server}${path}`, { tls: { ca: server.ca, ...server.admin } });
       return [r.status, await r.text()] as const;

@@ -68,7 +68,7 @@ interface ImagePolicyFile {
   readonly defaultAllow?: boolean;
 }
 
-async function imagePolicy(text: string, folder: string): Promise<ImagePolicy> {
+async function imagePolicy(text: string, baseDir: string): Promise<ImagePolicy> {
   const { imagePolicy: given = {} } = readFields<{ imagePolicy?: ImagePolicyFile }>(text, {
     imagePolicy: {
       kubeConfigFile: "string",
@@ -87,7 +87,7 @@ async function imagePolicy(text: string, folder: string): Promise<ImagePolicy> {
     if (value < 0 || value * unit > most) throw new Error(`imagePolicy.${key}: valid value is between 1 and ${most / unit}, got ${value}`);
     return value === 0 ? fallback : value * unit;
   };
-  const client = await ReviewClient.open(resolve(folder, kubeConfigFile), { backoff: milliseconds("retryBackoff", 1, 300_000, 500) });
+  const client = await ReviewClient.open(resolve(baseDir, kubeConfigFile), { backoff: milliseconds("retryBackoff", 1, 300_000, 500) });
   return {
     review: (spec) => client.ask({ kind: "ImageReview", apiVersion: "imagepolicy.k8s.io/v1alpha1", metadata: {}, spec, status: {} }),
     allowTtl: milliseconds("allowTTL", 1000, 1_800_000, 300_000),
@@ -143,12 +143,12 @@ function limitedResources(text: string): readonly LimitedResource[] {
   return list;
 }
 
-type Reader = (text: string, folder: string, gates: FeatureGates) => unknown;
+type Reader = (text: string, baseDir: string, gates: FeatureGates) => unknown;
 
 /** @param kinds what the directory may hold */
 const manifests =
   (kind: string, ...kinds: ManifestKind[]): Reader =>
-  async (text, _folder, gates) => {
+  async (text, _baseDir, gates) => {
     const fields: Fields = {
       staticManifestsDir: "string",
       ...(kind === WEBHOOKS && { kubeConfigFile: "string" }),

@@ -41,11 +41,12 @@ export function serviceProblem(collections: Collections, { spec }: RemoteService
 }
 
 /** Sets the Available condition. Returns the same array if nothing changes. */
-export function withAvailable(conditions: readonly Condition[], said: Availability, now: string): readonly Condition[] {
+export function withAvailable(conditions: readonly Condition[], availability: Availability, now: string): readonly Condition[] {
   const before = conditions.find((c) => c.type === "Available");
-  if (before?.status === said.status && before.reason === said.reason && before.message === said.message) return conditions;
-  const lastTransitionTime = before?.status === said.status ? (before.lastTransitionTime ?? now) : now;
-  const { status, ...why } = said;
+  if (before?.status === availability.status && before.reason === availability.reason && before.message === availability.message)
+    return conditions;
+  const lastTransitionTime = before?.status === availability.status ? (before.lastTransitionTime ?? now) : now;
+  const { status, ...why } = availability;
   const next: Condition = { type: "Available", status, lastTransitionTime, ...why };
   return before ? conditions.map((c) => (c === before ? next : c)) : [...conditions, next];
 }

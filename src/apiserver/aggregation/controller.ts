@@ -118,10 +118,10 @@ export class AvailabilityController {
       if (service) await this.#updateCondition(name, local);
       return;
     }
-    const said = serviceProblem(this.#registry.resources, service) ?? (await this.#check(name, service));
+    const observed = serviceProblem(this.#registry.resources, service) ?? (await this.#check(name, service));
     if (this.#ending.signal.aborted) return;
-    await this.#updateCondition(name, said);
-    if (said.status !== "True") return { requeueAfter: this.#retries.when(name) };
+    await this.#updateCondition(name, observed);
+    if (observed.status !== "True") return { requeueAfter: this.#retries.when(name) };
     this.#retries.forget(name);
     return { requeueAfter: INTERVAL };
   }
@@ -170,14 +170,18 @@ export class AvailabilityController {
     this.#changed();
   }
 
-  async #updateCondition(name: string, said: Availability): Promise<void> {
+  async #updateCondition(name: string, observed: Availability): Promise<void> {
     const now = timestamp(this.#registry.now());
-    const next = ({ status }: apiregistration.APIService) => withAvailable(status?.conditions ?? [], said, now);
+    const next = ({ status }: apiregistration.APIService) => withAvailable(status?.conditions ?? [], observed, now);
     const known = this.#resource.bucket.get(name)?.object as apiregistration.APIService | undefined;
     if (!known || next(known) === known.status?.conditions) return;
-    if (said.status !== "True" && condition(known, "Available")?.status === "True")
-      this.#registry.metrics.unavailableApiServices.inc(1, { name, reason: said.reason ?? "" });
-    log.info("changing APIService availability", { name, newStatus: said.status, message: said.message, reason: said.reason }, 2);
+    if (observed.status !== "True" && condition(known, "Available")?.status === "True")
+      this.#registry.metrics.unavailableApiServices.inc(1, { name, reason: observed.reason ?? "" });
+    log.info(
+      "changing APIService availability",
+      { name, newStatus: observed.status, message: observed.message, reason: observed.reason },
+      2,
+    );
     try {
       await update(
         this.#registry,

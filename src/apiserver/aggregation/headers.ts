@@ -28,10 +28,10 @@ export function passedOn({ fields, remote }: Incoming): Fields {
 }
 
 /** Characters that are invalid in header names, and the percent sign. */
-const UNFIT = /[^!#$&'*+\-.^_`|~0-9A-Za-z]/gu;
+const NEEDS_ESCAPE = /[^!#$&'*+\-.^_`|~0-9A-Za-z]/gu;
 
 const escapeName = (key: string): string =>
-  key.replace(UNFIT, (c) => [...Buffer.from(c)].map((byte) => `%${byte.toString(16).toUpperCase().padStart(2, "0")}`).join(""));
+  key.replace(NEEDS_ESCAPE, (c) => [...Buffer.from(c)].map((byte) => `%${byte.toString(16).toUpperCase().padStart(2, "0")}`).join(""));
 
 /** Each group has a header of its own: joined by commas they would be one group. */
 export function identityHeaders({ name, uid, groups, extra = {} }: UserInfo): Fields {

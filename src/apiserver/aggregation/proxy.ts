@@ -148,11 +148,11 @@ export class AggregationProxy {
   }
 
   /** This server authorizes the request before the aggregated server does. */
-  async #authorize({ incoming, user, path, target: asked, watch }: Forwarded): Promise<void> {
+  async #authorize({ incoming, user, path, target: parsedTarget, watch }: Forwarded): Promise<void> {
     // The backend could resolve dot segments to a path that was not authorized.
     if (path.split("/").some((part) => part === "." || part === ".."))
       throw badRequest("the path has a segment that consists only of dots");
-    const target = asked ?? longestTarget(path);
+    const target = parsedTarget ?? longestTarget(path);
     // Non-resource URLs have been authorized already.
     if (!target) return;
     const verb = resourceVerb(incoming.method, target, watch);

@@ -64,9 +64,9 @@ export class LogFile {
   /** "audit-2026-01-31T10-20-30.400.log" */
   #backup(at: number): string {
     const { path } = this.#options;
-    const ending = extname(path);
+    const extension = extname(path);
     const time = new Date(at).toISOString().slice(0, -1).replaceAll(":", "-");
-    return join(dirname(path), `${basename(path, ending)}-${time}${ending}`);
+    return join(dirname(path), `${basename(path, extension)}-${time}${extension}`);
   }
 
   #rotate(): void {
@@ -84,17 +84,17 @@ export class LogFile {
   #tidy(): void {
     const { path, maxBackups, maxAge } = this.#options;
     if (maxBackups === 0 && maxAge === 0) return;
-    const [folder, ending] = [dirname(path), extname(path)];
-    const start = `${basename(path, ending)}-`;
+    const [directory, extension] = [dirname(path), extname(path)];
+    const start = `${basename(path, extension)}-`;
     const oldest = maxAge > 0 ? this.#now() - maxAge : Number.NEGATIVE_INFINITY;
-    const backups = readdirSync(folder).flatMap((name) => {
-      const plain = name.endsWith(GZIP_SUFFIX) ? name.slice(0, -PACKED.length) : name;
-      const time = plain.startsWith(start) && plain.endsWith(ending) ? plain.slice(start.length, plain.length - ending.length) : "";
+    const backups = readdirSync(directory).flatMap((name) => {
+      const plain = name.endsWith(GZIP_SUFFIX) ? name.slice(0, -GZIP_SUFFIX.length) : name;
+      const time = plain.startsWith(start) && plain.endsWith(extension) ? plain.slice(start.length, plain.length - extension.length) : "";
       const m = /^(\d{4}-\d\d-\d\dT\d\d)-(\d\d)-(\d\d\.\d{3})$/.exec(time);
       return m ? [{ name, at: Date.parse(`${m[1]}:${m[2]}:${m[3]}Z`) }] : [];
     });
     backups.sort((a, b) => b.at - a.at);
     for (const [i, { name, at }] of backups.entries())
-      if (at < oldest || (maxBackups > 0 && i >= maxBackups)) rmSync(join(folder, name), { force: true });
+      if (at < oldest || (maxBackups > 0 && i >= maxBackups)) rmSync(join(directory, name), { force: true });
   }
 }

@@ -88,10 +88,10 @@ export class Audit {
   #write(event: Event, record: AuditRecord): boolean {
     this.#events.inc();
     const { webhook: most } = this.#options.largest ?? {};
-    const told = this.#webhook && shortened(event, most);
-    if (told && this.#options.webhook?.strict && event.fields.stage === "RequestReceived")
-      this.#deliveries.set(record, this.#webhook!.deliver(told.trimEnd()));
-    else if (told) this.#webhook?.tell(told.trimEnd());
+    const payload = this.#webhook && shortened(event, most);
+    if (payload && this.#options.webhook?.strict && event.fields.stage === "RequestReceived")
+      this.#deliveries.set(record, this.#webhook!.deliver(payload.trimEnd()));
+    else if (payload) this.#webhook?.tell(payload.trimEnd());
     else if (this.#webhook) this.#errors.inc(1, webhookLabels);
     return !this.#options.path || this.#writeLine(event);
   }

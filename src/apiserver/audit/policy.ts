@@ -72,9 +72,9 @@ function ruleMatches(rule: Rule, { user, verb, resource, path }: Attributes): bo
 
 function names(
   { group = "", resources = [], resourceNames = [] }: GroupResources,
-  { group: asked, resource, subresource, name = "" }: NonNullable<Attributes["resource"]>,
+  { group: requestGroup, resource, subresource, name = "" }: NonNullable<Attributes["resource"]>,
 ): boolean {
-  if (group !== asked && group !== "*") return false;
+  if (group !== requestGroup && group !== "*") return false;
   if (resources.length === 0) return true;
   const whole = subresource ? `${resource}/${subresource}` : resource;
   const forms = ["*", whole, `${resource}/*`, ...(subresource ? [`*/${subresource}`] : [])];

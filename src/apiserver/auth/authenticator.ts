@@ -98,12 +98,12 @@ export class Authenticator {
   async review(token: string, audiences: readonly string[]): Promise<Reviewed | undefined> {
     const { serviceAccounts } = this.#options;
     const own = serviceAccounts?.audiences ?? [];
-    const asked = audiences.length ? audiences : own;
+    const requested = audiences.length ? audiences : own;
     // A static token is valid only for the API server's audiences.
     const user = this.#staticUsers.get(token);
-    if (!user) return (await serviceAccounts?.review(token, asked)) ?? this.#authenticateExternally(token, asked);
-    const common = own.filter((a) => asked.includes(a));
-    return common.length || !asked.length ? { user, audiences: common } : undefined;
+    if (!user) return (await serviceAccounts?.review(token, requested)) ?? this.#authenticateExternally(token, requested);
+    const common = own.filter((a) => requested.includes(a));
+    return common.length || !requested.length ? { user, audiences: common } : undefined;
   }
 
   /** Tries each token source. An error in one does not stop the next. */

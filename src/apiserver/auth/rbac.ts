@@ -22,10 +22,10 @@ const has = (list: readonly string[] | undefined, value: string) => list?.includ
 /** The resource as rules name it, such as "pods" or "pods/log". */
 const combined = (r: Attributes["resource"]) => (r?.subresource ? `${r.resource}/${r.subresource}` : (r?.resource ?? ""));
 
-function listed(resources: readonly string[] | undefined, asked: string, subresource: string | undefined): boolean {
+function listed(resources: readonly string[] | undefined, requested: string, subresource: string | undefined): boolean {
   if (!resources) return false;
   for (const x of resources)
-    if (x === asked || x === "*" || (subresource !== undefined && x.startsWith("*/") && x.slice(2) === subresource)) return true;
+    if (x === requested || x === "*" || (subresource !== undefined && x.startsWith("*/") && x.slice(2) === subresource)) return true;
   return false;
 }
 
@@ -35,11 +35,11 @@ function pathMatches(urls: readonly string[] | undefined, path: string): boolean
   return false;
 }
 
-function ruleAllows(rule: rbac.PolicyRule, a: Attributes, asked: string): boolean {
+function ruleAllows(rule: rbac.PolicyRule, a: Attributes, requested: string): boolean {
   const r = a.resource;
   if (!r) return pathMatches(rule.nonResourceURLs, a.path) && has(rule.verbs, a.verb);
   return (
-    listed(rule.resources, asked, r.subresource) &&
+    listed(rule.resources, requested, r.subresource) &&
     has(rule.apiGroups, r.group) &&
     has(rule.verbs, a.verb) &&
     (!rule.resourceNames?.length || (r.name !== undefined && rule.resourceNames.includes(r.name)))
@@ -48,8 +48,8 @@ function ruleAllows(rule: rbac.PolicyRule, a: Attributes, asked: string): boolea
 
 /** Whether any rule allows the request. */
 export function rulesAllow(rules: readonly rbac.PolicyRule[], a: Attributes): boolean {
-  const asked = combined(a.resource);
-  return rules.some((rule) => ruleAllows(rule, a, asked));
+  const requested = combined(a.resource);
+  return rules.some((rule) => ruleAllows(rule, a, requested));
 }
 
 export class RbacAuthorizer {

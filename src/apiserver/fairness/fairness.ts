@@ -190,8 +190,8 @@ export class Fairness {
 
   #updateCondition(schema: flowcontrol.FlowSchema, hasLevel: boolean): void {
     const wanted = found(schema.spec.priorityLevelConfiguration.name, hasLevel);
-    const said = schema.status?.conditions?.find((c) => c.type === wanted.type);
-    if (said?.status !== wanted.status || said?.message !== wanted.message) this.#source.tell(schema, wanted);
+    const existing = schema.status?.conditions?.find((c) => c.type === wanted.type);
+    if (existing?.status !== wanted.status || existing?.message !== wanted.message) this.#source.tell(schema, wanted);
   }
 
   #level(name: string, config: flowcontrol.PriorityLevelConfiguration, shares: number): void {

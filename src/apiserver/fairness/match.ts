@@ -15,8 +15,8 @@ function isSubject({ kind, user, group, serviceAccount: account }: flowcontrol.S
   return account.name === "*" ? name.startsWith(all) : name === all + account.name;
 }
 
-const isPath = (asked: string) => (path: string) =>
-  path === "*" || path === asked || asked.startsWith(path.replace(/\*$/, "").replace(/\/?$/, "/"));
+const isPath = (requestPath: string) => (path: string) =>
+  path === "*" || path === requestPath || requestPath.startsWith(path.replace(/\*$/, "").replace(/\/?$/, "/"));
 
 export const matches = ({ spec }: flowcontrol.FlowSchema, { user, verb, path, resource }: Attributes): boolean =>
   (spec.rules ?? []).some((rule) => {

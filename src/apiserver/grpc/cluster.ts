@@ -101,13 +101,13 @@ export function cluster(rest: Rest, { explainers, store, recorder }: Inside): Se
           readLatency(store),
           store.status(),
         ]);
-        const told = latency === undefined ? [...errors, "no quorum confirmed a read"] : errors;
+        const allErrors = latency === undefined ? [...errors, "no quorum confirmed a read"] : errors;
         return {
           members: members.map(({ urls, ...member }) => ({ ...member, urls: [...urls] })),
           readLatency: latency ?? 0,
           size: BigInt(dbSize),
           version,
-          errors: told,
+          errors: allErrors,
         };
       } catch (error) {
         throw error instanceof StoreError ? new RpcError(Code.Unavailable, error.message, { cause: error }) : error;

@@ -53,11 +53,11 @@ async function visibleSince(grant: Grant, resources: Resources, namespace: strin
 
 export function flows(rest: Rest, resources: Resources, tls: TlsClientOptions): Service {
   return service(FlowLogs, {
-    listFlows: (asked, context) =>
+    listFlows: (original, context) =>
       rest.guarded(context, async (signal) => {
-        const { namespace, since } = asked;
+        const { namespace, since } = original;
         const earliest = await visibleSince(await rest.authorize(context, "GET", pathOf({ ...pods, namespace })), resources, namespace);
-        const request = since < earliest ? { ...asked, since: BigInt(earliest) } : asked;
+        const request = since < earliest ? { ...original, since: BigInt(earliest) } : original;
         // With the server's own permissions: the caller need not see Nodes.
         const { entries } = await list(resources.need("", "v1", "nodes"), undefined, { resourceVersion: "0" });
         const waiting = entries.map((entry) => entry.object as core.Node).values();

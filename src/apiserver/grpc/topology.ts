@@ -66,10 +66,10 @@ export function topologyOf({ nodes, pods, nodeStatuses, pools }: ClusterObjects)
     const { conditions = [], addresses = [] } = node.status ?? {};
     const unavailable = conditions.find(({ type, status }) => type === "NetworkUnavailable" && status === "True");
     // If a node has several CalicoNodeStatus objects, use the newest.
-    const [told] = nodeStatuses
+    const [newest] = nodeStatuses
       .filter(({ spec, status }) => spec.node === name && status?.bgp)
       .sort((a, b) => (b.status!.lastUpdated ?? "").localeCompare(a.status!.lastUpdated ?? ""));
-    const { peersV4, peersV6 } = told?.status?.bgp ?? {};
+    const { peersV4, peersV6 } = newest?.status?.bgp ?? {};
     return {
       name,
       ready: conditions.some(({ type, status }) => type === "Ready" && status === "True"),

@@ -160,9 +160,9 @@ export class Incoming {
 
 /** A request's source IPs: those in forwarding headers, then the peer's address. */
 export function sourcesOf(incoming: Incoming): string[] {
-  const said = incoming.headerValues("x-forwarded-for").flatMap((value) => value.split(","));
+  const forwardedFor = incoming.headerValues("x-forwarded-for").flatMap((value) => value.split(","));
   const real = incoming.header("x-real-ip");
-  const ips = (said.length > 0 ? said : real ? [real] : []).map((text) => text.trim()).filter((text) => isIP(text) !== 0);
+  const ips = (forwardedFor.length > 0 ? forwardedFor : real ? [real] : []).map((text) => text.trim()).filter((text) => isIP(text) !== 0);
   const peer = incoming.remote
     .replace(/:\d*$/, "")
     .replace(/^\[|\]$/g, "")

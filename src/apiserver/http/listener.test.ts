@@ -151,7 +151,7 @@ test("HTTP/2: an answer waits for a short body that is on its way, and the reque
   }
 });
 
-test("a port in use is told", async () => {
+test("a port in use is reported", async () => {
   const again = new Listener({
     host: "127.0.0.1",
     port,

@@ -1,5 +1,4 @@
-// How the port behaves on the wire: real sockets, clients of others, and those
-// that break the rules.
+// The listener's wire behavior, with real sockets, third-party clients and malformed requests.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
@@ -214,7 +213,7 @@ describe.skipIf(lacks("curl"))(curl ? "curl" : "curl (not on PATH)", () => {
       writeFileSync(file, "x".repeat(1000));
       expect(await run([...base(...flags, "--data-binary", `@${file}`), `https://127.0.0.1:${port}/limited`])).toBe(`1000 ${version} 200`);
       writeFileSync(file, "x".repeat(5_000_000));
-      // With its length told, and without.
+      // With and without Content-Length.
       for (const more of [
         ["--expect100-timeout", "20"],
         ["-H", "transfer-encoding: chunked"],
@@ -235,7 +234,7 @@ test.skipIf(lacks("nghttp"))(`nghttp gets an answer${nghttp ? "" : " (nghttp is 
   expect(out).toContain(":status: 200");
 });
 
-test("a connection's certificate counts for all its requests, and one that is wrong is told and counts for none", async () => {
+test("a client certificate applies to all requests of its connection, and an invalid one is reported", async () => {
   const request = "GET /who HTTP/1.1\r\nHost: a\r\n\r\n";
   const last = "GET /who HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
   for (const [client, subject, error] of [
@@ -287,7 +286,7 @@ test("a handler that throws gives 500; a writer that throws breaks the answer of
   two.destroy();
 });
 
-test("no value of a field ends its line", async () => {
+test("header values cannot inject line breaks", async () => {
   const got = await talk("GET /headers HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
   const utf8 = Buffer.from(got, "latin1").toString();
   expect(utf8).toContain('\r\nwarning: 299 - "spec.č  evil: 1"\r\nwarning: 299 - two\r\nx-latin: ĊČ'.slice(0, 40));
@@ -324,7 +323,7 @@ test("a client that closes its half gets its answer; a watch ends", async () => 
   await untilTrue(() => seen.ended === before + 1);
 });
 
-test("a thousand watches on one connection all hear of everything, and end with it", async () => {
+test("a thousand watches on one connection get every event, and end with it", async () => {
   await using many = await start({ maxStreams: 1000 });
   const before = { ...seen };
   const two = await session(many.port);
@@ -343,7 +342,7 @@ test("a thousand watches on one connection all hear of everything, and end with 
 });
 
 for (const version of [1, 2]) {
-  test(`HTTP/${version}: who does not read stops who writes, and its end ends that`, async () => {
+  test(`HTTP/${version}: a stalled reader blocks the writer, and disconnecting ends it`, async () => {
     const before = { ...seen };
     let gone: () => void;
     if (version === 1) {
@@ -420,7 +419,7 @@ test("an answer of many parts comes as it is to readers that keep it waiting", a
   two.destroy();
 });
 
-describe("a connection that becomes another protocol", () => {
+describe("an upgraded connection", () => {
   const upgrade = "GET /exec HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n\r\n";
   test("carries what follows both ways, from the first byte, in any amount", async () => {
     const before = seen.tunnels;
@@ -499,7 +498,7 @@ test("idle connections, and those that never ask, are ended", async () => {
   for (const w of [silent, silent2, idle, slow]) w.socket.destroy();
 });
 
-test("a port that closes says so, lets answers end, and cuts off what has no end", async () => {
+test("closing sends GOAWAY, drains responses and ends streams", async () => {
   const release = Promise.withResolvers<void>();
   const own = await start({
     handler: async (request) => (request.target === "/slow" ? release.promise.then(() => text(200, "whole")) : handler(request)),
@@ -523,7 +522,7 @@ test("a port that closes says so, lets answers end, and cuts off what has no end
   await expect(wire({ at: own.port })).rejects.toMatchObject({ code: "ECONNREFUSED" });
 });
 
-test("by chance, a client is asked to connect anew, and its requests are answered", async () => {
+test("a random GOAWAY loses no requests", async () => {
   await using own = await start({ goawayChance: 1 });
   const two = await session(own.port);
   let code = -1;
@@ -538,7 +537,7 @@ test("by chance, a client is asked to connect anew, and its requests are answere
   expect(w.got.match(/HTTP\/1\.1 200/g)).toHaveLength(2);
 });
 
-test("a handler that takes too long is answered in its place, and a reader that takes too long is broken off", async () => {
+test("slow handlers and slow readers time out", async () => {
   let asked = 0;
   let open = 0;
   await using own = await start({
@@ -548,7 +547,7 @@ test("a handler that takes too long is answered in its place, and a reader that 
       asked++;
       open++;
       request.onDone = () => open--;
-      // A stream of an unhurried one has all the time it wants.
+      // A long-running request has no timeout.
       request.unhurried = request.target === "/ticks";
       return handler(request);
     },
@@ -602,7 +601,7 @@ test("an answer is done when its client has taken it, and not before", async () 
   two.destroy();
 });
 
-test("gzip is given to who asks for it by that word, of what is not packed already", async () => {
+test("gzip is used if the client accepts it and the body is not yet encoded", async () => {
   const two = await session();
   for (const [accept, encoding, path = "/large"] of [
     ["deflate, gzip", "gzip"],

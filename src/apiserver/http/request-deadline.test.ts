@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { requestedTimeout, withRequestDeadline } from "./request-deadline.ts";
 
-test("a request's own timeout is a duration, and nothing or zero leaves it to the server", () => {
+test("?timeout= is a duration, and empty or zero means the default", () => {
   const asked = (text: string) => requestedTimeout(new URLSearchParams(text));
   expect(["", "timeout=", "timeout=0s", "timeout=1.5s", "timeout=3m"].map(asked)).toEqual([undefined, undefined, undefined, 1500, 180_000]);
   expect(() => asked("timeout=invalid")).toThrow('invalid timeout specified in the request URL - time: invalid duration "invalid"');
 });
 
-test("an answer counts that comes in time", async () => {
+test("a response within the deadline is returned", async () => {
   expect(await withRequestDeadline(10_000, Promise.resolve("there"))).toBe("there");
   expect(withRequestDeadline(1, new Promise(() => {}))).rejects.toThrow("request did not complete within the allotted timeout");
 });

@@ -91,12 +91,12 @@ const methods = new Set(["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNE
 
 /**
  * The metric labels of a request. They contain no client-chosen values, which bounds their cardinality.
- * @param asked undefined if the URL is malformed or its resource is not served
+ * @param requestInfo undefined if the URL is malformed or its resource is not served
  */
-export function labelsOf(incoming: Incoming, asked: RequestInfo | undefined): RequestLabels {
-  const { group = "", version = "", resource = "", subresource = "", name, namespace } = asked?.target ?? {};
+export function labelsOf(incoming: Incoming, requestInfo: RequestInfo | undefined): RequestLabels {
+  const { group = "", version = "", resource = "", subresource = "", name, namespace } = requestInfo?.target ?? {};
   return {
-    verb: verbOf(incoming, asked),
+    verb: verbOf(incoming, requestInfo),
     group,
     version,
     resource,
@@ -106,19 +106,19 @@ export function labelsOf(incoming: Incoming, asked: RequestInfo | undefined): Re
 }
 
 /** The label `dry_run`. */
-export function dryRunOf(asked: RequestInfo | undefined): string {
-  if (!asked?.query.has("dryRun")) return "";
-  return asked.query.getAll("dryRun").every((value) => value === "All") ? "All" : "invalid";
+export function dryRunOf(requestInfo: RequestInfo | undefined): string {
+  if (!requestInfo?.query.has("dryRun")) return "";
+  return requestInfo.query.getAll("dryRun").every((value) => value === "All") ? "All" : "invalid";
 }
 
 const connections = new Set<string | undefined>(["log", "exec", "portforward", "attach", "proxy"]);
 
-function verbOf(incoming: Incoming, asked: RequestInfo | undefined): string {
+function verbOf(incoming: Incoming, requestInfo: RequestInfo | undefined): string {
   const { method } = incoming;
-  if (asked?.watch) return "WATCH";
-  if (connections.has(asked?.target?.subresource) || (incoming.unhurried && incoming.header("upgrade"))) return "CONNECT";
+  if (requestInfo?.watch) return "WATCH";
+  if (connections.has(requestInfo?.target?.subresource) || (incoming.unhurried && incoming.header("upgrade"))) return "CONNECT";
   if (!methods.has(method)) return "other";
-  const collection = asked?.target && asked.target.name === undefined;
+  const collection = requestInfo?.target && requestInfo.target.name === undefined;
   if (isRead(method)) return collection ? "LIST" : method;
   return method === "PATCH" && incoming.header("content-type") === "application/apply-patch+yaml" ? "APPLY" : method;
 }

@@ -1,5 +1,4 @@
-// Requests as they come over the wire: their targets, HEAD, how long they may
-// take, how they are counted, and how a server ends.
+// Request paths, HEAD, timeouts, metrics and graceful shutdown, over real connections.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { MemoryStore } from "../../store/memory.ts";
@@ -62,7 +61,7 @@ test("a path means what it says without its escapes, as in Go", () => {
   expect(resourcePath(decodePath("/api/v1/namespaces/d%2Fpods/p"))).toMatchObject({ namespace: "d", resource: "pods", name: "p" });
 });
 
-test("escapes in a path are read before anybody decides on it", async () => {
+test("a path is decoded before authorization", async () => {
   expect(await ask("/api/v1/%6eamespaces/default")).toMatchObject({ status: 200 });
   expect(JSON.parse((await ask("/api/v1/namespaces%2fdefault")).text)).toMatchObject({ kind: "Namespace" });
   const wrong = await ask("/api/v1/namespaces/%zz");
@@ -104,7 +103,7 @@ test("reads are counted with the bytes of their answers", async () => {
   ]);
 });
 
-test("what only a client has thought of makes no labels", async () => {
+test("client-chosen values do not become metric labels", async () => {
   const before = (await metric("apiserver_request_total")).length;
   for (let i = 0; i < 20; i++) {
     await ask(`/apis/g${i}.example.com/v${i}/things${i}`);
@@ -137,7 +136,7 @@ test.skipIf(lacks("kubectl"))("kubectl sends a long one over HTTP/2", async () =
 class HeldStore extends MemoryStore {
   writes: Promise<void> | undefined;
   reads: Promise<void> | undefined;
-  /** Writes that were. */
+  /** The number of delayed writes. */
   held = 0;
   override async txn(...args: Parameters<MemoryStore["txn"]>) {
     if (this.writes) this.held++;
@@ -157,7 +156,7 @@ function creating(client: ClientHttp2Session, name: string) {
   return stream;
 }
 
-test("a server that ends says so, goes on for a while, ends watches cleanly and answers what it was asked", async () => {
+test("shutdown fails readiness, waits, ends watches cleanly and drains requests", async () => {
   const store = new HeldStore();
   const own = await startApiServer({ store, shutdownDelay: 2000 });
   const client = dial(own);
@@ -187,7 +186,7 @@ test("a server that ends says so, goes on for a while, ends watches cleanly and 
   await own[Symbol.asyncDispose]();
 });
 
-test("a server whose store has gone does not wait for those who wait for it", async () => {
+test("shutdown does not wait for requests if the store is down", async () => {
   const store = new HeldStore();
   const own = await startApiServer({ store, requestTimeout: 3_600_000 });
   const client = dial(own);

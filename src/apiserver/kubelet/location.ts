@@ -36,12 +36,12 @@ export function kubeletOrigin(node: core.Node): string {
 const names = (list: readonly { name: string }[] | undefined) => (list ?? []).map((c) => c.name);
 
 /** The container that a request means. Throws a 400 in upstream's words when that is not clear. */
-export function containerOf(pod: core.Pod, asked: string | null): string {
+export function containerOf(pod: core.Pod, requested: string | null): string {
   const { initContainers, containers, ephemeralContainers } = pod.spec;
   const all = [initContainers, containers, ephemeralContainers].flatMap(names);
-  if (asked) {
-    if (!all.includes(asked)) throw badRequest(`container ${asked} is not valid for pod ${pod.metadata.name}`);
-    return asked;
+  if (requested) {
+    if (!all.includes(requested)) throw badRequest(`container ${requested} is not valid for pod ${pod.metadata.name}`);
+    return requested;
   }
   if (containers.length === 1) return containers[0]!.name;
   throw badRequest(`a container name must be specified for pod ${pod.metadata.name}, choose one of: [${all.join(" ")}]`);

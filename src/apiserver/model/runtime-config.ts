@@ -43,8 +43,8 @@ export const isAvailable = (kind: Kind, gates: FeatureGates): boolean =>
 /** A beta API is off by default. Asking for its gate is enough to turn it on. */
 export function isServed(kind: Kind, gates: FeatureGates, config: RuntimeConfig): boolean {
   const byDefault = !kind.gate || !kind.version.includes("beta") || gates.requested(kind.gate);
-  const said = keysOf(kind).map((key) => config[key]);
-  return isAvailable(kind, gates) && (said.find((isOn) => isOn !== undefined) ?? byDefault);
+  const settings = keysOf(kind).map((key) => config[key]);
+  return isAvailable(kind, gates) && (settings.find((isOn) => isOn !== undefined) ?? byDefault);
 }
 
 /** Warnings for keys that have no effect. */

@@ -88,8 +88,8 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
     at = now + period * 1000;
   } else if (before > 0) {
     // A deletion that is under way can only be shortened, and not into the past.
-    const { gracePeriodSeconds: asked = before } = options;
-    period = asked < 0 ? 1 : asked;
+    const { gracePeriodSeconds: requested = before } = options;
+    period = requested < 0 ? 1 : requested;
     if (period >= before) return "unchanged";
     at = Date.parse(meta.deletionTimestamp) - (before - period) * 1000;
     if (at < now) [at, period] = [now, Math.min(period, 1)];

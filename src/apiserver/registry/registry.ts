@@ -73,7 +73,7 @@ export interface Strategy<T = ApiObject> {
   prepareUpdate?(next: T, old: T, context: RequestContext, gates: FeatureGates): void;
   prepareStatus?(next: T, old: T): void;
   /** The grace period in seconds, or undefined to delete immediately. */
-  gracePeriod?(object: T, asked: number | undefined): number | undefined;
+  gracePeriod?(object: T, requested: number | undefined): number | undefined;
   /** A finalizer that is added when deletion begins. */
   readonly cleanup?: string;
   /** Whether finalizers outside metadata block the deletion. */

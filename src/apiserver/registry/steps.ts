@@ -148,10 +148,10 @@ export function fieldManagers(write: Write): Promise<void> | void {
 
 export function guard({ registry, resource, subresource, object, old, name, context, options }: Write): Promise<void> | void {
   const { strategy } = resource;
-  const asked = { object, context, ...(old && { old }), ...(name && { name }) };
+  const guarded = { object, context, ...(old && { old }), ...(name && { name }) };
   if (subresource === "status")
-    return strategy.guardStatus?.({ ...asked, verb: options.isPatch ? "patch" : "update", gates: registry.gates }, registry.parts);
-  if (!subresource) return strategy.guard?.(asked, registry.parts);
+    return strategy.guardStatus?.({ ...guarded, verb: options.isPatch ? "patch" : "update", gates: registry.gates }, registry.parts);
+  if (!subresource) return strategy.guard?.(guarded, registry.parts);
 }
 
 export function strategy(write: Write): void {

@@ -19,7 +19,7 @@ async function cells(path: string): Promise<Record<string, unknown>> {
   const table = (await response.json()) as { columnDefinitions: { name: string }[]; rows: { cells: unknown[] }[] };
   expect(table.rows).toHaveLength(1);
   const row = table.columnDefinitions.map((c, i) => [c.name, table.rows[0]!.cells[i]]);
-  // A second may pass between two looks.
+  // The age may change between two requests.
   return Object.fromEntries(row.filter(([name]) => name !== "Age"));
 }
 
@@ -36,7 +36,7 @@ test("an autoscaler shows the same targets in both versions", async () => {
   expect(old).toEqual(await cells(at("v2")));
 });
 
-test("what the older version of an autoscaler has no fields for stays when it is written there", async () => {
+test("an autoscaler's v2 fields survive an update through v1", async () => {
   const at = (version: string) => `/apis/autoscaling/${version}/namespaces/default/horizontalpodautoscalers`;
   const target = { type: "Utilization", averageUtilization: 70 };
   const spec = {
@@ -95,7 +95,7 @@ test("an event shows the same in both groups", async () => {
   expect(await cells("/api/v1/namespaces/default/events")).toEqual(seen);
 });
 
-test("a claim says in both fields what it is filled from, whichever was given", async () => {
+test("a PVC's dataSource and dataSourceRef are kept equal", async () => {
   const make = async (name: string, source: object) => {
     const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } }, ...source };
     const { body } = await s.call("POST", "/api/v1/namespaces/default/persistentvolumeclaims", { metadata: { name }, spec });

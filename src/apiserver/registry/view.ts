@@ -75,14 +75,14 @@ async function convert(resource: Resource, entries: Iterable<Entry>): Promise<vo
   const missing = [...entries].filter((e) => !made.has(e) && versions!.show(e.object) === undefined);
   const fresh = missing.filter((e) => !coming.has(e));
   if (fresh.length > 0) {
-    const asked = versions!.ask!(fresh.map((e) => e.object)).then((objects) => {
+    const converting = versions!.ask!(fresh.map((e) => e.object)).then((objects) => {
       for (const [i, e] of fresh.entries()) made.set(e, new Entry(e.key, e.revision, objects[i]!));
     });
-    for (const e of fresh) coming.set(e, asked);
+    for (const e of fresh) coming.set(e, converting);
     const forget = () => {
       for (const e of fresh) coming.delete(e);
     };
-    asked.then(forget, forget);
+    converting.then(forget, forget);
   }
   await Promise.all(missing.map((e) => coming.get(e)));
 }

@@ -12,8 +12,8 @@ export class WriteAttempt {
   readonly #finishFuncs: FinishFunc[] = [];
   readonly #builders: TxnPartBuilder[] = [];
 
-  on(told: FinishFunc): void {
-    this.#finishFuncs.push(told);
+  on(finish: FinishFunc): void {
+    this.#finishFuncs.push(finish);
   }
 
   /** Adds to the object's transaction. The builder runs just before each attempt commits. */
@@ -37,6 +37,6 @@ export class WriteAttempt {
 
   /** Calls each finish function once. */
   async tell(stored: boolean | undefined): Promise<void> {
-    for (const told of this.#finishFuncs.splice(0)) await told(stored);
+    for (const finish of this.#finishFuncs.splice(0)) await finish(stored);
   }
 }

@@ -1,4 +1,4 @@
-// What a write takes of its body, and what it answers.
+// Which fields a write accepts, and what it returns.
 import { afterAll, expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
@@ -18,7 +18,7 @@ await s.call("POST", DEFINITIONS, { metadata: { name: "things.example.com" }, sp
 await until("things to be served", async () => (await s.call("GET", THINGS)).code === 200);
 const thing = (metadata: object) => ({ apiVersion: "example.com/v1", kind: "Thing", metadata });
 
-test("the right to write a status is none to label, own or hold a custom resource, its definition or a ServiceCIDR", async () => {
+test("a status write cannot change the metadata of a custom resource, CRD or ServiceCIDR", async () => {
   const ranges = "/apis/networking.k8s.io/v1/servicecidrs";
   await s.call("POST", THINGS, thing({ name: "a" }));
   await s.call("POST", ranges, { metadata: { name: "a" }, spec: { cidrs: ["172.20.0.0/24"] } });
@@ -43,7 +43,7 @@ test("the labels that a Deployment's status update leaves alone are not its mana
   expect(fieldsV1).toEqual({ "f:metadata": { "f:annotations": { ".": {}, "f:a": {} } } });
 });
 
-test("who takes the last finalizer is shown the object without it", async () => {
+test("removing the last finalizer returns the object without it", async () => {
   const metadata = { name: "held", finalizers: ["example.com/hold"] };
   for (const [path, object] of [[`${CORE}/configmaps`, { metadata }] as const, [THINGS, thing(metadata)] as const]) {
     await s.call("POST", path, object);
@@ -91,7 +91,7 @@ test("an owner that a review names twice is answered once, with a warning", asyn
   expect(headers.get("warning")).toMatch(/contains duplicate entries; .* observed: u"$/);
 });
 
-test("a refusal tells the warnings too, one of which may be its cause", async () => {
+test("an error response includes the warnings", async () => {
   const { code, headers } = await s.call("POST", `${CORE}/services`, { metadata: { name: "b" }, spec: { port: [{ port: 80 }] } });
   expect([code, headers.get("warning")]).toEqual([422, '299 - "unknown field \\"spec.port\\""']);
 });

@@ -16,7 +16,7 @@ test("every address of a network but the first and the broadcast is given out on
   expect(() => freeAddress(network, (x) => taken.has(x))).toThrow(AllocationError);
 });
 
-test("what is asked for has to be in a network", () => {
+test("a requested address must be in a Service CIDR", () => {
   const networks = [parseNetwork("10.1.0.0/24"), parseNetwork("fd00::/112")];
   expect(checkAddress(networks, "10.1.0.7")).toBe("10.1.0.7");
   expect(checkAddress(networks, "fd00:0::7")).toBe("fd00::7");
@@ -33,6 +33,6 @@ test("ports come from the range, and those below it are refused in upstream's wo
   expect(() => checkPort(range, 80)).toThrow("provided port is not in the valid range. The range of valid ports is 30000-30003");
 });
 
-test("the band that is left for those who ask is as wide as upstream's", () => {
+test("the static band is as wide as upstream's", () => {
   expect([8, 16, 254, 4094, 65_534].map((n) => reservedFor(n))).toEqual([0, 16, 16, 255, 256]);
 });

@@ -138,11 +138,11 @@ export class ClusterIps {
       return [];
     }
     const held = new Set(clusterIPsOf(before));
-    const asked = clusterIPsOf(spec);
+    const requested = clusterIPsOf(spec);
     const given: string[] = [];
     const writes: TxnPart[] = [];
     for (const [i, family] of (spec.ipFamilies ?? []).entries()) {
-      const wanted = asked[i];
+      const wanted = requested[i];
       if (wanted && held.has(wanted)) {
         given.push(wanted);
         continue;

@@ -1,4 +1,4 @@
-// Addresses of Services on a cluster of both families, and on one of IPv4.
+// Cluster IPs on dual-stack and IPv4 clusters.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
@@ -62,11 +62,11 @@ test("a Service gets addresses of the families that it asks for, in its order", 
   expect(await of({ ipFamilyPolicy: "PreferDualStack", clusterIP: "fd96::78" })).toEqual(["PreferDualStack", "IPv6,IPv4", "6,4"]);
   expect(await of({ clusterIP: "None", ipFamilyPolicy: "PreferDualStack" })).toEqual(["PreferDualStack", "IPv4,IPv6", "None"]);
   expect(got(await make(single, { ipFamilyPolicy: "PreferDualStack" }))).toEqual(["PreferDualStack", "IPv4", "4"]);
-  // Whoever makes its endpoints knows of which families they are.
+  // A headless Service without a selector may use any family.
   expect(got(await make(single, { clusterIP: "None", selector: null }))).toEqual(["RequireDualStack", "IPv4,IPv6", "None"]);
 });
 
-test("what a cluster does not have, or does not fit together, is refused in upstream's words", async () => {
+test("unavailable or inconsistent IP families get upstream's errors", async () => {
   expect(await refused(make(single, { ipFamilyPolicy: "RequireDualStack" }))).toContain(
     'spec.ipFamilyPolicy: Invalid value: "RequireDualStack": this cluster is not configured for dual-stack services',
   );

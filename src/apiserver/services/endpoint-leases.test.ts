@@ -52,7 +52,7 @@ const leases = async (store: StoreClient) => {
   return kvs;
 };
 
-test("every server that runs is an endpoint, one that stops is none at once, and one that comes back is again", async () => {
+test("the endpoints follow API servers as they start and stop", async () => {
   const store = new MemoryStore();
   const [a] = await Promise.all(["10.0.0.3", "10.0.0.1", "10.0.0.2"].map((ip) => apiServer(store, ip)));
   await until("three", a!, ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
@@ -64,7 +64,7 @@ test("every server that runs is an endpoint, one that stops is none at once, and
   await until("it again", a!, ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.9"]);
 });
 
-test("leases lie where upstream's do, as Endpoints with one address, and end with a lease of the store", async () => {
+test("leases use upstream's keys and format, and expire with an etcd lease", async () => {
   const store = new MemoryStore();
   await apiServer(store, "10.0.0.1");
   const [kv, ...more] = await leases(store);
@@ -89,12 +89,12 @@ test("a server that was killed leaves the endpoints when its lease runs out, and
   );
   const a = await apiServer(store, "10.0.0.1");
   expect(await endpoints(a)).toEqual(["10.0.0.1", "10.0.0.7"]);
-  // What the store does when nobody renews it.
+  // Simulate the lease's expiry.
   await store.leaseRevoke(id);
   await until("one", a, ["10.0.0.1"]);
 });
 
-test("a lease that somebody else takes away is taken again", async () => {
+test("a deleted lease is recreated", async () => {
   const store = new MemoryStore();
   const a = await apiServer(store, "10.0.0.1");
   const [kv] = await leases(store);

@@ -29,7 +29,7 @@ test("any set of ports is read as it was written, and is the number that Go's bi
   );
 });
 
-test("of another range what lies in this one stays taken, and what is outside is nobody's", () => {
+test("decoding another range keeps only the overlapping ports", () => {
   const wide = new PortBitmap({ from: 29_000, to: 31_000 });
   for (const port of [29_000, 30_000, 31_000]) wide.set(port);
   expect([...PortBitmap.decode(range, wide.encode()).ports()]).toEqual([30_000, 31_000]);

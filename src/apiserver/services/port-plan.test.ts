@@ -36,7 +36,7 @@ test("TCP and UDP of one port share a number, which no other service may have", 
   );
 });
 
-test("what a service has stays its own, in another protocol too, and needs nothing taken", () => {
+test("a Service keeps its ports across protocols, without a new allocation", () => {
   const before = spec({ type: "NodePort", ports: [port(80, 30_005)] });
   expect(needsPlan(before, before)).toBe(false);
   const next = spec({ type: "NodePort", ports: [port(80, 30_005), port(80, 30_005, "UDP"), port(81)] });
@@ -45,7 +45,7 @@ test("what a service has stays its own, in another protocol too, and needs nothi
   expect(planPorts(next, before, bitmap, low).ports).toEqual([30_005, 30_005, 30_016]);
 });
 
-test("a load balancer without node ports takes those alone that it asks for, and its health check's", () => {
+test("a load balancer without node ports gets only requested ports and its health check port", () => {
   const balancer = spec({ type: "LoadBalancer", allocateLoadBalancerNodePorts: false, ports: [port(80), port(81, 30_001)] });
   expect(planPorts(balancer, undefined, taken(), low)).toEqual({ ports: [undefined, 30_001], health: undefined });
   const local = spec({ type: "LoadBalancer", externalTrafficPolicy: "Local", ports: [port(80)], healthCheckNodePort: 30_002 });

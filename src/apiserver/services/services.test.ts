@@ -1,4 +1,4 @@
-// Several apiservers on one store: what one gives out, no other does.
+// Concurrent allocation by several API servers on one store.
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { unwrapMessage } from "../../api/codec/protobuf-decode.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -41,7 +41,7 @@ async function apiServer(store: StoreClient, prefix: string, options: Partial<Ap
 
 const service = (name: string, spec: object = {}) => ({ metadata: { name }, spec: { type: "NodePort", ports: [{ port: 80 }], ...spec } });
 
-/** What the store says is taken, beside what the services have. */
+/** The stored allocations, and those that Services use. */
 async function audit(admin: ApiTransport, store: StoreClient, prefix: string) {
   const { items } = await admin.list<core.Service>({ ...services, namespace: undefined });
   const addresses = await admin.list<networking.IPAddress>(ipAddresses);
@@ -87,7 +87,7 @@ function suite(makeStore: () => StoreClient): void {
 
   test("services made at once through three servers have addresses and node ports of their own", async () => {
     const [store, at] = [makeStore(), prefix()];
-    // Hardly more room than services, so that servers pick the same ones.
+    // The ranges are small, so that the servers collide.
     const options = { serviceCidr: "10.96.0.0/25", nodePorts: { from: 30_000, to: 30_099 } };
     const admins = await Promise.all([0, 1, 2].map(() => apiServer(store, at, options)));
     await Promise.all(Array.from({ length: 96 }, (_, i) => admins[i % 3]!.create(services, service(`s${i}`))));
@@ -101,7 +101,7 @@ function suite(makeStore: () => StoreClient): void {
     const [store, at] = [makeStore(), prefix()];
     const options = { serviceCidr: "10.96.0.0/26", nodePorts: { from: 30_000, to: 30_031 } };
     const admins = await Promise.all([0, 1, 2].map(() => apiServer(store, at, options)));
-    /** Refusals that are right where others are at work, or all is given out. */
+    /** The errors that concurrency or exhaustion can cause. */
     const expected = /already exists|not found|already allocated|range is full|has been modified|may not be/;
     const kinds = [{ type: "NodePort" }, { type: "ClusterIP" }, { clusterIP: "None", type: "ClusterIP" }];
     const step = async (admin: ApiTransport, act: number, name: string, kind: number, port: number, ip: number): Promise<void> => {
@@ -151,7 +151,7 @@ function suite(makeStore: () => StoreClient): void {
 describe("on a store of our own", () => {
   suite(() => new MemoryStore());
 
-  test("a store that upstream used is gone on with: ports that it noted are taken", async () => {
+  test("ports in kube-apiserver's bitmap stay allocated", async () => {
     const [store, at] = [new MemoryStore(), "/registry"];
     const theirs = new PortBitmap({ from: 30_000, to: 32_767 });
     theirs.set(30_080);
@@ -167,7 +167,7 @@ describe("on a store of our own", () => {
     expect((await audit(admin, store, at)).portsTaken).toEqual([30_080, b.spec!.ports![0]!.nodePort!]);
   });
 
-  test("services of a store without a list of ports have theirs, and an address each that is missing is made", async () => {
+  test("a missing port bitmap and IPAddresses are rebuilt from the Services", async () => {
     const [store, at] = [new MemoryStore(), "/registry"];
     const old = {
       kind: "Service",
@@ -199,7 +199,7 @@ describe("on a store of our own", () => {
       await ports.repair();
       expect(await taken()).toEqual(left);
     }
-    // Its service came between.
+    // The port's Service is created between repairs.
     await ports.change((bitmap) => bitmap.set(30_003));
     await ports.repair();
     await ports.repair();
@@ -226,7 +226,7 @@ describe("on a store of our own", () => {
     expect((await audit(one, store, at)).portsTaken).toEqual([30_009, 30_010]);
   });
 
-  test("servers that are told different ranges don't give out each other's ports", async () => {
+  test("servers with different ranges do not allocate each other's ports", async () => {
     const [store, at] = [new MemoryStore(), "/registry"];
     const one = await apiServer(store, at);
     await one.create(services, service("a"));
@@ -238,7 +238,7 @@ describe("on a store of our own", () => {
     expect(new Set(ports).size).toBe(2);
   });
 
-  test("where nobody knows whether a service was stored, its address goes with it and its port stays taken", async () => {
+  test("after a write with an unknown outcome, the address matches the Service and the port stays allocated", async () => {
     for (const happened of [true, false]) {
       const store = new MemoryStore();
       const admin = await apiServer(store, "/registry");

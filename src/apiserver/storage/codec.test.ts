@@ -20,7 +20,7 @@ test("what this process wrote is not parsed when it comes back", () => {
   expect(c.decode({ value, modRevision: 8 }).metadata.resourceVersion).toBe("8");
 });
 
-test("bytes that a store keeps of the past do not keep their objects", async () => {
+test("old values in the store do not keep their objects alive", async () => {
   const c = codec();
   const made = () => {
     const kept: Uint8Array[] = [];
@@ -35,7 +35,7 @@ test("bytes that a store keeps of the past do not keep their objects", async () 
   // A weak reference holds its target until the turn ends.
   await new Promise((done) => setImmediate(done));
   Bun.gc(true);
-  // The collector reads the stack as it is, and may take something there for a reference.
+  // Conservative stack scanning may keep a few objects alive.
   expect(objects.filter((o) => o.deref()).length).toBeLessThan(20);
   expect(kept).toHaveLength(200);
 });

@@ -13,13 +13,13 @@ interface Event {
   deleted: boolean;
 }
 
-/** A store that says nothing of progress, and a cache of its keys below "a/" that hears of changes when it is told to. */
+/** A store without progress notifications, and a cache of its keys below "a/". The test delivers the events. */
 class Pair {
   readonly log: Event[] = [];
   readonly cache = new Map<string, number>();
   asked = 0;
   #heard = 0;
-  /** Questions that the store has not answered yet. */
+  /** Pending range requests. */
   readonly questions: (() => void)[] = [];
   readonly freshness = new ConsistentReader(
     {
@@ -88,7 +88,7 @@ class Pair {
 
 const show = (state: Map<string, number>) => JSON.stringify([...state].sort());
 
-test("a read is what the store held at a moment while it ran, though nobody tells how far the cache is", async () => {
+test("reads are linearizable without progress notifications", async () => {
   const step = fc.oneof(
     fc.record({ do: fc.constant("write" as const), key: fc.constantFrom(...keys, "b/other"), deleted: fc.boolean() }),
     fc.record({ do: fc.constant("deliver" as const), count: fc.integer({ min: 1, max: 4 }) }),
@@ -131,7 +131,7 @@ test("a read is what the store held at a moment while it ran, though nobody tell
   );
 }, 60_000);
 
-test("writes of others elsewhere in the store delay no read, and cost no question about progress", async () => {
+test("writes to other keys cause no delay and no progress request", async () => {
   const pair = new Pair();
   pair.write("a/1");
   pair.deliver(1);
@@ -145,7 +145,7 @@ test("writes of others elsewhere in the store delay no read, and cost no questio
   expect([pair.freshness.revision, pair.asked]).toEqual([2, 0]);
 });
 
-test("a key that came and went before a read does not show in it, though its events come in one turn with what was waited for", async () => {
+test("a key that was created and deleted before a read is not returned, even if its events arrive in one batch", async () => {
   const pair = new Pair();
   pair.write("a/1");
   pair.deliver(1);
@@ -162,7 +162,7 @@ test("a key that came and went before a read does not show in it, though its eve
   expect(await read).toBe('[["a/1",3]]');
 });
 
-test("a cache that does not become the same asks how far it is, and says that it took too long", async () => {
+test("a cache that does not catch up requests progress, then times out", async () => {
   const pair = new Pair();
   pair.write("a/1");
   const read = pair.read();

@@ -6,9 +6,9 @@ import { StoreError } from "../../client/etcd.ts";
 /** As upstream, only compaction has its own reason. Other etcd messages reach the client verbatim, with code 500. */
 export function fromStore(error: unknown): unknown {
   if (!(error instanceof StoreError)) return error;
-  const told = statusOf(error);
-  told.cause = error;
-  return told;
+  const apiError = statusOf(error);
+  apiError.cause = error;
+  return apiError;
 }
 
 function statusOf(error: StoreError): StatusError {

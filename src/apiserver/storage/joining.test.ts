@@ -27,7 +27,7 @@ function gate(): Gate {
   return { opened: promise, open: resolve };
 }
 
-/** The same store by a way on which answers and events wait at gates, once those are there. */
+/** Wraps a store so that the test can delay its responses and events. */
 function slow(store: MemoryStore, gates: { range?: Gate; watch?: Gate }): StoreClient {
   const way = Object.create(store) as StoreClient;
   way.range = async (...ask) => {
@@ -73,13 +73,13 @@ for (const late of ["range", "watch"] as const)
     await reader.joined(ours);
     await reader.whole();
     expect(ours.all().map((e) => [e.key, e.revision])).toEqual(theirs.all().map((e) => [e.key, e.revision]));
-    // What was read tells nobody; what came after it does.
+    // Listeners get only the changes after the snapshot.
     expect(told).toEqual(["ADDED d", "DELETED a"]);
     // A watch can begin where a list has ended.
     expect(ours.after(reader.revision)).toEqual([]);
   });
 
-test("says so where the store can't be read, and can be added again", async () => {
+test("rejects if the store cannot be read, and can be added again", async () => {
   const store = new MemoryStore();
   const storage = await start(store);
   const range = store.range.bind(store);
@@ -102,7 +102,7 @@ test("one value that can't be read keeps no other from being served", async () =
   const widgets = storage.addBucket("widgets");
   await storage.start();
   expect([widgets.get("good")?.key, widgets.get("spoilt")]).toEqual(["good", undefined]);
-  // What was served is not served as it was before.
+  // The previous value of a corrupted object is not served.
   const { revision } = await put("good", "nonsense");
   await storage.until(revision);
   expect(widgets.get("good")).toBeUndefined();

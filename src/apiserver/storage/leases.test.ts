@@ -21,7 +21,7 @@ test("objects that live equally long share a lease that outlives them, up to a t
   expect(granted).toEqual([3660, 3660, 15]);
 });
 
-test("a lease that could not be had, or that is gone, is asked for anew", async () => {
+test("a failed or lost lease is granted again", async () => {
   const { grant } = counted(1);
   const leases = new Leases(grant);
   expect(leases.of(3600)).rejects.toThrow("no quorum");

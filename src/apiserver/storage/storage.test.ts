@@ -11,7 +11,7 @@ afterEach(() => {
 
 const magic = Buffer.from("k8s\0");
 
-/** A store across a wire: what it tells has bytes of its own. Counts what it is asked, and what is decoded. */
+/** Simulates a remote store by copying all values. Counts range requests and decodings. */
 async function remote() {
   const store = new MemoryStore();
   const counts = { ranges: 0, decoded: 0 };
@@ -53,7 +53,7 @@ async function remote() {
   return { storage, bucket, counts };
 }
 
-test("what a server has written itself is not decoded when its event comes, and what a writer gets is the cache's own", async () => {
+test("a server's own write is not decoded again, and returns the cached entry", async () => {
   const { storage, bucket, counts } = await remote();
   const made = await storage.create(bucket, "a", { metadata: { name: "a" } });
   const { entry } = await storage.update(bucket, "a", () => ({ put: { metadata: { name: "a", labels: { x: "y" } } } }));
@@ -65,7 +65,7 @@ test("what a server has written itself is not decoded when its event comes, and 
   expect(counts.decoded).toBe(0);
 });
 
-test("gets that come together share one question to the store, and see what was acknowledged before", async () => {
+test("concurrent gets share one range request, and see earlier writes", async () => {
   const { storage, bucket, counts } = await remote();
   for (const key of ["a", "b", "c"]) await storage.create(bucket, key, { metadata: { name: key } });
   counts.ranges = 0;

@@ -15,7 +15,7 @@ const bucket = () => new WatchCache("pods", { "spec.nodeName": nodeOf });
 
 const schema = messageSchema("k8s.io.api.core.v1.ConfigMap");
 
-test("a change is told to those who listen to its namespace, its old and its new node, and nobody else", () => {
+test("a change reaches only the listeners for its namespace and its old and new node", () => {
   const b = bucket();
   b.reset([new Entry("a/x", 1, pod("a", "x", "n1", 1))], 1);
   const heard: string[] = [];
@@ -70,7 +70,7 @@ describe("history", () => {
   });
 });
 
-test("who applies every change it hears has what a list gives, by every index", () => {
+test("replaying the changes gives the same result as a list, by every index", () => {
   const step = fc.record({
     ns: fc.constantFrom("a", "b"),
     name: fc.constantFrom("p", "q", "r"),
@@ -98,7 +98,7 @@ test("who applies every change it hears has what a list gives, by every index", 
   );
 });
 
-test("what a collection keeps of the past ends with time, also where nothing changes any more", () => {
+test("history expires even without new changes", () => {
   const b = bucket();
   b.reset([], 0);
   for (let rv = 1; rv <= 5000; rv++) b.apply("a/x", rv, pod("a", "x", "n", rv), 0);
@@ -145,14 +145,14 @@ const visited = (b: WatchCache, part: Part) => {
   return found;
 };
 
-test("every revision that is remembered can be listed, from any key on and by what objects had then", () => {
+test("every retained revision can be listed, from any key and by index", () => {
   const step = fc.record({
     ns: fc.constantFrom("a", "a-b", "b"),
     name: fc.constantFrom("p", "q", "r"),
     node: fc.constantFrom("n1", "n2"),
     gone: fc.boolean(),
   });
-  // The second lookup is made by whoever asks first, at some time.
+  // This index is built on demand, at a random step.
   const made = (node: string): IndexTerm => ({ ...on(node), name: "made" });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 250 }), fc.nat(), (steps, first) => {

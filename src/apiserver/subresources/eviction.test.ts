@@ -1,8 +1,8 @@
-// What a budget says to an eviction, and what it remembers of one that is refused.
+// Evictions and PodDisruptionBudgets.
 import { expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
 
-test("an eviction is told why it is refused, and to come back by itself only where that helps", async () => {
+test("a denied eviction has a reason, and Retry-After only if retrying helps", async () => {
   await using s = await startApiServer();
   const core = "/api/v1/namespaces/default";
   const budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
@@ -47,7 +47,7 @@ test("an eviction is told why it is refused, and to come back by itself only whe
   });
 });
 
-test("an evicted pod says so, which a Job's failure policy can ask for", async () => {
+test("an evicted pod gets the DisruptionTarget condition", async () => {
   await using s = await startApiServer();
   const pods = "/api/v1/namespaces/default/pods";
   await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
@@ -62,7 +62,7 @@ test("an evicted pod says so, which a Job's failure policy can ask for", async (
   const conditions = async () => (await s.call("GET", `${pods}/p`)).body.status.conditions.map((c: { type: string }) => c.type);
   expect(await evict({ preconditions: { uid: "another" } })).toBe(409);
   expect(await evict({ dryRun: ["All"] })).toBe(201);
-  // Java's fabric8 sends the version of before.
+  // Java's fabric8 sends policy/v1beta1.
   expect(await evict({ dryRun: ["All"] }, "policy/v1beta1")).toBe(201);
   expect(await evict({ dryRun: ["All"] }, "policy/v2")).toBe(400);
   expect(await conditions()).toEqual(["Ready"]);

@@ -48,11 +48,11 @@ function refused(why: string, seconds: number): StatusError {
 function denialReason(budget: policy.PodDisruptionBudget): string {
   const { currentHealthy = 0, desiredHealthy = 0 } = budget.status ?? {};
   const allowed = condition(budget, DISRUPTION_ALLOWED);
-  const told = allowed?.status === "False" && allowed.message ? allowed : undefined;
+  const disallowed = allowed?.status === "False" && allowed.message ? allowed : undefined;
   const none = "does not allow evicting pods currently";
-  if (told?.reason === SYNC_FAILED) return `${none} because it failed sync: ${told.message}`;
+  if (disallowed?.reason === SYNC_FAILED) return `${none} because it failed sync: ${disallowed.message}`;
   if (currentHealthy <= desiredHealthy) return `needs ${desiredHealthy} healthy pods and has ${currentHealthy} currently`;
-  return told ? `${none} (${told.reason}): ${told.message}` : none;
+  return disallowed ? `${none} (${disallowed.reason}): ${disallowed.message}` : none;
 }
 
 async function spend(registry: Registry, context: RequestContext, budget: policy.PodDisruptionBudget, podName: string): Promise<void> {

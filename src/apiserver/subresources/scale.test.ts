@@ -3,7 +3,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { deployments } from "../../client/resources.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 
-test("who applies a scale meets the managers of the replicas, and becomes one", async () => {
+test("applying a Scale conflicts with the managers of the replicas, and takes ownership", async () => {
   await using s = await startApiServer();
   const api = s.api.transport({ name: "admin", groups: ["system:masters"] });
   const [metadata, at] = [{ name: "web" }, { ...deployments, namespace: "default", name: "web" }];

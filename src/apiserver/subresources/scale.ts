@@ -71,8 +71,8 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
             ? sent.metadata.managedFields
             : managedFieldsOf(info, managed, sent, context, "scale", timestamp(registry.now()));
         object.metadata.managedFields = afterScale(object, replicas.path, entries);
-        const asked = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
-        const wanted = await admitted(registry, { ...asked, object: sent });
+        const attributes = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
+        const wanted = await admitted(registry, { ...attributes, object: sent });
         if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
           checkMetadata({ ...wanted.metadata, name: target.name, namespace: target.namespace });
         const { resourceVersion } = wanted.metadata;

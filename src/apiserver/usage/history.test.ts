@@ -16,7 +16,7 @@ const after = (...looks: Record<string, Point>[]): History =>
 const cpuOf = (history: History, pod = "ns/p", container = "c") => podUsages(history).get(pod)?.get(container)?.cpu;
 
 describe("usage", () => {
-  test("is the rate of CPU time between the last two looks", () => {
+  test("is the CPU rate between the last two samples", () => {
     const history = after({ "ns/p/c": point(1000, 5) }, { "ns/p/c": point(1015, 8) });
     expect(podUsages(history).get("ns/p")!.get("c")).toEqual({ time: AT + 1015 * SECOND, window: 15 * SECOND, cpu: 0.2, memory: 7 });
   });
@@ -32,7 +32,7 @@ describe("usage", () => {
     expect(cpuOf(after({ "ns/p/c": point(1000, 500) }, { "ns/p/c": restarted }))).toBeCloseTo(1 / 15);
   });
 
-  test("stays what it was while the runtime tells the same look again", () => {
+  test("is unchanged while the runtime repeats a sample", () => {
     const [first, next] = [{ "ns/p/c": point(1000, 5) }, { "ns/p/c": point(1010, 6) }];
     expect(cpuOf(after(first, next, next))).toBe(0.1);
   });
@@ -43,7 +43,7 @@ describe("usage", () => {
     expect([...podUsages(after(old, later)).keys()]).toEqual(["ns/q"]);
   });
 
-  test("of a node needs two looks", () => {
+  test("of a node needs two samples", () => {
     const node = (age: number, cpu: number) => ({ "": point(age, cpu, { start: undefined }) });
     expect(usageOf(after(node(0, 100)).get("")!)).toBeUndefined();
     expect(usageOf(after(node(0, 100), node(10, 120)).get("")!)?.cpu).toBe(2);

@@ -1,4 +1,4 @@
-// `kubectl top`, the real one, with what answers as kubelets do.
+// The real `kubectl top` against fake kubelets.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createServer, type Server } from "node:https";
@@ -16,7 +16,7 @@ const used: [namespace: string, pod: string, container: string, cores: number, m
   ["default", "web", "server", 0.25, 30, hourAgo],
   ["default", "web", "sidecar", 0.05, 10, hourAgo],
   ["other", "db", "sql", 0.5, 200, hourAgo],
-  // Started just now, whenever somebody looks.
+  // Always reports that it has just started.
   ["default", "young", "c", 1, 5],
 ];
 
@@ -76,7 +76,7 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
       await k("patch", "node", name, "--subresource=status", "--type=merge", "-p", patch);
     };
     await node("n", { zone: "a" }, { ...address, daemonEndpoints: { kubeletEndpoint: { Port: port } } });
-    // Has never told where it is.
+    // This node has no address.
     await node("silent", { zone: "b" }, {});
     await k("create", "namespace", "other");
     for (const namespace of ["default", "other"]) await k("create", "serviceaccount", "default", "-n", namespace);
@@ -95,7 +95,7 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
     await s?.[Symbol.asyncDispose]();
   });
 
-  test("node tells what nodes use, without those that do not answer", async () => {
+  test("node shows usage, and omits unresponsive nodes", async () => {
     expect(asked).toBe(0);
     const text = await k("top", "node");
     expect(text).toMatch(/^NAME +CPU\(cores\) +CPU\(%\) +MEMORY\(bytes\) +MEMORY\(%\)/);
@@ -108,7 +108,7 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
     expect(rows(await k("top", "node", "-l", "zone=a"))).toHaveLength(1);
   });
 
-  test("pod tells what pods and containers use, selected and sorted, and all from the same two looks", async () => {
+  test("pod shows selected and sorted usage from the same two scrapes", async () => {
     expect(rows(await k("top", "pod"))).toEqual([["web", 300, "40Mi"]]);
     expect(rows(await k("top", "pod", "--containers"))).toEqual([
       ["web", "server", 250, "30Mi"],
@@ -127,12 +127,12 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
     expect(asked).toBeLessThanOrEqual(2 + 2 * Math.floor((Date.now() - firstAsked) / 5000));
   });
 
-  test("pod has nothing to tell of a pod that has just started", async () => {
+  test("pod has no metrics for a pod that has just started", async () => {
     expect(await fails("top", "pod", "young")).toContain('podmetrics.metrics.k8s.io "default/young" not found');
     expect(await fails("top", "pod", "nobody")).toContain('pods "nobody" not found');
   });
 
-  test("the objects tell the span, and kubectl get shows them as a table", async () => {
+  test("metrics have a window, and kubectl get shows them as a table", async () => {
     const { body } = await s.call("GET", "/apis/metrics.k8s.io/v1beta1/namespaces/default/pods/web");
     expect(body).toMatchObject({ kind: "PodMetrics", apiVersion: "metrics.k8s.io/v1beta1", metadata: { labels: { app: "web" } } });
     expect(body.window).toMatch(/^[1-9]\d*(\.\d+)?s$/);
@@ -142,7 +142,7 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
     expect(list).toMatchObject({ kind: "NodeMetricsList", items: [{ metadata: { name: "n" }, usage: { memory: "1000Mi" } }] });
   });
 
-  test("who may view a namespace may see what its pods use, and nobody may write it", async () => {
+  test("the view role can read pod metrics, and no user can write them", async () => {
     await k("create", "rolebinding", "viewer", "--clusterrole=view", "--user=eve");
     const kubeconfig = await s.kubeconfigFor("eve");
     expect(rows(await s.kubectl(["top", "pod"], { kubeconfig }))).toHaveLength(1);
@@ -156,14 +156,14 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
     );
   });
 
-  test("a system in the same process reads the same", async () => {
+  test("an in-process client reads the same metrics", async () => {
     const api = s.api.transport({ name: "admin", groups: ["system:masters"] });
     const { kind, items } = await api.list({ group: "metrics.k8s.io", version: "v1beta1", resource: "pods", namespace: "default" });
     expect(kind).toBe("PodMetricsList");
     expect(items.map((m) => m.metadata.name)).toEqual(["web"]);
   });
 
-  test("a server that an APIService names for the group is asked instead, as long as it is named", async () => {
+  test("an APIService for the group takes over while it exists", async () => {
     const path = "/apis/metrics.k8s.io/v1beta1/nodes";
     const services = "/apis/apiregistration.k8s.io/v1/apiservices";
     const service = { namespace: "kube-system", name: "metrics-server" };

@@ -4,7 +4,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { Recorder } from "./recorder.ts";
 
-test("what a cluster uses and how fast it answers is remembered, of nodes that don't tell as well", async () => {
+test("usage and latency are sampled, even if nodes report no metrics", async () => {
   const store = new MemoryStore();
   let requests = { count: 0, seconds: 0 };
   let isSilent = false;

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { podUsages } from "./history.ts";
 import { Scraper } from "./scraper.ts";
 
-/** A node with a container that uses half a core, and a clock that moves when it is told to. */
+/** A node with a container that uses half a core, and a fake clock. */
 function nodeWith({ started = -3_600_000, answers = true } = {}) {
   let now = 1_700_000_000_000;
   const start = now + started;
@@ -22,8 +22,8 @@ function nodeWith({ started = -3_600_000, answers = true } = {}) {
   return { looks, pass, window };
 }
 
-describe("looks at a node", () => {
-  test("are two for the first question, and one for the next after 15 seconds", async () => {
+describe("scrapes of a node", () => {
+  test("run twice for the first request, and once more after 15 seconds", async () => {
     const { looks, pass, window } = nodeWith();
     expect(await Promise.all([window(), window()])).toEqual([1000, 1000]);
     await pass(14_999);
@@ -34,7 +34,7 @@ describe("looks at a node", () => {
     expect(looks).toHaveLength(3);
   });
 
-  test("begin anew when nobody has asked for a minute", async () => {
+  test("start over after a minute without requests", async () => {
     const { looks, pass, window } = nodeWith();
     await window();
     await pass(60_001);
@@ -51,7 +51,7 @@ describe("looks at a node", () => {
     expect(await window()).toBe(8000 - 1000);
   });
 
-  test("are not tried again at once where there was no answer", async () => {
+  test("are not retried immediately after a failure", async () => {
     const { looks, pass, window } = nodeWith({ answers: false });
     for (let i = 0; i < 3; i++) expect(await window()).toBeUndefined();
     expect(looks).toHaveLength(1);

@@ -40,8 +40,8 @@ export function components(registry: Registry, store: StoreClient, colocated: re
         const { name } = object.metadata;
         if (!name) throw badRequest("a binding must name its pod");
         const pods = registry.resources.need("", "v1", "pods");
-        const asked = { ...target, resource: "pods", subresource: "binding", name };
-        return binding.create!(registry, pods, context, asked, object as core.Binding);
+        const podTarget = { ...target, resource: "pods", subresource: "binding", name };
+        return binding.create!(registry, pods, context, podTarget, object as core.Binding);
       },
     },
   ];

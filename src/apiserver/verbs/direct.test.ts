@@ -110,7 +110,7 @@ function suite(): void {
     expect(same.metadata.resourceVersion).toBe(second.metadata.resourceVersion);
   });
 
-  test("a watch tells what was there, and what happens then", async () => {
+  test("a watch sends the existing objects, then the changes", async () => {
     const { admin } = await server();
     const stop = new AbortController();
     const first = await admin.create<core.ConfigMap>(configMaps, { metadata: { name: "a", labels: { app: "x" } } });
@@ -153,7 +153,7 @@ function suite(): void {
     expect(third.metadata.continue).toBeUndefined();
   });
 
-  test("generation counts what is asked for, and status has its own door", async () => {
+  test("generation counts spec changes, and status has its own subresource", async () => {
     const { admin } = await server();
     const spec = { selector: { matchLabels: { app: "web" } }, template };
     const made = await admin.create<apps.Deployment>(deployments, { metadata: { name: "web" }, spec, status: { replicas: 9 } });
@@ -193,7 +193,7 @@ function suite(): void {
     expect((await admin.list(pods)).items).toEqual([]);
   });
 
-  test("a pod that gets its node is nominated to none any more", async () => {
+  test("binding a pod clears its nominated node", async () => {
     const { admin } = await server();
     await admin.create({ group: "", version: "v1", resource: "serviceaccounts", namespace: "default" }, { metadata: { name: "default" } });
     await admin.create<core.Pod>(pods, { metadata: { name: "p" }, spec: template.spec });
@@ -214,7 +214,7 @@ function suite(): void {
     expect((await failure(admin.get(target))).code).toBe(404);
   });
 
-  test("nothing is made in a namespace that is not there, or leaves", async () => {
+  test("creates fail in a missing or terminating namespace", async () => {
     const { admin } = await server();
     expect((await failure(admin.create({ ...configMaps, namespace: "no" }, { metadata: { name: "a" } }))).message).toBe(
       'namespaces "no" not found',
@@ -247,7 +247,7 @@ function suite(): void {
     expect(error.message).toBe('pods is forbidden: User "jane" cannot list resource "pods" in API group "" in the namespace "default"');
   });
 
-  test("server-side apply creates, merges and names who stands in the way", async () => {
+  test("server-side apply creates, merges and names conflicting managers", async () => {
     const { admin } = await server();
     const target = { ...configMaps, name: "a" };
     const config = (data: object) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "a" }, data });

@@ -209,9 +209,9 @@ const rows: readonly Row[] = [
     noMetadata(r, errors, "namespace");
     if (spec.nonResourceAttributes)
       errors.invalid("spec.nonResourceAttributes", spec.nonResourceAttributes, "disallowed on this kind of request");
-    const { namespace: asked = "" } = spec.resourceAttributes ?? {};
-    if (spec.resourceAttributes && asked !== namespace)
-      errors.invalid("spec.resourceAttributes.namespace", asked, "must match metadata.namespace");
+    const { namespace: specNamespace = "" } = spec.resourceAttributes ?? {};
+    if (spec.resourceAttributes && specNamespace !== namespace)
+      errors.invalid("spec.resourceAttributes.namespace", specNamespace, "must match metadata.namespace");
     refuse("LocalSubjectAccessReview", errors);
     return decide(o, spec, subject(spec));
   }),

@@ -49,7 +49,7 @@ function collections(ready = true) {
 }
 const service = { namespace: "tools", name: "hook", path: "/convert" };
 
-test("a webhook behind a Service is asked at one that is ready, and has to be who the Service says", async () => {
+test("a Service's webhook is called at a ready endpoint, and verified against the Service's name", async () => {
   expect(await callWebhook(collections(), { service, caBundle }, {}, 30)).toEqual({ fine: true });
   expect(asked).toEqual(["/convert?timeout=30s"]);
   // The certificate is for the Service and for no address.
@@ -60,7 +60,7 @@ test("a webhook behind a Service is asked at one that is ready, and has to be wh
   await expect(callWebhook(collections(), { service }, {}, 30)).rejects.toThrow('Post "https://hook.tools.svc:443/convert?timeout=30s"');
 });
 
-test("a webhook's own certificate vouches for it, and no other", async () => {
+test("a pinned certificate is trusted, and no other", async () => {
   expect(await callWebhook(collections(), { service, caBundle: pinned }, {}, 30)).toEqual({ fine: true });
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
   const other = issue({ commonName: "hook", hosts: ["hook.tools.svc"], usages: ["serverAuth"], ...times });
@@ -68,7 +68,7 @@ test("a webhook's own certificate vouches for it, and no other", async () => {
   await expect(callWebhook(collections(), { service, caBundle: foreign }, {}, 30)).rejects.toThrow("certificate");
 });
 
-test("what stands in the way is told", async () => {
+test("call failures have a reason", async () => {
   const refused = (where: object, ready?: boolean) =>
     callWebhook(collections(ready), { service: { ...service, ...where }, caBundle }, {}, 30);
   await expect(refused({ path: "/no" })).rejects.toThrow("not today");

@@ -76,10 +76,10 @@ const refusals: Readonly<Record<number, string>> = {
   504: "the server was unable to return a response in the time allotted, but may still be processing the request",
 };
 
-function refusal(code: number, said: string): string {
-  if ([403, 406, 415].includes(code)) return said;
+function refusal(code: number, responseText: string): string {
+  if ([403, 406, 415].includes(code)) return responseText;
   if (refusals[code]) return refusals[code];
-  if (code >= 500) return `an error on the server (${JSON.stringify(said)}) has prevented the request from succeeding`;
+  if (code >= 500) return `an error on the server (${JSON.stringify(responseText)}) has prevented the request from succeeding`;
   return `the server responded with the status code ${code} but did not return more information`;
 }
 

@@ -144,19 +144,19 @@ export function compile(
 
 /** The values of one request. */
 export function variablesOf(
-  asked: admission.AdmissionRequest,
+  admissionRequest: admission.AdmissionRequest,
   user: UserInfo,
   allowed: (attributes: Attributes) => boolean,
   more: { readonly params?: KubeObject; readonly namespace?: KubeObject } = {},
 ): Variables {
   const values: Readonly<Record<string, () => Value>> = {
-    object: () => fromPlain(asked.object),
-    oldObject: () => fromPlain(asked.oldObject),
-    request: () => fromJson(asked, request),
+    object: () => fromPlain(admissionRequest.object),
+    oldObject: () => fromPlain(admissionRequest.oldObject),
+    request: () => fromJson(admissionRequest, request),
     params: () => fromPlain(more.params),
     namespaceObject: () => fromJson(more.namespace ?? null, namespace),
     authorizer: () => authorizerValue(user, allowed),
-    "authorizer.requestResource": () => requestResource(asked, user, allowed),
+    "authorizer.requestResource": () => requestResource(admissionRequest, user, allowed),
   };
   const made = new Map<string, Value>();
   return (name) => {

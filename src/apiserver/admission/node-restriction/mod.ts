@@ -19,40 +19,43 @@ const LEASES = "kube-node-lease";
 const signers = ["kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet"];
 
 /** A kubelet may only update the volume expansion fields of a PVC's status. */
-function claimStatus(asked: NodeRequest): void {
-  const { node, request } = asked;
-  if (request.subresource !== "status") throw refusal(asked, "may only update PVC status");
-  if (request.operation !== "update") throw refusal(asked, `unexpected operation ${JSON.stringify(request.operation.toUpperCase())}`);
+function claimStatus(nodeRequest: NodeRequest): void {
+  const { node, request } = nodeRequest;
+  if (request.subresource !== "status") throw refusal(nodeRequest, "may only update PVC status");
+  if (request.operation !== "update") throw refusal(nodeRequest, `unexpected operation ${JSON.stringify(request.operation.toUpperCase())}`);
   const rest = (claim: unknown) => {
     const { metadata, status, ...others } = copy(claim) as core.PersistentVolumeClaim;
     const { resourceVersion: _, managedFields: _m, ...named } = metadata;
-    const { capacity: _c, conditions: _o, allocatedResources: _a, allocatedResourceStatuses: _s, ...said } = status ?? {};
-    return { ...others, metadata: named, status: said };
+    const { capacity: _c, conditions: _o, allocatedResources: _a, allocatedResourceStatuses: _s, ...otherStatus } = status ?? {};
+    return { ...others, metadata: named, status: otherStatus };
   };
   if (!deepEqual(rest(request.object), rest(request.old)))
-    throw refusal(asked, `node ${JSON.stringify(node)} is not allowed to update fields other than status.quantity and status.conditions`);
+    throw refusal(
+      nodeRequest,
+      `node ${JSON.stringify(node)} is not allowed to update fields other than status.quantity and status.conditions`,
+    );
 }
 
-function ownLease(asked: NodeRequest): void {
-  const { namespace, name } = asked.request.object.metadata;
-  if (namespace !== LEASES) throw refusal(asked, `can only access leases in the ${JSON.stringify(LEASES)} system namespace`);
-  if (name !== asked.node) throw refusal(asked, "can only access node lease with the same name as the requesting node");
+function ownLease(nodeRequest: NodeRequest): void {
+  const { namespace, name } = nodeRequest.request.object.metadata;
+  if (namespace !== LEASES) throw refusal(nodeRequest, `can only access leases in the ${JSON.stringify(LEASES)} system namespace`);
+  if (name !== nodeRequest.node) throw refusal(nodeRequest, "can only access node lease with the same name as the requesting node");
 }
 
-function ownCsiNode(asked: NodeRequest): void {
-  if (asked.request.object.metadata.name !== asked.node)
-    throw refusal(asked, "can only access CSINode with the same name as the requesting node");
+function ownCsiNode(nodeRequest: NodeRequest): void {
+  if (nodeRequest.request.object.metadata.name !== nodeRequest.node)
+    throw refusal(nodeRequest, "can only access CSINode with the same name as the requesting node");
 }
 
-function ownSlice(asked: NodeRequest): void {
-  const { operation, object } = asked.request;
+function ownSlice(nodeRequest: NodeRequest): void {
+  const { operation, object } = nodeRequest.request;
   if (operation !== "create" && operation !== "delete") return;
-  if ((object as unknown as resource.ResourceSlice).spec.nodeName !== asked.node)
-    throw refusal(asked, `can only ${operation} ResourceSlice with the same NodeName as the requesting node`);
+  if ((object as unknown as resource.ResourceSlice).spec.nodeName !== nodeRequest.node)
+    throw refusal(nodeRequest, `can only ${operation} ResourceSlice with the same NodeName as the requesting node`);
 }
 
-async function ownCertificate(asked: NodeRequest): Promise<void> {
-  const { node, request, source } = asked;
+async function ownCertificate(nodeRequest: NodeRequest): Promise<void> {
+  const { node, request, source } = nodeRequest;
   if (request.operation !== "create" || source.gates.enabled("AllowInsecureKubeletCertificateSigningRequests")) return;
   const { signerName, request: pem } = (request.object as unknown as certificates.CertificateSigningRequest).spec;
   if (!signers.includes(signerName)) return;
@@ -60,15 +63,15 @@ async function ownCertificate(asked: NodeRequest): Promise<void> {
   try {
     name = readRequest(Buffer.from(pem, "base64").toString()).commonName;
   } catch (error) {
-    throw refusal(asked, `unable to parse csr: ${(error as Error).message}`);
+    throw refusal(nodeRequest, `unable to parse csr: ${(error as Error).message}`);
   }
-  if (name !== `system:node:${node}`) throw refusal(asked, `can only create a node CSR with CN=system:node:${node}`);
+  if (name !== `system:node:${node}`) throw refusal(nodeRequest, `can only create a node CSR with CN=system:node:${node}`);
 }
 
 const all =
   (...steps: Rule[]): Rule =>
-  async (asked) => {
-    for (const step of steps) await step(asked);
+  async (nodeRequest) => {
+    for (const step of steps) await step(nodeRequest);
   };
 
 const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
@@ -97,8 +100,8 @@ export const nodeRestriction: MakePlugin = (source) => ({
     const kubelet = nodeOf(context.user);
     const node = kubelet ?? agentOf(context.user);
     if (node === undefined) return;
-    const asked = { node, request, source };
-    if (node === "") throw refusal(asked, `could not determine node from user ${JSON.stringify(context.user.name)}`);
-    return (kubelet === undefined ? agentRules : rules).get(`${kind.group}/${kind.plural}`)?.(asked);
+    const nodeRequest = { node, request, source };
+    if (node === "") throw refusal(nodeRequest, `could not determine node from user ${JSON.stringify(context.user.name)}`);
+    return (kubelet === undefined ? agentRules : rules).get(`${kind.group}/${kind.plural}`)?.(nodeRequest);
   },
 });

@@ -16,9 +16,9 @@ export const forbiddenLabels = (now: Labels = {}, before: Labels = {}): string[]
 
 const same = (a: readonly unknown[] = [], b: readonly unknown[] = []) => deepEqual(a, b);
 
-export function ownNode(asked: NodeRequest): void {
-  const { node, request } = asked;
-  const refuse = (why: string) => refusal(asked, why);
+export function ownNode(nodeRequest: NodeRequest): void {
+  const { node, request } = nodeRequest;
+  const refuse = (why: string) => refusal(nodeRequest, why);
   const who = `node ${JSON.stringify(node)}`;
   const next = request.object as core.Node;
   const { name = "" } = next.metadata;
@@ -40,11 +40,11 @@ export function ownNode(asked: NodeRequest): void {
 }
 
 /** Otherwise a node could shed its taints and labels by leaving the cluster and registering again. */
-export async function notDeparted(asked: NodeRequest): Promise<void> {
-  if (asked.request.operation !== "create") return;
-  const departed = (await asked.source.get("", "configmaps", departedConfigMap.namespace, departedConfigMap.name)) as
+export async function notDeparted(nodeRequest: NodeRequest): Promise<void> {
+  if (nodeRequest.request.operation !== "create") return;
+  const departed = (await nodeRequest.source.get("", "configmaps", departedConfigMap.namespace, departedConfigMap.name)) as
     | core.ConfigMap
     | undefined;
-  if (Object.hasOwn(departed?.data ?? {}, asked.node))
-    throw refusal(asked, `node ${JSON.stringify(asked.node)} has left the cluster, and needs a token to join again`);
+  if (Object.hasOwn(departed?.data ?? {}, nodeRequest.node))
+    throw refusal(nodeRequest, `node ${JSON.stringify(nodeRequest.node)} has left the cluster, and needs a token to join again`);
 }

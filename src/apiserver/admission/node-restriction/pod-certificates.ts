@@ -6,9 +6,9 @@ import { type NodeRequest, needed, refusal } from "./rule.ts";
 
 const quote = JSON.stringify;
 
-export async function ownPodCertificate(asked: NodeRequest): Promise<void> {
-  const { node, request, source } = asked;
-  const refuse = (why: string) => refusal(asked, why);
+export async function ownPodCertificate(nodeRequest: NodeRequest): Promise<void> {
+  const { node, request, source } = nodeRequest;
+  const refuse = (why: string) => refusal(nodeRequest, why);
   if (request.operation !== "create") throw refuse(`unexpected operation ${request.operation.toUpperCase()}`);
   const { spec, metadata } = request.object as unknown as certificates.PodCertificateRequest;
   const { namespace = "" } = metadata;

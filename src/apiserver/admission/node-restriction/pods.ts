@@ -6,26 +6,26 @@ import { isMirrorPod } from "../../../api/rules/pods.ts";
 import { MIRROR_ANNOTATION } from "../../../api/rules/well-known.ts";
 import { type NodeRequest, needed, refusal } from "./rule.ts";
 
-export async function ownPod(asked: NodeRequest): Promise<void> {
-  const { node, request } = asked;
+export async function ownPod(nodeRequest: NodeRequest): Promise<void> {
+  const { node, request } = nodeRequest;
   const { operation, subresource = "" } = request;
   const who = `node ${JSON.stringify(node)}`;
-  const refuse = (why: string) => refusal(asked, why);
+  const refuse = (why: string) => refusal(nodeRequest, why);
   const word = operation.toUpperCase();
   switch (subresource) {
     case "":
-      if (operation === "create") return mirrorPod(asked);
+      if (operation === "create") return mirrorPod(nodeRequest);
       if (operation !== "delete")
         throw refuse(`unexpected operation ${JSON.stringify(word)}, ${who} can only create and delete mirror pods`);
       if ((request.old as core.Pod).spec.nodeName !== node) throw refuse(`${who} can only delete pods with spec.nodeName set to itself`);
       return;
     case "status":
       if (operation !== "update") throw refuse(`unexpected operation ${JSON.stringify(word)}`);
-      return podStatus(asked);
+      return podStatus(nodeRequest);
     case "eviction": {
       if (operation !== "create") throw refuse(`unexpected operation ${word}`);
       const { namespace, name = "" } = request.object.metadata;
-      const pod = await needed<core.Pod>(asked.source, "pods", namespace, name);
+      const pod = await needed<core.Pod>(nodeRequest.source, "pods", namespace, name);
       if (pod.spec.nodeName !== node) throw refuse(`node ${node} can only evict pods with spec.nodeName set to itself`);
       return;
     }
@@ -34,10 +34,10 @@ export async function ownPod(asked: NodeRequest): Promise<void> {
   }
 }
 
-async function mirrorPod(asked: NodeRequest): Promise<void> {
-  const { node, request, source } = asked;
+async function mirrorPod(nodeRequest: NodeRequest): Promise<void> {
+  const { node, request, source } = nodeRequest;
   const who = `node ${JSON.stringify(node)}`;
-  const refuse = (why: string) => refusal(asked, why);
+  const refuse = (why: string) => refusal(nodeRequest, why);
   const pod = request.object as core.Pod;
   if (!isMirrorPod(pod))
     throw refuse(`pod does not have ${JSON.stringify(MIRROR_ANNOTATION)} annotation, ${who} can only create mirror pods`);
@@ -54,15 +54,15 @@ async function mirrorPod(asked: NodeRequest): Promise<void> {
   if (reference) throw refuse(`${who} can not create pods that reference ${reference}`);
 }
 
-function podStatus(asked: NodeRequest): void {
-  const { node, request } = asked;
+function podStatus(nodeRequest: NodeRequest): void {
+  const { node, request } = nodeRequest;
   const [next, old] = [request.object as core.Pod, request.old as core.Pod];
   const who = `node ${JSON.stringify(node)}`;
-  if (old.spec.nodeName !== node) throw refusal(asked, `${who} can only update pod status for pods with spec.nodeName set to itself`);
+  if (old.spec.nodeName !== node) throw refusal(nodeRequest, `${who} can only update pod status for pods with spec.nodeName set to itself`);
   if (!deepEqual(next.metadata.labels ?? {}, old.metadata.labels ?? {}))
-    throw refusal(asked, `${who} cannot update labels through pod status`);
+    throw refusal(nodeRequest, `${who} cannot update labels through pod status`);
   if (!deepEqual(next.status?.resourceClaimStatuses ?? [], old.status?.resourceClaimStatuses ?? []))
-    throw refusal(asked, `${who} cannot update resource claim statues`);
+    throw refusal(nodeRequest, `${who} cannot update resource claim statues`);
   if (!deepEqual(next.status?.extendedResourceClaimStatus, old.status?.extendedResourceClaimStatus))
-    throw refusal(asked, `${who} cannot update extended resource claim status`);
+    throw refusal(nodeRequest, `${who} cannot update extended resource claim status`);
 }

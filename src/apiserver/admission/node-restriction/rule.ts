@@ -11,7 +11,7 @@ export interface NodeRequest {
 }
 
 /** Throws a StatusError to refuse the request. */
-export type Rule = (asked: NodeRequest) => Promise<void> | void;
+export type Rule = (nodeRequest: NodeRequest) => Promise<void> | void;
 
 export function refusal({ request: { kind, object } }: Pick<NodeRequest, "request">, why: string): StatusError {
   return forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", why);

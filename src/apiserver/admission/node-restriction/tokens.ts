@@ -6,10 +6,10 @@ import { claimOf } from "../../../api/rules/pod-references.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import { type NodeRequest, needed, refusal } from "./rule.ts";
 
-export async function podToken(asked: NodeRequest): Promise<void> {
-  const { node, request, source } = asked;
+export async function podToken(nodeRequest: NodeRequest): Promise<void> {
+  const { node, request, source } = nodeRequest;
   if (request.operation !== "create" || request.subresource !== "token") return;
-  const refuse = (why: string) => refusal(asked, why);
+  const refuse = (why: string) => refusal(nodeRequest, why);
   const { spec, metadata } = request.object as unknown as authentication.TokenRequest;
   const ref = spec?.boundObjectRef;
   if (ref?.apiVersion !== "v1" || ref.kind !== "Pod" || !ref.name) throw refuse("node requested token not bound to a pod");

@@ -52,14 +52,14 @@ async function refusalsOf(
   };
   const found = await usesOf(policy, bindings, request, source, deny);
   if (!found) return denied;
-  const asked = await question(request, found.as, false);
+  const admissionRequest = await question(request, found.as, false);
   const namespace = await namespaceOf(request, source);
   const decisions = new Decisions(source.allowed);
   const annotations = new Map<string, Set<string>>();
   for (const { binding, param } of found.uses) {
     const { validationActions: actions = [] } = binding.spec;
     const bound = binding.metadata.name;
-    const variables = variablesOf(asked, request.context.user, decisions.allowed, { params: param, namespace });
+    const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed, { params: param, namespace });
     const started = performance.now();
     const result = await decisions.evaluate(() => evaluatePolicy(policy, variables));
     for (const { message, reason, index, errorType } of result.failures) {
@@ -131,8 +131,8 @@ function failures(policy: Policy, request: Variables): Failure[] {
       if ("error" in result) {
         found.push({ message: result.error, index, errorType: "invalid_error" });
       } else if (result.value !== true) {
-        const said = message && budget.evaluate(message, variables);
-        const text = said && "value" in said && typeof said.value === "string" ? said.value.trim() : "";
+        const messageResult = message && budget.evaluate(message, variables);
+        const text = messageResult && "value" in messageResult && typeof messageResult.value === "string" ? messageResult.value.trim() : "";
         const isFit = text !== "" && Buffer.byteLength(text) <= MAX_MESSAGE_LENGTH && !text.includes("\n");
         const why = (isFit && text) || validation.message?.trim() || `failed expression: ${validation.expression.trim()}`;
         found.push({ message: why, index, ...(validation.reason && { reason: validation.reason }) });

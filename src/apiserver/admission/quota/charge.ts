@@ -36,10 +36,10 @@ export function charge({ metadata, spec, status }: core.ResourceQuota, write: Ch
 
   const before = old && inScopes(evaluator, spec, old) ? evaluator.usage(old, now) : undefined;
   const added = more(evaluator.usage(object, now), before);
-  const asked = names.filter((name) => added.has(name));
-  if (asked.length === 0) return undefined;
-  const next = new Map(asked.map((name) => [name, sumOf(parseQuantity(used[name]!), added.get(name)!)]));
-  const over = subresource === "status" ? [] : asked.filter((name) => next.get(name)!.nano > parseQuantity(hard[name]!).nano);
+  const increased = names.filter((name) => added.has(name));
+  if (increased.length === 0) return undefined;
+  const next = new Map(increased.map((name) => [name, sumOf(parseQuantity(used[name]!), added.get(name)!)]));
+  const over = subresource === "status" ? [] : increased.filter((name) => next.get(name)!.nano > parseQuantity(hard[name]!).nano);
   if (over.length > 0) {
     const requested = formatUsage(over, (name) => formatQuantity(added.get(name)!));
     const [is, most] = [formatUsage(over, (name) => used[name]!), formatUsage(over, (name) => hard[name]!)];

@@ -44,19 +44,19 @@ function validationOptions(webhooks: readonly Webhook[], old: readonly Webhook[]
 
 export function checkWebhooks(webhooks: readonly Webhook[] = [], old?: readonly Webhook[], gates?: FeatureGates): readonly FieldError[] {
   const errors = new Errors(gates);
-  const asked = validationOptions(webhooks, old);
+  const options = validationOptions(webhooks, old);
   const names = new Set<string>();
   for (const [i, webhook] of webhooks.entries()) {
     const at = `webhooks[${i}]`;
-    checkWebhook(webhook, asked, errors, at);
-    checkReviewVersions(webhook.admissionReviewVersions ?? [], asked, errors, `${at}.admissionReviewVersions`);
-    if (asked.uniqueNames && names.has(webhook.name)) errors.duplicate(`${at}.name`, webhook.name);
+    checkWebhook(webhook, options, errors, at);
+    checkReviewVersions(webhook.admissionReviewVersions ?? [], options, errors, `${at}.admissionReviewVersions`);
+    if (options.uniqueNames && names.has(webhook.name)) errors.duplicate(`${at}.name`, webhook.name);
     if (webhook.name) names.add(webhook.name);
   }
   return errors.list;
 }
 
-function checkWebhook(webhook: Webhook, asked: ValidationOptions, errors: Errors, at: string): void {
+function checkWebhook(webhook: Webhook, options: ValidationOptions, errors: Errors, at: string): void {
   const { name, rules = [], sideEffects, timeoutSeconds = 10, clientConfig } = webhook;
   checkName(name, errors, `${at}.name`);
   for (const [i, rule] of rules.entries()) checkRule(rule, errors, `${at}.rules[${i}]`);
@@ -66,19 +66,19 @@ function checkWebhook(webhook: Webhook, asked: ValidationOptions, errors: Errors
   };
   oneOf("failurePolicy", "Fail", "Ignore");
   oneOf("matchPolicy", "Equivalent", "Exact");
-  const effects = asked.noSideEffects ? withoutEffects : [...withoutEffects, "Some", "Unknown"];
+  const effects = options.noSideEffects ? withoutEffects : [...withoutEffects, "Some", "Unknown"];
   if (typeof sideEffects !== "string") errors.required(`${at}.sideEffects`, `must specify one of ${effects.join(", ")}`);
   else if (!effects.includes(sideEffects)) errors.notSupported(`${at}.sideEffects`, sideEffects, effects);
   if (timeoutSeconds < 1 || timeoutSeconds > 30)
     errors.invalid(`${at}.timeoutSeconds`, timeoutSeconds, "the timeout value must be between 1 and 30 seconds");
-  if (asked.validSelectors)
+  if (options.validSelectors)
     for (const field of ["namespaceSelector", "objectSelector"] as const) labelSelector(webhook[field], `${at}.${field}`, errors);
   oneOf("reinvocationPolicy", "IfNeeded", "Never");
   const { url, service } = clientConfig ?? {};
   if ((url === undefined) === (service === undefined)) errors.required(`${at}.clientConfig`, "exactly one of url or service is required");
   else if (url !== undefined) checkUrl(url, errors, `${at}.clientConfig.url`);
   else checkService(service!, errors, `${at}.clientConfig.service`);
-  if (asked.conditions) checkConditions(webhook.matchConditions ?? [], errors, `${at}.matchConditions`);
+  if (options.conditions) checkConditions(webhook.matchConditions ?? [], errors, `${at}.matchConditions`);
 }
 
 function checkName(name: string, errors: Errors, at: string): void {

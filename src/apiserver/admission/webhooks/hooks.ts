@@ -52,11 +52,11 @@ export async function invocationOf(
 ): Promise<Invocation | undefined> {
   const as = await versionFor(hook.criteria, request, source);
   if (!as) return undefined;
-  const asked = await question(request, as, isMutating);
+  const admissionRequest = await question(request, as, isMutating);
   const decisions = new Decisions(source.allowed);
-  const variables = variablesOf(asked, request.context.user, decisions.allowed);
+  const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed);
   const met = await decisions.evaluate(() => areMet(hook.conditions, variables, hook.webhook.failurePolicy));
-  if (typeof met === "boolean") return met ? { hook, as, question: asked } : undefined;
+  if (typeof met === "boolean") return met ? { hook, as, question: admissionRequest } : undefined;
   const { kind, object } = request;
   throw forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", met.error);
 }

@@ -46,8 +46,8 @@ async function changes(request: AdmissionRequest, invocation: Invocation, turn: 
     mutated = await patch(request, invocation, response.patch);
     if (audit?.keeps("Request")) {
       const operations = JSON.parse(Buffer.from(response.patch, "base64").toString());
-      const said = { ...by, patch: operations, patchType: "JSONPatch" };
-      if (operations.length > 0) audit.annotate(`patch.webhook.admission.k8s.io/${turn}`, JSON.stringify(said));
+      const annotation = { ...by, patch: operations, patchType: "JSONPatch" };
+      if (operations.length > 0) audit.annotate(`patch.webhook.admission.k8s.io/${turn}`, JSON.stringify(annotation));
     }
     return mutated;
   } finally {

@@ -31,7 +31,7 @@ export interface ClaimReader {
 }
 
 const run = ({ program }: Compiled, name: "claims" | "user", value: Value): Value =>
-  program((asked) => (asked === name ? value : undefined), new Meter(CALL_LIMIT));
+  program((variable) => (variable === name ? value : undefined), new Meter(CALL_LIMIT));
 
 /** As upstream, numbers are doubles, and `a__dash__b` finds the key "a-b". */
 function claimValue(json: unknown): Value {

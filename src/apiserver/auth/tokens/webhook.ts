@@ -47,13 +47,13 @@ export class TokenWebhook implements TokenSource {
   async #review(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined> {
     const { client, version } = this.#options;
     const review = { apiVersion: `authentication.k8s.io/${version}`, kind: "TokenReview", spec: { token, audiences } };
-    const said = await client.ask<authentication.TokenReviewStatus>(review);
-    if (!said.authenticated) {
-      if (said.error) throw new Error(said.error);
+    const status = await client.ask<authentication.TokenReviewStatus>(review);
+    if (!status.authenticated) {
+      if (status.error) throw new Error(status.error);
       return undefined;
     }
     // A response without audiences is valid for the API server's own.
-    const user = userOf(said.user ?? {});
-    return said.audiences?.length ? { user, audiences: audiences.filter((a) => said.audiences!.includes(a)) } : { user };
+    const user = userOf(status.user ?? {});
+    return status.audiences?.length ? { user, audiences: audiences.filter((a) => status.audiences!.includes(a)) } : { user };
   }
 }

@@ -82,9 +82,9 @@ export class AuthorizationWebhook {
     const { client, version, authorizedTtl, unauthorizedTtl, now = Date.now } = this.#options;
     // Before v1, the groups were named in the singular.
     const { groups, ...rest } = spec;
-    const asked = version === "v1" ? spec : { ...rest, group: groups };
+    const versionedSpec = version === "v1" ? spec : { ...rest, group: groups };
     try {
-      const review = { apiVersion: `authorization.k8s.io/${version}`, kind: "SubjectAccessReview", spec: asked };
+      const review = { apiVersion: `authorization.k8s.io/${version}`, kind: "SubjectAccessReview", spec: versionedSpec };
       const { allowed = false, denied = false, reason = "" } = await client.ask<authorization.SubjectAccessReviewStatus>(review);
       if (allowed && denied) {
         const error = "webhook subject access review returned both allow and deny response";

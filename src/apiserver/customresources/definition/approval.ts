@@ -13,12 +13,12 @@ const isProtected = (group: string) => ["k8s.io", "kubernetes.io"].some((domain)
 /** Returns undefined for an unprotected group. */
 export function approvalOf(group: string, annotations: Readonly<Record<string, string>> = {}): Approval | undefined {
   if (!isProtected(group)) return undefined;
-  const said = annotations[APPROVAL_ANNOTATION] ?? "";
-  const asked = `protected groups must have approval annotation ${JSON.stringify(APPROVAL_ANNOTATION)}`;
+  const value = annotations[APPROVAL_ANNOTATION] ?? "";
+  const requirement = `protected groups must have approval annotation ${JSON.stringify(APPROVAL_ANNOTATION)}`;
   const proposal = "see https://github.com/kubernetes/enhancements/pull/1111";
-  if (said === "") return { state: "Missing", why: `${asked}, ${proposal}` };
-  if (said.startsWith("unapproved")) return { state: "Unapproved", why: `not approved: ${JSON.stringify(said)}` };
-  const url = parseRequestUri(said);
-  if (!(url instanceof Error) && url.host !== "") return { state: "Approved", why: `approved in ${said}` };
-  return { state: "Invalid", why: `${asked} with either a URL or a reason starting with "unapproved", ${proposal}` };
+  if (value === "") return { state: "Missing", why: `${requirement}, ${proposal}` };
+  if (value.startsWith("unapproved")) return { state: "Unapproved", why: `not approved: ${JSON.stringify(value)}` };
+  const url = parseRequestUri(value);
+  if (!(url instanceof Error) && url.host !== "") return { state: "Approved", why: `approved in ${value}` };
+  return { state: "Invalid", why: `${requirement} with either a URL or a reason starting with "unapproved", ${proposal}` };
 }

@@ -20,8 +20,8 @@ export function acceptNames({ spec, status }: CustomResourceDefinition, others: 
   const accepted: Names = { ...had };
   let conflict: NamesVerdict["conflict"];
   const refuse = (what: string, names: readonly string[]) => {
-    const said = names.map((name) => `${JSON.stringify(name)} is already in use`);
-    conflict = { reason: `${what}Conflict`, message: said.length > 1 ? `[${said.join(", ")}]` : said[0]! };
+    const messages = names.map((name) => `${JSON.stringify(name)} is already in use`);
+    conflict = { reason: `${what}Conflict`, message: messages.length > 1 ? `[${messages.join(", ")}]` : messages[0]! };
   };
   const ask = (field: "plural" | "singular" | "kind" | "listKind", used: ReadonlySet<string>) => {
     const name = wanted[field] ?? "";

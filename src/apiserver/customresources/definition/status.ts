@@ -19,13 +19,13 @@ type ConditionUpdate = Omit<CustomResourceDefinitionCondition, "lastTransitionTi
 /** Sets a condition. Its lastTransitionTime changes only with its status. */
 export function withCondition(
   conditions: readonly CustomResourceDefinitionCondition[],
-  said: ConditionUpdate,
+  update: ConditionUpdate,
   now: string,
 ): CustomResourceDefinitionCondition[] {
-  const before = conditions.find((c) => c.type === said.type);
-  const lastTransitionTime = before?.status === said.status ? (before.lastTransitionTime ?? now) : now;
+  const before = conditions.find((c) => c.type === update.type);
+  const lastTransitionTime = before?.status === update.status ? (before.lastTransitionTime ?? now) : now;
   // Keep Go's field order.
-  const { type, status, ...why } = said;
+  const { type, status, ...why } = update;
   const next = { type, status, lastTransitionTime, ...why };
   return before ? conditions.map((c) => (c === before ? next : c)) : [...conditions, next];
 }
@@ -33,8 +33,10 @@ export function withCondition(
 export const isTrue = (definition: CustomResourceDefinition, type: string): boolean =>
   condition({ status: { conditions: definition.status?.conditions ?? [] } }, type)?.status === "True";
 
-const hasCondition = (conditions: readonly CustomResourceDefinitionCondition[], said: ConditionUpdate) =>
-  conditions.some((c) => c.type === said.type && c.status === said.status && c.reason === said.reason && c.message === said.message);
+const hasCondition = (conditions: readonly CustomResourceDefinitionCondition[], update: ConditionUpdate) =>
+  conditions.some(
+    (c) => c.type === update.type && c.status === update.status && c.reason === update.reason && c.message === update.message,
+  );
 
 /**
  * A CRD's desired status. Returns the existing object if nothing changes.
@@ -49,8 +51,8 @@ export function statusOf(
   const { status = {} } = definition;
   const { accepted, conflict } = acceptNames(definition, group);
   let conditions = status.conditions ?? [];
-  const setCondition = (said: ConditionUpdate) => {
-    if (!hasCondition(conditions, said)) conditions = withCondition(conditions, said, now);
+  const setCondition = (update: ConditionUpdate) => {
+    if (!hasCondition(conditions, update)) conditions = withCondition(conditions, update, now);
   };
   if (conflict) setCondition({ type: "NamesAccepted", status: "False", ...conflict });
   else setCondition({ type: "NamesAccepted", status: "True", reason: "NoConflicts", message: "no conflicts found" });

@@ -66,11 +66,11 @@ export function checkDefinition(definition: CustomResourceDefinition, old?: Cust
   if (status.acceptedNames) checkNames(status.acceptedNames, errors, "status.acceptedNames");
   checkStored(status.storedVersions ?? [], spec.versions ?? [], errors);
   const approval = approvalOf(spec.group, metadata.annotations);
-  const said = `metadata.annotations[${APPROVAL_ANNOTATION}]`;
+  const approvalPath = `metadata.annotations[${APPROVAL_ANNOTATION}]`;
   const before = old && approvalOf(spec.group, old.metadata.annotations);
   if (approval && approval.state !== before?.state) {
-    if (approval.state === "Missing") errors.required(said, approval.why);
-    if (approval.state === "Invalid") errors.invalid(said, metadata.annotations?.[APPROVAL_ANNOTATION], approval.why);
+    if (approval.state === "Missing") errors.required(approvalPath, approval.why);
+    if (approval.state === "Invalid") errors.invalid(approvalPath, metadata.annotations?.[APPROVAL_ANNOTATION], approval.why);
   }
   if (spec.preserveUnknownFields && !old?.spec.preserveUnknownFields) {
     const why = "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead";

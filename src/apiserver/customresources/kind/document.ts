@@ -34,7 +34,7 @@ function describe(schema: JSONSchemaProps | undefined, dialect: Dialect): Docume
 }
 
 /** The published keywords, other than those with subschemas. */
-const said = [
+const publishedKeywords = [
   "description",
   "type",
   "format",
@@ -68,7 +68,7 @@ const said = [
 
 function published(schema: JSONSchemaProps, dialect: Dialect): Document {
   const document: Document = {};
-  for (const name of said) if (schema[name] !== undefined) document[name] = schema[name];
+  for (const name of publishedKeywords) if (schema[name] !== undefined) document[name] = schema[name];
   const { nullable, properties, additionalProperties } = schema;
   const items = itemsOf(schema);
   const keeps = schema["x-kubernetes-preserve-unknown-fields"] === true;

@@ -157,6 +157,6 @@ const fieldAt = (path: string) => (object: KubeObject) => {
 function deprecation({ group, names, versions }: CustomResourceDefinitionSpec, deprecated: string): string {
   const newer = versions.filter((v) => v.served && !v.deprecated && compareVersions(v.name, deprecated) < 0).map((v) => v.name);
   const [newest] = newer.sort(compareVersions);
-  const said = `${group}/${deprecated} ${names.kind} is deprecated`;
-  return newest === undefined ? said : `${said}; use ${group}/${newest} ${names.kind}`;
+  const notice = `${group}/${deprecated} ${names.kind} is deprecated`;
+  return newest === undefined ? notice : `${notice}; use ${group}/${newest} ${names.kind}`;
 }

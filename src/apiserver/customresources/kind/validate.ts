@@ -35,19 +35,25 @@ const blocking: ReadonlySet<FieldError["reason"]> = new Set([
 ]);
 
 /** Validates a create or update of the main resource ("") or of a subresource. */
-export function checkObject(checks: Checks, object: KubeObject, old: KubeObject | undefined, door = "", gates?: FeatureGates): Verdict {
+export function checkObject(
+  checks: Checks,
+  object: KubeObject,
+  old: KubeObject | undefined,
+  subresource = "",
+  gates?: FeatureGates,
+): Verdict {
   const { schema, scale } = checks;
   const errors = new Errors(gates);
   const value = object as unknown as { [name: string]: Json };
   const before = old as unknown as { [name: string]: Json } | undefined;
   const suspect = schema && accepts(value, schema, errors.gates) ? undefined : schema;
-  if (suspect && door === "status") {
+  if (suspect && subresource === "status") {
     const { status } = suspect.properties ?? {};
     if (status && value.status !== undefined)
       checkSchema(value.status, status, errors, before?.status === undefined ? undefined : { value: before.status }, "status");
   } else if (suspect) checkSchema(value, suspect, errors, before && { value: before });
-  if (scale) checkScale(scale, object, errors, door);
-  if (suspect && door !== "status" && !(before && fails(checkEmbedded, before, suspect))) checkEmbedded(value, suspect, errors, "");
+  if (scale) checkScale(scale, object, errors, subresource);
+  if (suspect && subresource !== "status" && !(before && fails(checkEmbedded, before, suspect))) checkEmbedded(value, suspect, errors, "");
   if (suspect && !(before && fails(checkLists, before, suspect))) checkLists(value, suspect, errors);
   const { rules } = checks;
   if (!rules) return { errors: errors.list, warnings: [] };
@@ -69,14 +75,14 @@ function fails(check: typeof checkEmbedded, value: Json, schema: JSONSchemaProps
 
 const MAX_REPLICAS = 2 ** 31 - 1;
 
-function checkScale(scale: CustomResourceSubresourceScale, object: KubeObject, errors: Errors, door: string): void {
+function checkScale(scale: CustomResourceSubresourceScale, object: KubeObject, errors: Errors, subresource: string): void {
   const replicas = (path: string) => {
     const { value, error } = integerAt(object, path);
     if (error) errors.invalid(path, 0, error);
     else if (value < 0) errors.invalid(path, value, "should be a non-negative integer");
     else if (value > MAX_REPLICAS) errors.invalid(path, value, `should be less than or equal to ${MAX_REPLICAS}`);
   };
-  if (door !== "status") replicas(scale.specReplicasPath);
+  if (subresource !== "status") replicas(scale.specReplicasPath);
   replicas(scale.statusReplicasPath);
   const { labelSelectorPath } = scale;
   const { error } = labelSelectorPath ? textAt(object, labelSelectorPath) : {};

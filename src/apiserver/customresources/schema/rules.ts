@@ -132,10 +132,10 @@ class Run {
         if (name !== "oldSelf") return undefined;
         return rule.optionalOldSelf ? new Optional(oldSelf?.()) : oldSelf?.();
       };
-      const said = rule.message?.trim() || rule.rule.trim();
-      const result = this.#evaluate(holds, variables, field, type, said);
+      const trimmed = rule.message?.trim() || rule.rule.trim();
+      const result = this.#evaluate(holds, variables, field, type, trimmed);
       if (result === true || result === undefined) continue;
-      const why = (message && this.#message(message, variables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${said}`);
+      const why = (message && this.#message(message, variables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
       const below = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;
       const place = below && "path" in below ? `${at}${at === "" || below.path.startsWith("[") ? "" : "."}${below.path}` : field;
       const found = failure(place, value, why, rule.reason);
@@ -188,8 +188,8 @@ class Run {
     const meter = new Meter(CALL_LIMIT);
     try {
       const text = program(variables, meter);
-      const said = typeof text === "string" ? text.trim() : "";
-      return said !== "" && Buffer.byteLength(said) <= 5 * 1024 && !said.includes("\n") ? said : undefined;
+      const trimmed = typeof text === "string" ? text.trim() : "";
+      return trimmed !== "" && Buffer.byteLength(trimmed) <= 5 * 1024 && !trimmed.includes("\n") ? trimmed : undefined;
     } catch (e) {
       if (!(e instanceof CelError || e instanceof CostExceeded)) throw e;
       return undefined;

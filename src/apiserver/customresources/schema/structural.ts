@@ -71,8 +71,8 @@ function checkResource(properties: Readonly<Record<string, JSONSchemaProps>>, er
   if (metadata.type !== "object") errors.invalid(`${path}.type`, metadata.type ?? "", "must be object");
   const { type: _, default: __, properties: fields = {}, ...rest } = metadata;
   const onlyNames = Object.keys(fields).every((name) => name === "name" || name === "generateName");
-  const said = Object.entries(rest).some(([, value]) => value !== undefined && value !== false && value !== "");
-  if (level === "root" && (!onlyNames || said))
+  const hasOtherKeywords = Object.entries(rest).some(([, value]) => value !== undefined && value !== false && value !== "");
+  if (level === "root" && (!onlyNames || hasOtherKeywords))
     errors.forbidden(path, "must not specify anything other than name and generateName, but metadata is implicitly specified");
 }
 

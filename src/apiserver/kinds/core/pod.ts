@@ -84,8 +84,8 @@ export const pod: Strategy<core.Pod> = {
     keepObserved(next.status, old.status ?? {});
   },
   /** A pod that never ran goes at once (podStrategy.CheckGracefulDelete). */
-  gracePeriod(p, asked) {
-    let period = asked ?? p.spec?.terminationGracePeriodSeconds ?? 30;
+  gracePeriod(p, requested) {
+    let period = requested ?? p.spec?.terminationGracePeriodSeconds ?? 30;
     if (!p.spec?.nodeName) period = 0;
     if (isTerminalPhase(p.status?.phase)) period = 0;
     return period < 0 ? 1 : period;

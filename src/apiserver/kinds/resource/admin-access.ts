@@ -34,6 +34,6 @@ export const checkRequests = (object: Owned, devices: resource.DeviceClaim | und
   );
 
 export function checkResults(claim: resource.ResourceClaim, old: resource.ResourceClaim, parts: Parts): FieldError[] {
-  const asked = (c: resource.ResourceClaim) => place(c.status?.allocation?.devices?.results, "status.allocation.devices.results");
-  return asked(old) === undefined ? check(claim, asked(claim), parts) : [];
+  const adminAccessPath = (c: resource.ResourceClaim) => place(c.status?.allocation?.devices?.results, "status.allocation.devices.results");
+  return adminAccessPath(old) === undefined ? check(claim, adminAccessPath(claim), parts) : [];
 }

@@ -33,9 +33,9 @@ export async function checkStatusAccess(
   /** Any of the verbs will do. */
   const denial = async (verbs: readonly string[], subresource: string, scope: { namespace?: string; name?: string }) => {
     const target = { group: GROUP, version: "v1", resource: "resourceclaims", subresource, ...scope };
-    const asked = verbs.map((one): Attributes => ({ user, verb: one, resource: target, path: "" }));
-    for (const attributes of asked) if (await allowed(attributes)) return undefined;
-    return forbiddenFor(asked[0]!).message;
+    const alternatives = verbs.map((one): Attributes => ({ user, verb: one, resource: target, path: "" }));
+    for (const attributes of alternatives) if (await allowed(attributes)) return undefined;
+    return forbiddenFor(alternatives[0]!).message;
   };
   if (!deepEqual(next.allocation, old.allocation) || !deepEqual(next.reservedFor ?? [], old.reservedFor ?? [])) {
     const why = await denial([verb], "binding", {});
