@@ -5,7 +5,7 @@ import type { KubeObject } from "../api/object.ts";
 import type { Network } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { logger } from "../platform/log.ts";
-import { waitAtMost } from "../platform/wait.ts";
+import { waitAtMost } from "../platform/time/wait.ts";
 import { hostPortOf, type PeerAddress, PeerLease } from "./aggregation/peer-lease.ts";
 import { authenticationConfig } from "./aggregation/trust.ts";
 import { keepSystemObjects, namespaces } from "./bootstrap.ts";

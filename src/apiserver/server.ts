@@ -7,7 +7,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { ComponentGroup, type Member } from "../platform/component-group.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
-import { waitAtMost } from "../platform/wait.ts";
+import { waitAtMost } from "../platform/time/wait.ts";
 import { PolicyStatus } from "./admission/policies/status.ts";
 import { type PeerAddress, peerLeases } from "./aggregation/peer-lease.ts";
 import { Registration } from "./aggregation/registration.ts";

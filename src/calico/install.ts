@@ -6,7 +6,7 @@ import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import { builtin, type Collection, collection, resource } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { NAT_KEEPALIVE } from "../network/pod-network.ts";
-import { type Clock, realClock, wait } from "../platform/clock.ts";
+import { type Clock, realClock, wait } from "../platform/time/clock.ts";
 import { type IpPool, ipPools, ipReservations } from "./ipam/model/resources.ts";
 import { allDefinitions } from "./resources/all.ts";
 import { felixConfigurations } from "./resources/felix.ts";

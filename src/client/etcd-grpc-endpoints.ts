@@ -1,6 +1,6 @@
 // Failover between etcd members: calls go to one endpoint, and move to the next when it is unreachable.
 
-import { Backoff } from "../platform/backoff.ts";
+import { Backoff } from "../platform/time/backoff.ts";
 import { type Channel, connect } from "../rpc/client.ts";
 import { type Address, Code, RpcError, type TlsClientOptions } from "../rpc/model/types.ts";
 import { StoreError } from "./etcd.ts";

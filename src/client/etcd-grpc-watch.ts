@@ -1,7 +1,7 @@
 // Multiplexes a client's watches on one stream. If the stream breaks, it is reopened and each watch resumes after its last revision.
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Backoff } from "../platform/backoff.ts";
 import { logger } from "../platform/log.ts";
+import { Backoff } from "../platform/time/backoff.ts";
 import { streamWith } from "../rpc/client.ts";
 import { type WatchRequestSchema, type WatchResponse, WatchResponseSchema, Watch as WatchService } from "../rpc/gen/etcd/rpc_pb.ts";
 import { fromBinary } from "../rpc/model/protobuf.ts";

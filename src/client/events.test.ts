@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
-import { SimulatedClock } from "../platform/clock.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { EventRecorder, SeriesRecorder } from "./events.ts";
 import { coreEvents, events, resource } from "./resources.ts";

@@ -8,10 +8,10 @@ import type { GroupVersionKind, KubeObject } from "../api/object.ts";
 import { apiVersion } from "../api/object.ts";
 import { microTimestamp, timestamp } from "../api/rules/time.ts";
 import { isNotFound, StatusError } from "../api/status.ts";
-import { type Clock, realClock, wait } from "../platform/clock.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { LruCache } from "../platform/lru-cache.ts";
-import { TokenBucket } from "../platform/token-bucket.ts";
+import { type Clock, realClock, wait } from "../platform/time/clock.ts";
+import { TokenBucket } from "../platform/time/token-bucket.ts";
 import { coreEvents, events } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
 import { StatusError } from "../api/status.ts";
 import { logger } from "../platform/log.ts";
-import { retry } from "../platform/wait.ts";
+import { retry } from "../platform/time/wait.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
 import { type StoreClient, StoreError } from "./etcd.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { GENERATION_HEADER } from "../api/rules/generation.ts";
-import { SimulatedClock } from "../platform/clock.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { until } from "../testing/until.ts";
 import { ServerPool } from "./failover.ts";
 import { HttpTransport } from "./http.ts";

@@ -1,9 +1,9 @@
 // Client-side failover between the API servers of one cluster, in place of a load balancer.
 
 import { generationOf } from "../api/rules/generation.ts";
-import { type Clock, realClock, type Timer } from "../platform/clock.ts";
 import { logger } from "../platform/log.ts";
 import { fetchWith } from "../platform/runtime/direct-fetch.ts";
+import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 
 const log = logger("failover");
 

@@ -1,9 +1,9 @@
 // Reflector and shared informers (k8s.io/client-go/tools/cache): one list and watch per collection, shared by all handlers.
 import type { GroupVersionResource, KubeObject } from "../api/object.ts";
 import { isForbidden, isGone, isNotFound, isReason, StatusError } from "../api/status.ts";
-import { Backoff, reflectorBackoff } from "../platform/backoff.ts";
-import { type Clock, realClock } from "../platform/clock.ts";
 import { type Logger, logger } from "../platform/log.ts";
+import { Backoff, reflectorBackoff } from "../platform/time/backoff.ts";
+import { type Clock, realClock } from "../platform/time/clock.ts";
 import { keyOf } from "./resources.ts";
 import { waitToRetry } from "./retry-now.ts";
 import { type IndexFunction, type Lister, Store } from "./store.ts";

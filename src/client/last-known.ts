@@ -6,9 +6,9 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { KubeList, KubeObject } from "../api/object.ts";
 import { gone } from "../api/status.ts";
-import { type Clock, realClock, type Timer } from "../platform/clock.ts";
 import { readJson, writeAtomic } from "../platform/files.ts";
 import { logger } from "../platform/log.ts";
+import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 import { keyOf } from "./resources.ts";
 import type { ApiTransport, ListOptions, Target, WatchEvent, WatchOptions } from "./transport.ts";
 

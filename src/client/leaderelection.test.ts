@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coordinationV1 from "../api/gen/coordination/v1.ts";
 import { internalError } from "../api/status.ts";
-import { SimulatedClock, wait } from "../platform/clock.ts";
+import { SimulatedClock, wait } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { LeaderElector } from "./leaderelection.ts";
 import { leases, resource } from "./resources.ts";

@@ -1,6 +1,6 @@
 // A real clock with an offset, which a test can advance.
 import { setImmediate } from "node:timers/promises";
-import { type Clock, realClock, type Timer } from "../platform/clock.ts";
+import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 
 interface PendingTimer {
   readonly due: number;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { SimulatedClock } from "../platform/clock.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { RequestWindow, STALL_TIMEOUT } from "./request-window.ts";
 
 test("a burst waits while responses arrive, and no longer once they have stopped", async () => {

@@ -1,5 +1,5 @@
 // Keeps a burst of requests on one connection, without letting requests that hang hold up the others.
-import { type Clock, realClock, type Timer } from "../platform/clock.ts";
+import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 
 /** Milliseconds without any response after which the requests in flight no longer count. */
 export const STALL_TIMEOUT = 500;

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SimulatedClock } from "../platform/clock.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { retryNow, waitToRetry } from "./retry-now.ts";
 
 test("a back-off ends with its time, its signal or retryNow, and leaves no timer", async () => {

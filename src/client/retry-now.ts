@@ -1,5 +1,5 @@
 // Lets a process that learns that its API server is back skip the rest of its back-offs.
-import { type Clock, wait } from "../platform/clock.ts";
+import { type Clock, wait } from "../platform/time/clock.ts";
 
 const waiting = new Set<AbortController>();
 

@@ -1,7 +1,7 @@
 // Watches an object until it meets a condition.
 import type { KubeObject } from "../api/object.ts";
 import { isGone } from "../api/status.ts";
-import { MAX_TIMER_DELAY } from "../platform/clock.ts";
+import { MAX_TIMER_DELAY } from "../platform/time/clock.ts";
 import type { Collection } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { SimulatedClock } from "../platform/clock.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { BucketLimiter, ExponentialLimiter, WorkQueue } from "./workqueue.ts";
 
 const quiet = { info() {}, warn() {}, error() {} };

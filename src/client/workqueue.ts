@@ -1,10 +1,10 @@
 // The rate-limited work queue of controllers (k8s.io/client-go/util/workqueue). Keys are deduplicated, never processed
 // concurrently, and retried after a failure.
 import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
-import { backoffDelay } from "../platform/backoff.ts";
-import { type Clock, realClock, type Timer } from "../platform/clock.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import { TokenBucket } from "../platform/token-bucket.ts";
+import { backoffDelay } from "../platform/time/backoff.ts";
+import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
+import { TokenBucket } from "../platform/time/token-bucket.ts";
 
 export interface RateLimiter {
   /** Milliseconds that this key should wait now. */

@@ -3,10 +3,10 @@
 import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
 import { bridgeName } from "../network/bridge.ts";
-import { realClock } from "../platform/clock.ts";
 import { tryLock } from "../platform/ffi.ts";
 import { logger, watchProblems } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
+import { realClock } from "../platform/time/clock.ts";
 import { VERSION } from "../platform/version.ts";
 import { type RunningCluster, startComponents } from "./cluster.ts";
 import type { WorkerFile } from "./join/worker-dir.ts";

@@ -3,7 +3,7 @@ import { duration } from "../api/options/option.ts";
 import { remedy } from "../cluster/model/remedy.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
 import { Rotation } from "../cluster/rotation/coordinator.ts";
-import { retry } from "../platform/wait.ts";
+import { retry } from "../platform/time/wait.ts";
 import { runningControlPlane } from "./machines/common.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, UsageError } from "./model/flags.ts";

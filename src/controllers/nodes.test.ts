@@ -4,7 +4,7 @@ import fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { formatNetwork, type Network, parseNetwork } from "../api/rules/ip.ts";
 import { nodes, resource } from "../client/resources.ts";
-import { SimulatedClock } from "../platform/clock.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { ControllerManager } from "./mod.ts";
 import { CidrSet } from "./nodeipam/cidr-set.ts";

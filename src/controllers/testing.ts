@@ -6,7 +6,7 @@ import { timestamp } from "../api/rules/time.ts";
 import { isNotFound } from "../api/status.ts";
 import { type Collection, pods, resource } from "../client/resources.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
-import { SimulatedClock } from "../platform/clock.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import type { ManagerSettings } from "./framework/settings.ts";
 import { ControllerManager } from "./mod.ts";

@@ -1,7 +1,7 @@
 // The forward and cache plugins: sends queries to upstream servers, merges identical concurrent queries, and serves
 // stale responses while the servers are down.
 import type { Logger } from "../platform/log.ts";
-import { waitAtMost } from "../platform/wait.ts";
+import { waitAtMost } from "../platform/time/wait.ts";
 import { AnswerCache, type CacheEntry } from "./cache.ts";
 import { exchange, type Question } from "./exchange.ts";
 import type { Metrics } from "./metrics.ts";

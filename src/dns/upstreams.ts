@@ -1,7 +1,7 @@
 // Tracks the health of upstream servers, orders them by policy, and detects forwarding loops.
 
-import { backoffDelay } from "../platform/backoff.ts";
 import { type Logger, logger } from "../platform/log.ts";
+import { backoffDelay } from "../platform/time/backoff.ts";
 import { exchange } from "./exchange.ts";
 import type { ForwardConfig } from "./model/config.ts";
 import { type UpstreamAddress, upstreamName } from "./model/upstream.ts";

@@ -20,7 +20,7 @@ import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { logger } from "../platform/log.ts";
 import type { Histogram } from "../platform/metrics.ts";
 import { realPath } from "../platform/real-path.ts";
-import { retry } from "../platform/wait.ts";
+import { retry } from "../platform/time/wait.ts";
 import type { RpcListener } from "../rpc/server.ts";
 import { DeviceDrivers } from "./claims/drivers.ts";
 import { ObjectCache } from "./config/objects.ts";

@@ -1,7 +1,7 @@
 // Keeps static pods and their mirror pods in step.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { MIRROR_ANNOTATION } from "../api/rules/well-known.ts";
-import { Backoff, type BackoffOptions } from "../platform/backoff.ts";
+import { Backoff, type BackoffOptions } from "../platform/time/backoff.ts";
 import type { MirrorPods } from "./config/static-pods.ts";
 import { CONFIG_HASH_ANNOTATION } from "./model/labels.ts";
 import type { StatusManager } from "./pod/status-manager.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SimulatedClock } from "../platform/clock.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { Resync } from "./resync.ts";
 
 /** Advances the clock in steps, so that each timer fires on time. */

@@ -1,5 +1,5 @@
 // Schedules the syncs that repair drift in the kernel.
-import { type Clock, wait } from "../platform/clock.ts";
+import { type Clock, wait } from "../platform/time/clock.ts";
 
 export interface ResyncOptions {
   clock: Clock;

@@ -1,8 +1,9 @@
 // The process's one watcher of the machine's interfaces, addresses, MTUs, routes and routing rules. While nothing
 // changes, it costs one read of a netlink socket per second.
-import { realClock } from "../platform/clock.ts";
+
 import { RouteEvents } from "../platform/linux/route-events.ts";
 import { logger } from "../platform/log.ts";
+import { realClock } from "../platform/time/clock.ts";
 import { runCommands } from "./host.ts";
 import { IpRoute } from "./iproute.ts";
 import { type ListedLink, type NetworkState, type Wiring, wiringChanges } from "./kernel/links.ts";

@@ -5,7 +5,7 @@ import { processInfo } from "./darwin/processes.ts";
 import { procStat } from "./process-table.ts";
 import { runtime } from "./runtime/runtime.ts";
 import { isLinux } from "./system.ts";
-import { pollUntil } from "./wait.ts";
+import { pollUntil } from "./time/wait.ts";
 
 /** A process by pid and start time, which together are unique until the machine boots again. */
 export interface ProcessId {

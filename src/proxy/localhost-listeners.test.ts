@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { text } from "node:stream/consumers";
-import { realClock } from "../platform/clock.ts";
 import type { Logger } from "../platform/log.ts";
+import { realClock } from "../platform/time/clock.ts";
 import { LocalhostListeners } from "./localhost-listeners.ts";
 import type { ServicePort } from "./service-ports.ts";
 

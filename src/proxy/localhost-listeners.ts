@@ -2,9 +2,9 @@
 // and on 127.0.0.1 without route_localnet (upstream's pkg/proxy/localnodeportproxy).
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { Family } from "../api/rules/ip.ts";
-import type { Clock } from "../platform/clock.ts";
 import type { Logger } from "../platform/log.ts";
 import { splice } from "../platform/splice.ts";
+import type { Clock } from "../platform/time/clock.ts";
 import type { Metrics } from "./metrics.ts";
 import { localhost } from "./node-port-addresses.ts";
 import type { Endpoint, ServicePort } from "./service-ports.ts";

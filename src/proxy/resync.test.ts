@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { InformerFactory } from "../client/informer.ts";
 import { endpointSlices, services } from "../client/resources.ts";
-import { SimulatedClock } from "../platform/clock.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { Proxy as KubeProxy } from "./mod.ts";
 import { service, slice } from "./testing.ts";

@@ -3,7 +3,7 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { awaitsEvaluation } from "../api/rules/deferred-resize.ts";
 import { isTerminal } from "../api/rules/pods.ts";
-import type { Clock } from "../platform/clock.ts";
+import type { Clock } from "../platform/time/clock.ts";
 import type { Cache } from "./cache.ts";
 import { evaluatesResizes, resizeInfo } from "./deferred-resize.ts";
 import type { Devices } from "./devices/mod.ts";

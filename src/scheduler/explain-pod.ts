@@ -3,7 +3,7 @@ import { gatesOf } from "../api/features/gates.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { StatusError } from "../api/status.ts";
 import { InformerFactory } from "../client/informer.ts";
-import { realClock } from "../platform/clock.ts";
+import { realClock } from "../platform/time/clock.ts";
 import { Cache } from "./cache.ts";
 import { Devices } from "./devices/mod.ts";
 import { withGeneratedClaims } from "./devices/preview.ts";

@@ -7,8 +7,8 @@ import { isConflict, isNotFound } from "../api/status.ts";
 import { type EventSink, referenceTo } from "../client/events.ts";
 import { pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
-import type { Clock } from "../platform/clock.ts";
 import type { Logger } from "../platform/log.ts";
+import type { Clock } from "../platform/time/clock.ts";
 import type { PodInfo } from "./pod-info.ts";
 
 export const podKind = { group: "", version: "v1", kind: "Pod" };

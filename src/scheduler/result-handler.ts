@@ -1,8 +1,8 @@
 // Acts on the result of a scheduling cycle: binds the pod, or reports the failure, preempts and requeues.
 import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
 import { type EventSink, referenceTo } from "../client/events.ts";
-import type { Clock } from "../platform/clock.ts";
 import type { Logger } from "../platform/log.ts";
+import type { Clock } from "../platform/time/clock.ts";
 import { Binder, Rejected } from "./binder.ts";
 import type { Cache } from "./cache.ts";
 import type { Attempt } from "./framework/plugin.ts";

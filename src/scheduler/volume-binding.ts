@@ -4,7 +4,7 @@ import { volumeAnnotations } from "../api/rules/volumes.ts";
 import type { Informer } from "../client/informer.ts";
 import { keyOf, persistentVolumeClaims, persistentVolumes } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
-import type { Clock } from "../platform/clock.ts";
+import type { Clock } from "../platform/time/clock.ts";
 import type { BindingInfo } from "./volumes.ts";
 
 export class VolumeBinding {

@@ -5,8 +5,8 @@ import { microTimestamp } from "../api/rules/time.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import { leases } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
-import type { Clock, Timer } from "../platform/clock.ts";
 import type { Logger } from "../platform/log.ts";
+import type { Clock, Timer } from "../platform/time/clock.ts";
 import { inParallel } from "./parallel.ts";
 
 const NAMESPACE = "kube-node-lease";

@@ -5,7 +5,7 @@ import { parseAllDocuments } from "yaml";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { coreEvents, leases, nodes, pods } from "../client/resources.ts";
-import { SimulatedClock } from "../platform/clock.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
 import { crds } from "./crd.ts";

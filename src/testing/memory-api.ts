@@ -8,7 +8,7 @@ import { parseLabelSelector } from "../api/rules/selectors.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { alreadyExists, conflict, notFound } from "../api/status.ts";
 import type { ApiTransport, DeleteOptions, ListOptions, PatchType, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
-import { type Clock, realClock } from "../platform/clock.ts";
+import { type Clock, realClock } from "../platform/time/clock.ts";
 
 type Json = Record<string, unknown>;
 type Verb = "create" | "update" | "patch" | "delete";

@@ -10,10 +10,10 @@ import { ControllerManager } from "../controllers/mod.ts";
 import { ObjectCache } from "../kubelet/config/objects.ts";
 import { PodCertificates } from "../kubelet/config/pod-certificates.ts";
 import { trustAnchors } from "../kubelet/config/trust-anchors.ts";
-import { SimulatedClock } from "../platform/clock.ts";
 import { issue } from "../platform/crypto/certificate.ts";
 import { newStubRequest, signRequest } from "../platform/crypto/certificate-request.ts";
 import { encodePem } from "../platform/crypto/x509/pem.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
 import { until } from "./until.ts";
 

@@ -2,7 +2,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { tooManyRequests } from "../../api/status.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
-import { TokenBucket } from "../../platform/token-bucket.ts";
+import { TokenBucket } from "../../platform/time/token-bucket.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import type { MakePlugin } from "./model/admission.ts";
 import type { EventLimit } from "./model/configuration.ts";

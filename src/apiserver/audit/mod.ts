@@ -2,7 +2,7 @@
 import { internalError } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { labelText, MetricSet } from "../../platform/metrics.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { LogFile, type LogFileOptions } from "./file.ts";
 import { legacyLine } from "./legacy.ts";
 import { evaluatePolicy, type Policy } from "./policy.ts";

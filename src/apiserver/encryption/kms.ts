@@ -3,8 +3,8 @@
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { parseDuration } from "../../api/codec/time.ts";
-import type { Clock } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { EncryptedDEKSourceType, type EncryptedObject, EncryptedObjectSchema, KeyManagementService } from "../../rpc/gen/kms/v2_pb.ts";
 import { create, fromBinary, toBinary } from "../../rpc/model/protobuf.ts";

@@ -16,7 +16,7 @@ import {
   type WatchOptions,
   withValue,
 } from "../../client/etcd.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { resourceAt } from "../storage/paths.ts";
 import { type Rules, type Sealings, sealingsFor } from "./providers.ts";
 

@@ -1,7 +1,7 @@
 // The fault rules of a test cluster. The API server's port and the library's clients both pass their requests through it.
 import type { StatusError } from "../../api/status.ts";
 import { checkFaultRule, type FaultRule, type InjectedFault } from "../../client/fault-rule.ts";
-import { type Clock, realClock, type Timer } from "../../platform/clock.ts";
+import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import { errorOf, type FaultTarget, matches } from "./rules.ts";
 
 interface Active {

@@ -3,8 +3,8 @@
 import type { KubeObject } from "../../api/object.ts";
 import { serviceUnavailable } from "../../api/status.ts";
 import type { StoreClient, Watch, WatchEvent } from "../../client/etcd.ts";
-import { type Clock, realClock, type Timer } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
+import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import type { Encryption } from "../encryption/mod.ts";
 import { AUTHOR_KEY, authorOp, hasHistory, parseAuthor, TOMBSTONE_PREFIX, type Writer } from "../storage/author.ts";
 import type { Codec } from "../storage/codec.ts";

@@ -1,7 +1,7 @@
 // The deadline that a client sets with ?timeout= (k8s.io/apiserver/pkg/endpoints/filters/request_deadline.go).
 import { parseDuration } from "../../api/codec/time.ts";
 import { badRequest, timeout } from "../../api/status.ts";
-import { withTimeout } from "../../platform/wait.ts";
+import { withTimeout } from "../../platform/time/wait.ts";
 
 /** Milliseconds, or undefined for the server's default. Throws a StatusError for an invalid duration. */
 export function requestedTimeout(query: URLSearchParams): number | undefined {

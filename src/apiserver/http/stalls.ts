@@ -1,9 +1,10 @@
 // Detects when the event loop stalls, and which request it was working on. A timer that
 // fires late shows the stall. Handlers mark what they work on, and the longest time
 // between two marks since the timer's last tick names the cause.
-import { type Clock, realClock } from "../../platform/clock.ts";
+
 import { logger } from "../../platform/log.ts";
 import { MetricSet } from "../../platform/metrics.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import type { RequestLabels } from "./metrics.ts";
 
 const log = logger("kube-apiserver");

@@ -1,6 +1,6 @@
 // Go's HTTP server adds a Content-Type to a response without one (net/http.DetectContentType), and some clients need it.
 
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { RelayedResponse } from "../../rpc/proxy/relay.ts";
 

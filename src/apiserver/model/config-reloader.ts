@@ -1,9 +1,9 @@
 // Applies the changes of a configuration file while the API server runs.
 import { readFile } from "node:fs/promises";
-import { type Clock, realClock } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import type { MetricSet } from "../../platform/metrics.ts";
 import { decodeText } from "../../platform/text-file.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { startPolling } from "./poll.ts";
 
 const log = logger("kube-apiserver");

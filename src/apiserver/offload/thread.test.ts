@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { badRequest } from "../../api/status.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { TASK_TIMEOUT, TaskThread } from "./thread.ts";
 
 const SOURCE = `onmessage = ({ data }) => {

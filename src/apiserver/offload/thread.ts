@@ -2,9 +2,9 @@
 // `up`, runs the whole cluster; work on it cannot be interrupted, but a worker can be.
 import { pathToFileURL } from "node:url";
 import { type Status, StatusError, timeout } from "../../api/status.ts";
-import { type Clock, realClock, type Timer } from "../../platform/clock.ts";
 import { isDeno } from "../../platform/runtime/runtime.ts";
 import { threadFile } from "../../platform/threads.ts";
+import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 
 /** Milliseconds that one task may run. Upstream gives a write 34 s in all. */
 export const TASK_TIMEOUT = 30_000;

@@ -2,7 +2,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import { logger } from "../../platform/log.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 import { ensure, service } from "./kubernetes.ts";

@@ -2,7 +2,7 @@ import { deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { formatAddress, formatNetwork, type Network, nthAddress } from "../../api/rules/ip.ts";
 import { isAlreadyExists, isConflict, isNotFound, isReason } from "../../api/status.ts";
-import { retry } from "../../platform/wait.ts";
+import { retry } from "../../platform/time/wait.ts";
 import type { Fresh } from "../model/object.ts";
 import { loopback } from "../model/request.ts";
 import { get } from "../registry/read.ts";

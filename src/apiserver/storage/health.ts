@@ -1,5 +1,5 @@
 import type { StoreClient } from "../../client/etcd.ts";
-import { withTimeout } from "../../platform/wait.ts";
+import { withTimeout } from "../../platform/time/wait.ts";
 
 /**
  * Reads the key that upstream's health check reads, which takes a quorum.

@@ -14,8 +14,8 @@ import {
   type Watch,
   type WatchEvent,
 } from "../../client/etcd.ts";
-import { Backoff, backoffDelay } from "../../platform/backoff.ts";
 import { logger } from "../../platform/log.ts";
+import { Backoff, backoffDelay } from "../../platform/time/backoff.ts";
 import { AUTHOR_KEY, authorOp, hasHistory, type Writer } from "./author.ts";
 import { Codec, type ProtobufForm, type StorageMediaType } from "./codec.ts";
 import { Collections } from "./collections.ts";

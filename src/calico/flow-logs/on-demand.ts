@@ -1,8 +1,8 @@
 // Runs a node's flow recorder only while clients request flows. Until then its code is not even loaded.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { realClock, type Timer } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { realClock, type Timer } from "../../platform/time/clock.ts";
 import type { FlowRecorder, RecorderOptions } from "./recorder.ts";
 
 /** Milliseconds after the last request at which the recording ends. */

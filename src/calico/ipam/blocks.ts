@@ -1,7 +1,7 @@
 // Claims and releases block affinities. A process can die between the two writes, so the BlockAffinity is created first
 // and deleted last, and the IPAMBlock is authoritative.
 import { type Family, formatNetwork, type Network, overlaps, parseNetwork } from "../../api/rules/ip.ts";
-import type { Clock } from "../../platform/clock.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { isEmpty, newBlock } from "./block.ts";
 import type { Datastore } from "./datastore.ts";
 import { affinityLabels, affinityName, blockName } from "./model/names.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { type Address, addressIn, contains, formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { namespaces, nodes } from "../../client/resources.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { seed, seeded } from "../../testing/seed.ts";
 import { allocationsOf } from "./block.ts";

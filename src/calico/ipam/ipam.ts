@@ -12,7 +12,7 @@ import {
 } from "../../api/rules/ip.ts";
 import { namespaces, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { type Clock, realClock } from "../../platform/clock.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { allocate, allocationsOf, expireCooldowns, freeAddresses, isEmpty, release } from "./block.ts";
 import { Blocks } from "./blocks.ts";
 import { Datastore } from "./datastore.ts";

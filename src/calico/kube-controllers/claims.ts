@@ -4,7 +4,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { namespaces } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { Clock } from "../../platform/clock.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { ipPools } from "../ipam/model/resources.ts";
 import { followServed } from "../model/served-kinds.ts";
 import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";

@@ -3,8 +3,8 @@
 import type { EventSink } from "../../client/events.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { type Collection, collection } from "../../client/resources.ts";
-import type { Clock } from "../../platform/clock.ts";
 import type { Logger } from "../../platform/log.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import type { CalicoHostEndpoint } from "../felix/convert/calico.ts";
 
 export interface Context {

@@ -5,8 +5,8 @@ import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { Resync } from "../../network/resync.ts";
 import { watchAddresses } from "../../network/watcher.ts";
-import type { Clock } from "../../platform/clock.ts";
 import type { Logger } from "../../platform/log.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { addressesOf, annotate, listInterfaces } from "../model/annotations.ts";
 
 export interface PublisherOptions {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { SimulatedClock } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { type CalicoNodeStatus, calicoNodeStatuses, type ReportClass } from "../resources/node-status.ts";
 import { Reporter } from "./reporter.ts";

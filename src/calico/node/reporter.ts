@@ -3,8 +3,8 @@ import { timestamp } from "../../api/rules/time.ts";
 import { Informer } from "../../client/informer.ts";
 import { resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { Clock, Timer } from "../../platform/clock.ts";
 import type { Logger } from "../../platform/log.ts";
+import type { Clock, Timer } from "../../platform/time/clock.ts";
 import { type CalicoNodeStatus, calicoNodeStatuses, type NodeReport, type ReportClass } from "../resources/node-status.ts";
 
 export interface ReporterOptions {

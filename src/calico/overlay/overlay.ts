@@ -12,9 +12,9 @@ import { forwardingChanges, type ListedForwarding, type ListedNeighbor, neighbor
 import { type ListedRoute, routeChanges } from "../../network/kernel/routes.ts";
 import { deviceChanges, type ListedDevice } from "../../network/kernel/vxlan.ts";
 import { Resync } from "../../network/resync.ts";
-import type { Clock } from "../../platform/clock.ts";
 import { RouteEvents } from "../../platform/linux/route-events.ts";
 import type { Logger } from "../../platform/log.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { allocationsOf } from "../ipam/block.ts";
 import type { Ipam } from "../ipam/mod.ts";
 import { type IpamBlock, type IpPool, ipamBlocks, ipPools } from "../ipam/model/resources.ts";

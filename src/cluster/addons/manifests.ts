@@ -5,11 +5,11 @@ import { join, resolve } from "node:path";
 import type { KubeObject } from "../../api/object.ts";
 import { applyManifests, objectsOf } from "../../client/manifests.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { remedy } from "../model/remedy.ts";
 import type { PlaneContext } from "./addon.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { parseSchedule } from "../../api/validation/cron.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { type BackupRecord, backupProblems } from "../health/backups.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { BackupSchedule } from "./schedule.ts";

@@ -2,7 +2,7 @@ import { LeaderElector } from "../../client/leaderelection.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 
 /** Milliseconds that giving the lease back may take. */
 const RELEASE = 1000;

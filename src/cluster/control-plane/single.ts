@@ -3,9 +3,9 @@
 
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { Clock } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { ADMIN, adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { syncDirectory, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
-import { retry } from "../../platform/wait.ts";
+import { retry } from "../../platform/time/wait.ts";
 import type { Store } from "../../store/mod.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";

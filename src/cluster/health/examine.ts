@@ -5,7 +5,7 @@ import { basename } from "node:path";
 import { HttpTransport } from "../../client/http.ts";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { withTimeout } from "../../platform/wait.ts";
+import { withTimeout } from "../../platform/time/wait.ts";
 import { findDamage } from "../../store/repair/scan.ts";
 import { expiryOf } from "../certificates/pki.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";

@@ -6,10 +6,10 @@ import { isReady } from "../../api/rules/conditions.ts";
 import { Informer } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { Backoff } from "../../platform/backoff.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { selfCommand } from "../../platform/program.ts";
+import { Backoff } from "../../platform/time/backoff.ts";
 import { REAL_NODES } from "./real-nodes.ts";
 
 /** Milliseconds before another attempt: at first, and at most. */

@@ -9,7 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { endConnectionsTo } from "../../platform/linux/lost-connections.ts";
 import { logger } from "../../platform/log.ts";
 import { canConnect } from "../../platform/runtime/can-connect.ts";
-import { pollUntil, waitAtMost } from "../../platform/wait.ts";
+import { pollUntil, waitAtMost } from "../../platform/time/wait.ts";
 import { hostOf } from "../machine/uplink.ts";
 
 const log = logger("kubun");

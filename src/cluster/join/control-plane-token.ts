@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { pollUntil } from "../../platform/wait.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { CROSS_SIGNED_FILE } from "../certificates/pki.ts";
 import { COPIES } from "../components/model/paths.ts";
 import type { Bundle } from "../control-plane/machines/bundle.ts";

@@ -13,7 +13,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { ControllerManager } from "../../controllers/mod.ts";
 import { removeNode } from "../../controllers/nodejoin/removal.ts";
 import { kubeletRequest, requestCertificate } from "../../kubelet/certificates/request.ts";
-import { realClock } from "../../platform/clock.ts";
+import { realClock } from "../../platform/time/clock.ts";
 import { volumeFor } from "../../provisioner/core.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";

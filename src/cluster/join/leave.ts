@@ -1,7 +1,7 @@
 import { LEAVING } from "../../api/rules/node-join.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
-import { pollUntil } from "../../platform/wait.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { orStored } from "../model/offline.ts";
 import { openSession, type WorkerFile } from "./worker-dir.ts";

@@ -1,12 +1,12 @@
 // Keeps connections open to every API server, through which it reaches this node's kubelet and pods (rpc/tunnel.ts).
 import { connect } from "node:net";
 import type { ServerPool } from "../../client/failover.ts";
-import { Backoff } from "../../platform/backoff.ts";
-import { realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
+import { Backoff } from "../../platform/time/backoff.ts";
+import { realClock, wait } from "../../platform/time/clock.ts";
 import { dialUpgrade } from "../../rpc/remotecommand/dial.ts";
 import { NodeChannel } from "../../rpc/remotecommand/node.ts";
 import { CONNECTED, TUNNEL_PATH, TUNNEL_PROTOCOL, TunnelEnd } from "../../rpc/tunnel.ts";

@@ -14,7 +14,7 @@ import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { logger } from "../../platform/log.ts";
 import { startFetch } from "../../platform/runtime/start-fetch.ts";
-import { pollUntil, retry, withTimeout } from "../../platform/wait.ts";
+import { pollUntil, retry, withTimeout } from "../../platform/time/wait.ts";
 import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
 import { certificateProblems, diskProblems } from "../health/data-dir.ts";
 import { nodeProblems } from "../health/nodes.ts";

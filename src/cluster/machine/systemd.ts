@@ -7,7 +7,7 @@ import { logger } from "../../platform/log.ts";
 import { mustRun, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { shellWord } from "../../platform/shell-word.ts";
-import { pollUntil } from "../../platform/wait.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { isRoot } from "../model/owner.ts";
 

@@ -2,9 +2,9 @@
 // Pods are not affected: their links and addresses do not depend on the daemon.
 
 import type { Uplink } from "../../network/pod-network.ts";
-import { realClock, wait } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { realClock, wait } from "../../platform/time/clock.ts";
 
 const log = logger("kubun");
 

@@ -3,8 +3,8 @@
 
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
-import { realClock, wait } from "../../platform/clock.ts";
 import { canConnect } from "../../platform/runtime/can-connect.ts";
+import { realClock, wait } from "../../platform/time/clock.ts";
 import type { Peer } from "./peers.ts";
 
 /** Milliseconds. */

@@ -7,10 +7,10 @@ import { Informer } from "../../client/informer.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { Resync } from "../../network/resync.ts";
-import { realClock } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import { realClock } from "../../platform/time/clock.ts";
 import { type MachineFacts, nodePatch, type UserMetadata, userMetadataOf } from "./node-patch.ts";
 import { podCidrsOf } from "./registration.ts";
 

@@ -1,5 +1,5 @@
 // When a process that exited is started again.
-import { backoffDelay } from "../../platform/backoff.ts";
+import { backoffDelay } from "../../platform/time/backoff.ts";
 
 /** Milliseconds after which a process counts as working, so that its next restart is immediate. */
 export const SETTLED = 30_000;

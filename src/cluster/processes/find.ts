@@ -1,7 +1,7 @@
 import { logger } from "../../platform/log.ts";
 import { alive, identify, type ProcessId, signal } from "../../platform/process.ts";
 import { allPids, argumentsOf } from "../../platform/process-table.ts";
-import { pollUntil } from "../../platform/wait.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 
 const log = logger("kubun");
 

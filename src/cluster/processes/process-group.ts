@@ -10,7 +10,7 @@ import { logger } from "../../platform/log.ts";
 import { alive, identify, type ProcessId } from "../../platform/process.ts";
 import { codeOnDisk } from "../../platform/program-files.ts";
 import { isSamePath } from "../../platform/real-path.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { caFingerprint } from "../certificates/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";

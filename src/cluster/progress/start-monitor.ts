@@ -1,5 +1,5 @@
 // Follows a start, and reports the steps that take long with the last problem that was logged.
-import type { Clock } from "../../platform/clock.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { remedy } from "../model/remedy.ts";
 import { Progress, type StepEvent } from "./progress.ts";
 

@@ -8,7 +8,7 @@ import { cgroupPids, cgroups, createCgroup } from "../../platform/linux/cgroup.t
 import { alive, identify, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { shellWord } from "../../platform/shell-word.ts";
-import { pollUntil } from "../../platform/wait.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { ROOTLESS_VARIABLE } from "../model/owner.ts";

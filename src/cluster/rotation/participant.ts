@@ -7,7 +7,7 @@ import { configMaps, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { issuerIn, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
-import { pollUntil, retry } from "../../platform/wait.ts";
+import { pollUntil, retry } from "../../platform/time/wait.ts";
 import type { Pki } from "../certificates/pki.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
 import type { DataDir } from "../model/data-dir.ts";

@@ -5,7 +5,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { writeDurable } from "../../platform/files.ts";
 import { isExecutable } from "../../platform/program.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { pollUntil } from "../../platform/wait.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { QUORUM_STEP } from "../control-plane/machines/membership.ts";
 import { startSaved, withLine } from "../lifecycle/launch.ts";
 import { roleOf } from "../model/cluster-file.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { internalError } from "../../api/status.ts";
 import { HttpTransport } from "../../client/http.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { until } from "../../testing/until.ts";
 import { DetachedProgress, Progress, type StepEvent } from "../progress/progress.ts";
 import { SetupStep } from "./setup-step.ts";

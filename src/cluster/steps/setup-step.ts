@@ -2,10 +2,10 @@
 // such a write, and users can only remove them while the API is up. So a refusal
 // does not fail the start: the step is retried in the background.
 import { StatusError } from "../../api/status.ts";
-import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
-import { retry } from "../../platform/wait.ts";
+import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
+import { retry } from "../../platform/time/wait.ts";
 import { componentRows } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 

@@ -12,7 +12,7 @@ import { builtin, pods } from "../../client/resources.ts";
 import { connectServices } from "../../client/services.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
 import { columns } from "../../platform/text-table.ts";
-import { withTimeout } from "../../platform/wait.ts";
+import { withTimeout } from "../../platform/time/wait.ts";
 import { giveTree, makeDirectories, sudoUser } from "../model/owner.ts";
 import type { Started } from "./protocol.ts";
 

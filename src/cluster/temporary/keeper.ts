@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type ProcessId, run, signal } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { upCommand } from "../lifecycle/launch-options.ts";
 import { decodeValues } from "../model/spec-values.ts";
 import { stepEnvironment } from "../model/typed-words.ts";

@@ -11,7 +11,7 @@ import { nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { ignoreMissing, removeNode } from "../../controllers/nodejoin/removal.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { isOnNode } from "../../provisioner/core.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";

@@ -22,7 +22,7 @@ import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secre
 import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
 import { closedChains } from "../../network/firewall/firewall.ts";
-import { pollUntil } from "../../platform/wait.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, optionalText, text, UsageError } from "../model/flags.ts";
 import { openAdmin } from "./api.ts";

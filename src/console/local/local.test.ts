@@ -1,7 +1,7 @@
 // The server of `kubun console`, in front of a real API server.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startKubelet } from "../../apiserver/grpc/testing/kubelet.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
 import { BEARER_PROTOCOL, SESSION_PATH, STREAM_PROTOCOL } from "../protocol.ts";

@@ -10,7 +10,7 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { RestConfig } from "../../client/http.ts";
-import { type Clock, realClock } from "../../platform/clock.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { relay, relayUpgrade } from "../../rpc/proxy/relay.ts";
 import { requestedProtocols } from "../../rpc/websocket/connection.ts";
 import { BEARER_PROTOCOL, NO_SESSION, SESSION_PATH, STREAM_PROTOCOL } from "../protocol.ts";

@@ -1,6 +1,6 @@
 // Authentication for `kubun console`: a sign-in code is exchanged once for a session token.
 import { createHash, randomBytes } from "node:crypto";
-import type { Clock } from "../../platform/clock.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 
 /** Milliseconds. */
 export const CODE_LIFETIME = 300_000;

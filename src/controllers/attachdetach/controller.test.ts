@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { csiDrivers, nodes, persistentVolumeClaims, persistentVolumes, pods, resource, volumeAttachments } from "../../client/resources.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";

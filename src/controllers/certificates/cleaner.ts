@@ -2,8 +2,8 @@
 
 import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import type { Timer } from "../../platform/clock.ts";
 import { endOf } from "../../platform/crypto/certificate-request.ts";
+import type { Timer } from "../../platform/time/clock.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { remove } from "../framework/write.ts";
 import { isExpired } from "./core.ts";

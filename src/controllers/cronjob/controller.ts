@@ -6,7 +6,7 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, cronJobs, jobs, keyOf } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import type { Timer } from "../../platform/clock.ts";
+import type { Timer } from "../../platform/time/clock.ts";
 import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
 import { byController, controllerOf, isControlledBy } from "../framework/controller-ref-manager.ts";
 import { Expectations } from "../framework/expectations.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { cronJobs, jobs, resource } from "../../client/resources.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { ControllerManager } from "../mod.ts";
 import { type CronPlan, reconcileCronJob, withActiveJob } from "./core.ts";

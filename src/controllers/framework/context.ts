@@ -7,8 +7,8 @@ import type { InformerFactory } from "../../client/informer.ts";
 import type { Collection } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { QueueMetrics, QueueOptions } from "../../client/workqueue.ts";
-import type { Clock } from "../../platform/clock.ts";
 import type { Logger } from "../../platform/log.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import type { Claimed } from "./controller-ref-manager.ts";
 import type { Write } from "./write.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { type Cache, compareVersions, Expectations } from "./expectations.ts";
 
 const object = (name: string, resourceVersion: string, overrides = {}): KubeObject => ({

@@ -3,7 +3,7 @@
 import type { KubeObject } from "../../api/object.ts";
 import { StatusError } from "../../api/status.ts";
 import { keyOf } from "../../client/resources.ts";
-import type { Clock } from "../../platform/clock.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 
 /** Milliseconds after which a waiting controller checks again: a relist can skip the event that would wake it. */
 export const RECHECK_INTERVAL = 10_000;

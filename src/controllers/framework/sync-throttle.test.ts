@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { SyncThrottle } from "./sync-throttle.ts";
 
 test("only keys with slow syncs are throttled", () => {

@@ -1,6 +1,6 @@
 // Throttles the keys whose syncs are slow. A Service or ReplicaSet with thousands of pods that start one by one would
 // otherwise use all of the process's CPU time.
-import type { Clock } from "../../platform/clock.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 
 /** Waiting 19 times as long as a sync took limits a key to 5% of the time. */
 const DELAY_FACTOR = 19;

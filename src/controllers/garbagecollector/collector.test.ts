@@ -5,7 +5,7 @@ import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { isNotFound, notFound } from "../../api/status.ts";
 import { type Collection, collection, configMaps, coreEvents, namespaces, nodes, secrets } from "../../client/resources.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";

@@ -6,7 +6,7 @@ import type { KubeList } from "../../api/object.ts";
 import { conflict } from "../../api/status.ts";
 import { deployments, horizontalPodAutoscalers, pods, resource } from "../../client/resources.ts";
 import type { Target } from "../../client/transport.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";

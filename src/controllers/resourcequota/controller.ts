@@ -7,7 +7,7 @@ import { isConflict, isNotFound } from "../../api/status.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, deviceClasses, keyOf, pods, resourceClaims, resourceQuotas } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import type { Timer } from "../../platform/clock.ts";
+import type { Timer } from "../../platform/time/clock.ts";
 import { type Controller, type ControllerContext, FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { discover } from "../framework/discovery.ts";
 import { calculateUsage, isOutdated, isUncounted, limitedResources, nextStatus, syncDelay, usageChanged } from "./core.ts";

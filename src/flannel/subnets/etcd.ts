@@ -1,8 +1,8 @@
 // The subnet manager for etcd: each host leases a subnet, which expires 24 hours after its last renewal.
 import { type Settings, withDefaults } from "../../api/options/settings.ts";
 import { type StoreClient, StoreError } from "../../client/etcd.ts";
-import { type Clock, realClock, wait } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
+import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { NetworkConfigError } from "../model/config.ts";
 import type { Lease, LeaseAttributes, NetworkConfig, SubnetManager } from "../model/types.ts";
 import { chooseSubnet, isSubnetConfigCompat, sameNetwork } from "./choose.ts";

@@ -8,9 +8,9 @@ import { isNotFound } from "../../api/status.ts";
 import { Informer } from "../../client/informer.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { type Clock, realClock } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { NetworkConfigError, parseNetworkConfig } from "../model/config.ts";
 import type { Lease, LeaseAttributes, NetworkConfig, SubnetManager } from "../model/types.ts";
 import {

@@ -1,8 +1,8 @@
 // Many hosts acquire leases at once, over a network that loses requests and responses.
 import { expect, test } from "bun:test";
 import { overlaps } from "../../api/rules/ip.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
 import { setLogWriter } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { Random } from "../../store/raft/sim/random.ts";
 import type { Lease } from "../model/types.ts";

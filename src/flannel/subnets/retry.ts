@@ -1,8 +1,9 @@
 // Retries an operation with backoff, for example while etcd is down or a node has no podCIDR. The current reason is
 // exposed for readiness, and logged when it changes.
-import { Backoff } from "../../platform/backoff.ts";
-import { type Clock, wait } from "../../platform/clock.ts";
+
 import type { Logger } from "../../platform/log.ts";
+import { Backoff } from "../../platform/time/backoff.ts";
+import { type Clock, wait } from "../../platform/time/clock.ts";
 
 /** An attempt throws this to be retried, whatever `isRetryable` says. */
 export class RetryableError extends Error {

@@ -3,8 +3,8 @@
 import { expect, test } from "bun:test";
 import { formatNetwork } from "../../api/rules/ip.ts";
 import { type StoreClient, StoreError, type Watch } from "../../client/etcd.ts";
-import { SimulatedClock } from "../../platform/clock.ts";
 import { setLogWriter } from "../../platform/log.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { Random } from "../../store/raft/sim/random.ts";
 import { EtcdSubnetManager } from "./etcd.ts";

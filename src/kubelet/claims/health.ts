@@ -1,6 +1,6 @@
 // Follows the health that one instance of a DRA driver reports for its devices.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type Clock, realClock, type Timer } from "../../platform/clock.ts";
+import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import { type Channel, createClient } from "../../rpc/client.ts";
 import { type DeviceHealth, DRAResourceHealth, HealthStatus } from "../../rpc/gen/kubelet/dra_health_pb.ts";
 import { DRAResourceHealth as OlderHealth } from "../../rpc/gen/kubelet/dra_health_v1alpha1_pb.ts";

@@ -8,7 +8,7 @@ import { Informer, type Selection } from "../../client/informer.ts";
 import { type Collection, clusterTrustBundles, configMaps, podCertificateRequests, secrets } from "../../client/resources.ts";
 import type { Lister } from "../../client/store.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { withTimeout } from "../../platform/wait.ts";
+import { withTimeout } from "../../platform/time/wait.ts";
 
 interface Entry {
   informer: Informer<KubeObject>;

@@ -4,8 +4,8 @@ import type * as certificatesV1 from "../../api/gen/certificates/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { nodes, podCertificateRequests, serviceAccounts } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { type Clock, realClock } from "../../platform/clock.ts";
 import { encodePem, pemBlocks } from "../../platform/crypto/x509/pem.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import type { ObjectCache } from "./objects.ts";
 
 /** PEM. */

@@ -3,7 +3,7 @@
 // starts never wait for a relist.
 
 import type { Logger } from "../../platform/log.ts";
-import { retry } from "../../platform/wait.ts";
+import { retry } from "../../platform/time/wait.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { ContainerEventType, PodSandboxState } from "../../rpc/gen/cri/runtime_pb.ts";
 import { POD_UID_LABEL } from "../model/labels.ts";

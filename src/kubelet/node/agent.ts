@@ -8,7 +8,7 @@ import type { EventSink, EventType } from "../../client/events.ts";
 import { leases, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { type Cri, isTooLate, rpcMessage } from "../cri/client.ts";
 import { fileSystem, type Machine } from "./machine.ts";
 import { type NodeInput, nodeLabels, nodeObject, nodeStatus, statusChanged } from "./status.ts";

@@ -3,7 +3,7 @@
 import { lstat, mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../../platform/log.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { Registration } from "../../rpc/gen/kubelet/registration_pb.ts";
 import { rpcMessage } from "../cri/client.ts";

@@ -1,6 +1,6 @@
 // Tracks attempts to start a pod's containers: their images, last failures and retry times.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { backoffDelay } from "../../platform/backoff.ts";
+import { backoffDelay } from "../../platform/time/backoff.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type ImageFound, WaitError } from "../images/manager.ts";
 import type { WaitReason } from "./container-status.ts";

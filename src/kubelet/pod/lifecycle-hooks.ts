@@ -3,7 +3,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
-import { MAX_TIMER_DELAY } from "../../platform/clock.ts";
+import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
 import type { RecordEvent } from "../images/manager.ts";
 import { resolvePort } from "../probes/actions.ts";

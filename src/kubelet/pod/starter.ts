@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { withPathInside } from "../../platform/linux/secure-join.ts";
-import { unlessAborted } from "../../platform/wait.ts";
+import { unlessAborted } from "../../platform/time/wait.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type DockerConfig, dockerConfig } from "../images/credentials.ts";
 import { goDuration, type ImageFound, WaitError } from "../images/manager.ts";

@@ -1,6 +1,6 @@
 // Starting a pod's containers, in a sandbox that may have to be made first.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { unlessAborted } from "../../platform/wait.ts";
+import { unlessAborted } from "../../platform/time/wait.ts";
 import { WaitError } from "../images/manager.ts";
 import type { RuntimePod } from "../model/runtime-pod.ts";
 import type { PodActions } from "./actions.ts";

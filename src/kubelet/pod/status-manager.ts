@@ -5,9 +5,9 @@ import { revived, statusLists } from "../../api/rules/restarts.ts";
 import { isConflict, isForbidden, isNotFound } from "../../api/status.ts";
 import { pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { Backoff } from "../../platform/backoff.ts";
 import type { Logger } from "../../platform/log.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { Backoff } from "../../platform/time/backoff.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { isStaticPod } from "../model/labels.ts";
 import { statusPatch } from "./status-patch.ts";
 

@@ -3,8 +3,8 @@
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
-import { MAX_TIMER_DELAY } from "../../platform/clock.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
+import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
 import { BrokenAnswer, hostPort, httpGet, isRefused, NoAnswer } from "./http-get.ts";

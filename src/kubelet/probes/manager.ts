@@ -3,9 +3,9 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
-import { MAX_TIMER_DELAY } from "../../platform/clock.ts";
 import { defaultBounds, Series } from "../../platform/metrics.ts";
 import { NativeBuckets } from "../../platform/native-buckets.ts";
+import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import type { Verdicts } from "../model/verdicts.ts";
 import type { ProbeTarget } from "./actions.ts";

@@ -1,5 +1,5 @@
 import { Duplex } from "node:stream";
-import { type Clock, realClock } from "../../platform/clock.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 
 /** The same connection, which is closed after `timeout` milliseconds without a byte in either direction. */
 export function withIdleTimeout(socket: Duplex, timeout: number, clock: Clock = realClock): Duplex {

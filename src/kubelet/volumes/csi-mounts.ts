@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { toBytes } from "../../api/quantity.ts";
-import { pollUntil } from "../../platform/wait.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { VolumeUsage_Unit as Unit } from "../../rpc/gen/csi/v1_pb.ts";
 import { Code } from "../../rpc/model/types.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SimulatedClock } from "../../platform/clock.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { FirewallReconciler } from "./reconciler.ts";
 
 test("the firewall is synced again if it changed, if the last sync failed, or if changes cannot be detected", async () => {

@@ -1,8 +1,8 @@
 // Restores a cluster's firewall rules and network settings, which other programs may reset at any time.
 
-import { type Clock, realClock, type Timer } from "../../platform/clock.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import type { Wiring } from "../kernel/links.ts";
 import type { StaticTables } from "../static-tables.ts";
 import { keepWiring } from "../watcher.ts";

@@ -1,6 +1,6 @@
 // cgroup v1 (including hybrid layouts) and v2.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
-import { retry } from "../wait.ts";
+import { retry } from "../time/wait.ts";
 
 const ROOT = "/sys/fs/cgroup";
 

@@ -1,4 +1,4 @@
-import { unlessAborted } from "../wait.ts";
+import { unlessAborted } from "../time/wait.ts";
 import { fetchUnqueued } from "./fetch-budget.ts";
 import { needsLookup, withAddress } from "./lookup.ts";
 import { isBun } from "./runtime.ts";

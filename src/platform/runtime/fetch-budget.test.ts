@@ -6,7 +6,7 @@ import { httpGet } from "../../kubelet/probes/http-get.ts";
 import { exchange, readAll } from "../../runtime/images/exchange.ts";
 import { isExhaustive } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
-import { SimulatedClock } from "../clock.ts";
+import { SimulatedClock } from "../time/clock.ts";
 import { MAX_DIALING } from "./dial-queue.ts";
 import { directFetch } from "./direct-fetch.ts";
 import { nodeFetch } from "./node-fetch.ts";

@@ -1,7 +1,7 @@
 // Bun's `fetch` runs 256 requests at a time in a process, also over HTTP/2, and queues the rest.
 // A running process cannot raise that limit. So kubun takes only a part of it, which leaves room for a
 // program that imports kubun, and further requests use node:http, which has no limit.
-import { unlessAborted } from "../wait.ts";
+import { unlessAborted } from "../time/wait.ts";
 
 /** For requests that may stay open for hours, and again for all others. */
 export const FETCH_BUDGET = 100;

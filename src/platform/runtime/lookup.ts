@@ -3,7 +3,7 @@
 // two lookups that a DNS server does not answer can stop every write. getent
 // makes the same call, with /etc/hosts and nsswitch.conf, and holds nothing up.
 import type { LookupFunction } from "node:net";
-import { waitAtMost } from "../wait.ts";
+import { waitAtMost } from "../time/wait.ts";
 import { canConnect } from "./can-connect.ts";
 import { isBun, runtime } from "./runtime.ts";
 

@@ -1,7 +1,7 @@
 // An HTTP/2 connection (RFC 9113), free of I/O. The socket's owner passes input to receive() and writes out `output`.
 // FrameParser reads frames and Sender writes them; this file has their semantics.
 
-import { TokenBucket } from "../../platform/token-bucket.ts";
+import { TokenBucket } from "../../platform/time/token-bucket.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
 import { Stream, type StreamFailure, type StreamListener, type StreamOwner } from "../model/stream.ts";

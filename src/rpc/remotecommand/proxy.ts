@@ -1,6 +1,6 @@
 // Proxies upgraded connections: from the API server to a kubelet, and from a kubelet to a runtime's streaming server.
 import { spoken, unknown } from "../../api/status.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { type ByteChannel, type ByteStream, copy } from "../model/bytes.ts";
 import { acceptWebSocket, kindOf, queryOf, refuse, spdyProtocols, type Upgrade, websocketProtocol } from "./accept.ts";
 import { type DialTarget, dialUpgrade, UpgradeRefused } from "./dial.ts";

@@ -4,9 +4,9 @@ import type { CniResult } from "../../network/cni.ts";
 import type { Wiring } from "../../network/kernel/links.ts";
 import { Resync } from "../../network/resync.ts";
 import { keepWiring, watchNetwork } from "../../network/watcher.ts";
-import { realClock } from "../../platform/clock.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { logger } from "../../platform/log.ts";
+import { realClock } from "../../platform/time/clock.ts";
 import { addHostPorts, lacksHostPorts, removeHostPorts } from "./hostport.ts";
 import type { PortMapping } from "./invoke.ts";
 

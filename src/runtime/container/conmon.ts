@@ -5,7 +5,7 @@ import { basename, dirname, join } from "node:path";
 import { connectSeqpacket } from "../../platform/ffi.ts";
 import { spawnWithChannel } from "../../platform/runtime/spawn.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { pollUntil } from "../../platform/wait.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { lastMessage, type OciRuntime } from "../oci/runtime.ts";
 
 export interface ConmonOptions {

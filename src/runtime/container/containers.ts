@@ -8,7 +8,7 @@ import { hasController, killCgroup, oomKills } from "../../platform/linux/cgroup
 import type { Logger } from "../../platform/log.ts";
 import { alive, bootId, identify, signal } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { type ContainerConfig, ContainerEventType, type LinuxContainerResources, Signal } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { ImageStore } from "../images/store.ts";

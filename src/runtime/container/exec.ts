@@ -3,10 +3,10 @@
 
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { MAX_TIMER_DELAY } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
 import { identify, signal } from "../../platform/process.ts";
 import { spawnPiped } from "../../platform/runtime/spawn.ts";
+import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { newId } from "../model/ids.ts";
 import { lastMessage, type OciRuntime } from "../oci/runtime.ts";

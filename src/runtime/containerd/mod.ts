@@ -27,7 +27,7 @@ import { removeTree } from "../../platform/remove-tree.ts";
 import type { HttpServer } from "../../platform/runtime/serve-http.ts";
 import { spawnToFiles } from "../../platform/runtime/spawn.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { retry } from "../../platform/wait.ts";
+import { retry } from "../../platform/time/wait.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";

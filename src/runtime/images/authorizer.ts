@@ -1,6 +1,6 @@
 // Answers the authentication challenges of registries: basic authentication, and bearer tokens by
 // GET or OAuth2 (https://distribution.github.io/distribution/spec/auth/).
-import type { Clock } from "../../platform/clock.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { message } from "../model/errors.ts";
 import { type Challenge, parseChallenges } from "./challenge.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";

@@ -1,8 +1,8 @@
 // Authenticated requests for one repository to one host: a registry or a mirror of it.
 import { connect } from "node:net";
-import type { Clock } from "../../platform/clock.ts";
 import { type Hop, isLoopback, proxyFor } from "../../platform/outside-fetch.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { Authorizer, type Credentials, type SendTokenRequest } from "./authorizer.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 import { exchange, type HttpRequest, type ReadReply, readAll } from "./exchange.ts";

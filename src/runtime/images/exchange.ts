@@ -1,6 +1,7 @@
 // One HTTP request of a pull and its response, with timeouts.
-import type { Clock } from "../../platform/clock.ts";
+
 import { type Hop, outsideFetch } from "../../platform/outside-fetch.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { VERSION } from "../../platform/version.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 

@@ -1,7 +1,7 @@
 // When a failed request to a registry is repeated.
 
-import { backoffDelay } from "../../platform/backoff.ts";
-import { type Clock, wait } from "../../platform/clock.ts";
+import { backoffDelay } from "../../platform/time/backoff.ts";
+import { type Clock, wait } from "../../platform/time/clock.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 
 /** Consecutive attempts without progress, as in containerd. */

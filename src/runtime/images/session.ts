@@ -1,7 +1,7 @@
 // The requests of one pull (opencontainers/distribution-spec), each to the first host that can serve it.
 import type { Reference } from "../../api/rules/image-reference.ts";
-import type { Clock } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { message } from "../model/errors.ts";
 import type { Credentials } from "./authorizer.ts";
 import { Endpoint } from "./endpoint.ts";

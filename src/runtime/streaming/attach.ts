@@ -3,7 +3,7 @@
 import net from "node:net";
 import { Errno, SystemError } from "../../platform/ffi.ts";
 import { logger } from "../../platform/log.ts";
-import { retry } from "../../platform/wait.ts";
+import { retry } from "../../platform/time/wait.ts";
 import type { ExecSession } from "../../rpc/remotecommand/exec-server.ts";
 import { failureStatus, success } from "../../rpc/remotecommand/protocol.ts";
 import { connectAttach, resizeTerminal, STDERR } from "../container/conmon.ts";

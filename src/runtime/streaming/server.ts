@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Logger } from "../../platform/log.ts";
-import { unlessAborted } from "../../platform/wait.ts";
+import { unlessAborted } from "../../platform/time/wait.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { AttachRequest } from "./attach.ts";
 import type { ExecRequest } from "./exec.ts";

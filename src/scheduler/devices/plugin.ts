@@ -8,7 +8,7 @@ import { matchesTerm } from "../../api/rules/node-affinity.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { keyOf } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { Clock } from "../../platform/clock.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import type { Attempt, Change, NodeState, Refused, SchedulerPlugin } from "../framework/plugin.ts";
 import type { NodeAllocation } from "./allocation-cache.ts";
 import { type AllocatorContext, allocate, InvalidPools, type Search } from "./allocator.ts";

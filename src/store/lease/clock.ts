@@ -1,6 +1,7 @@
 // Expires leases on the leader, with one timer for the next expiry.
-import type { Clock, Timer } from "../../platform/clock.ts";
+
 import { logger } from "../../platform/log.ts";
+import type { Clock, Timer } from "../../platform/time/clock.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Lease, Lessor } from "./lessor.ts";
 

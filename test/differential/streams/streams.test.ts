@@ -9,7 +9,7 @@ import { send } from "../../../src/apiserver/testing/raw-requests.ts";
 import { HttpTransport } from "../../../src/client/http.ts";
 import { loadKubeconfig } from "../../../src/client/kubeconfig.ts";
 import { startContainerd } from "../../../src/kubelet/testing/containerd.ts";
-import { withTimeout } from "../../../src/platform/wait.ts";
+import { withTimeout } from "../../../src/platform/time/wait.ts";
 import { containerdContainers, exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { until } from "../../../src/testing/until.ts";

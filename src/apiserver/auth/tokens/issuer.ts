@@ -2,10 +2,10 @@
 import { createPublicKey, type JsonWebKey, type KeyObject } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { compactVerify } from "jose/jws/compact/verify";
-import { type Clock, withDeadline } from "../../../platform/clock.ts";
 import { logger } from "../../../platform/log.ts";
 import { outsideFetch } from "../../../platform/outside-fetch.ts";
-import { waitAtMost } from "../../../platform/wait.ts";
+import { type Clock, withDeadline } from "../../../platform/time/clock.ts";
+import { waitAtMost } from "../../../platform/time/wait.ts";
 import type { Issuer } from "./config.ts";
 
 const log = logger("kube-apiserver");

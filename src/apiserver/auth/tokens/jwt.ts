@@ -1,9 +1,9 @@
 // Authenticates the ID tokens of one OIDC issuer (k8s.io/apiserver/plugin/pkg/authenticator/token/oidc).
 import { createHash } from "node:crypto";
 import { Errors } from "../../../api/validation/errors.ts";
-import type { Clock } from "../../../platform/clock.ts";
 import { LruCache } from "../../../platform/lru-cache.ts";
 import type { Histogram } from "../../../platform/metrics.ts";
+import type { Clock } from "../../../platform/time/clock.ts";
 import { type ClaimReader, type Claims, claimReader } from "./claims.ts";
 import { type JwtConfig, refuse } from "./config.ts";
 import { checkClaims, claimSources, parseToken, timeClaim, type UnverifiedToken } from "./id-token.ts";

@@ -2,8 +2,8 @@
 
 import { deepEqual } from "../../../api/equal.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import { type Clock, realClock, wait } from "../../../platform/clock.ts";
 import { defaultBounds, MetricSet } from "../../../platform/metrics.ts";
+import { type Clock, realClock, wait } from "../../../platform/time/clock.ts";
 import { type ReloadOptions, readConfigText, reloadOnChange } from "../../model/config-reloader.ts";
 import { type AnonymousConfig, type AuthenticationConfig, checkJwt, type JwtConfig, parseAuthenticationConfig, refuse } from "./config.ts";
 import { JwtAuthenticator } from "./jwt.ts";

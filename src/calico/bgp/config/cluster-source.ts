@@ -3,7 +3,7 @@ import type { KubeObject } from "../../../api/object.ts";
 import { InformerFactory } from "../../../client/informer.ts";
 import { type Collection, collection, endpointSlices, nodes, secrets, services } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
-import { type Clock, realClock } from "../../../platform/clock.ts";
+import { type Clock, realClock } from "../../../platform/time/clock.ts";
 import { followServed } from "../../model/served-kinds.ts";
 import type { BgpConfiguration, Resources } from "./resources.ts";
 import type { ResourceSource } from "./source.ts";

@@ -8,7 +8,7 @@ import { trusting } from "../../../platform/crypto/trust.ts";
 import { readText } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
-import { pollUntil } from "../../../platform/wait.ts";
+import { pollUntil } from "../../../platform/time/wait.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { problem } from "../../model/problems.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SimulatedClock } from "../../../platform/clock.ts";
+import { SimulatedClock } from "../../../platform/time/clock.ts";
 import type { EtcdMember } from "./etcd-members.ts";
 import { addLearner } from "./learner.ts";
 

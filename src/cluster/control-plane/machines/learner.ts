@@ -1,7 +1,7 @@
 // Gets a joining machine a place in etcd as a learner, which has no vote and so cannot cost the quorum.
 import { UsageError } from "../../../api/options/usage-error.ts";
-import { type Clock, realClock, wait } from "../../../platform/clock.ts";
 import { logger } from "../../../platform/log.ts";
+import { type Clock, realClock, wait } from "../../../platform/time/clock.ts";
 import type { EtcdMember, EtcdMembers } from "./etcd-members.ts";
 
 const log = logger("etcd");

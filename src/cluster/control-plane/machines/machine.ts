@@ -12,7 +12,7 @@ import type { Component } from "../../../platform/component.ts";
 import { trusting } from "../../../platform/crypto/trust.ts";
 import { logger } from "../../../platform/log.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
-import { waitAtMost } from "../../../platform/wait.ts";
+import { waitAtMost } from "../../../platform/time/wait.ts";
 import type { Store } from "../../../store/mod.ts";
 import { DNS, type DnsEndpoint } from "../../model/dns-slice.ts";
 import type { Problem } from "../../model/problems.ts";

@@ -1,7 +1,7 @@
 // A D-Bus connection that can pass file descriptors, which Node's sockets drop. It polls a non-blocking socket.
 import { closeSync } from "node:fs";
 import { check, Errno, errno, libc, ptr, SystemError } from "../../ffi.ts";
-import { pollUntil } from "../../wait.ts";
+import { pollUntil } from "../../time/wait.ts";
 import { type Call, decode, encode, type Message, type Outgoing, type Value } from "./messages.ts";
 
 const AF_UNIX = 1;

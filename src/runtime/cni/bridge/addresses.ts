@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type Address, formatAddress, formatNetwork, type Network, nthAddress, parseAddress, sizeOf } from "../../../api/rules/ip.ts";
 import { tryLock } from "../../../platform/ffi.ts";
 import { readText } from "../../../platform/files.ts";
-import { pollUntil } from "../../../platform/wait.ts";
+import { pollUntil } from "../../../platform/time/wait.ts";
 
 /** Milliseconds to wait for the lock. */
 const LOCK_TIMEOUT = 10_000;

@@ -9,7 +9,7 @@ import { allocationsOf } from "../../../../src/calico/ipam/block.ts";
 import type { IpamBlock } from "../../../../src/calico/ipam/model/resources.ts";
 import { inNamespace } from "../../../../src/platform/linux/netns.ts";
 import { connectPeer } from "../../../../src/platform/linux/tcp-peers.ts";
-import { retry, waitAtMost } from "../../../../src/platform/wait.ts";
+import { retry, waitAtMost } from "../../../../src/platform/time/wait.ts";
 import { ok } from "../cluster.ts";
 import { TestNetwork } from "../hosts.ts";
 import { BOX } from "../images.ts";

@@ -1,5 +1,5 @@
 // The requests of the test, with the kubeconfig of a data directory.
-import { retry } from "../../../../src/platform/wait.ts";
+import { retry } from "../../../../src/platform/time/wait.ts";
 import type { Place } from "./model.ts";
 
 /** Milliseconds for anything that includes a lease's expiry and an election. */
