@@ -18,6 +18,9 @@ const significant = new RegExp(
 
 const significantOnWindows = new RegExp(`${significant.source}|\\.supplementalGroups$`);
 
+/** The one of them that has a default by now. Any other value comes from the stored object. */
+const DEFAULTED = "policies";
+
 const isComposite = (value: unknown): value is Json => typeof value === "object" && value !== null;
 
 /** The members of an object or list, each changed by `restore`. Copies only if one changes. */
@@ -45,7 +48,8 @@ export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unkno
     if (!field || !isComposite(given)) return value;
     const at = `${path}.${name}`;
     const isCollection = field.list || field.map;
-    if (isCollection && Object.keys(given).length === 0) return paths.test(at) && (field.list || value === undefined) ? given : value;
+    if (isCollection && Object.keys(given).length === 0)
+      return paths.test(at) && (value === undefined || name === DEFAULTED) ? given : value;
     const inner = field.message?.json.startsWith("SCHEMA_OR") ? schema : field.message;
     if (inner?.json !== "OBJECT" || !isComposite(value)) return value;
     if (!isCollection) return withEmptyFields(inner, value, given, paths, at);

@@ -41,7 +41,7 @@ const narrows = (term: Term, old: Term): boolean =>
 function narrower(pod: core.PodSpec, old: core.PodSpec, errors: Errors): void {
   const { nodeSelector = {} } = pod;
   if (Object.entries(old.nodeSelector ?? {}).some(([key, value]) => nodeSelector[key] !== value))
-    errors.invalid("spec.nodeSelector", nodeSelector, ONLY_ADDITIONS);
+    errors.invalid("spec.nodeSelector", nodeSelector, "only additions to spec.nodeSelector are allowed (no mutations or deletions)");
   const termsOf = (s: core.PodSpec) => s.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
   const before = termsOf(old);
   if (!before?.length) return;

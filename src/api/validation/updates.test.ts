@@ -46,7 +46,7 @@ describe("pods", () => {
     const zone = (...values: string[]) => ({ key: "zone", operator: "In", values });
     expect(change("Pod", gated({ a: "1" }), gated({ a: "1", b: "2" }))).toEqual([]);
     expect(change("Pod", gated({ a: "1" }), gated({ a: "2" }))).toEqual([
-      'spec.nodeSelector: Invalid value: {"a":"2"}: only additions are allowed (no mutations or deletions)',
+      'spec.nodeSelector: Invalid value: {"a":"2"}: only additions to spec.nodeSelector are allowed (no mutations or deletions)',
     ]);
     expect(change("Pod", gated({ a: "1" }), gated())).toHaveLength(1);
     const [one, two] = [{ matchExpressions: [zone("a")] }, { matchExpressions: [zone("a"), { key: "disk", operator: "Exists" }] }];

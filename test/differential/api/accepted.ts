@@ -11,10 +11,10 @@ const INVALID = /^422 /;
 const OTHER_ERRORS = /^422 \(/;
 const SPELLED = /^(ConfigMap|Widget)$/;
 const WITH_CEL = /^(CustomResourceDefinition|DeviceClass|ResourceClaim\w*|\w+AdmissionPolicy|\w+WebhookConfiguration)$/;
-const withPodSpec = "Pod|PodTemplate|ReplicationController|ReplicaSet|Deployment|StatefulSet|DaemonSet|Job|CronJob";
-const WITH_POD_SPEC = new RegExp(`^(${withPodSpec})$`);
-const WITH_ADDRESSES = new RegExp(`^(${withPodSpec}|Service|Endpoints|EndpointSlice|Node|NetworkPolicy|Ingress)$`);
-const WITH_OPTIONAL_KEYS = new RegExp(`^(${withPodSpec}|ServiceAccount|Widget|FlowSchema|PriorityLevelConfiguration)$`);
+const POD_SPEC_KINDS = "Pod|PodTemplate|ReplicationController|ReplicaSet|Deployment|StatefulSet|DaemonSet|Job|CronJob";
+const withPodSpec = new RegExp(`^(${POD_SPEC_KINDS})$`);
+const withAddresses = new RegExp(`^(${POD_SPEC_KINDS}|Service|Endpoints|EndpointSlice|Node|NetworkPolicy|Ingress)$`);
+const withOptionalKeys = new RegExp(`^(${POD_SPEC_KINDS}|ServiceAccount|Widget|FlowSchema|PriorityLevelConfiguration)$`);
 /** For what the generic registry does with the metadata of every kind. */
 const WITH_METADATA = /^[A-Z]\w+$/;
 /** For a row that the exact wording of an outcome confines. */
@@ -44,9 +44,9 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      error(WITH_ADDRESSES, ANY_FIELD, /^422 .*must not have leading 0s/, /^(20[01]|409|422)/, until135),
+      error(withAddresses, ANY_FIELD, /^422 .*must not have leading 0s/, /^(20[01]|409|422)/, until135),
       wording(
-        WITH_ADDRESSES,
+        withAddresses,
         /ips?\b|cidr|addresses|ranges|except|nameservers/i,
         /must not have leading 0s/,
         /^(absent|Invalid value)/,
@@ -58,8 +58,9 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      object(WITH_OPTIONAL_KEYS, MANAGERS, /"i:\d+"/, OWNERSHIP),
-      error(WITH_OPTIONAL_KEYS, ANY_FIELD, /^(200|409|422)/, /^500 \(failed to create (manager|typed live).*omits all key fields/),
+      object(withOptionalKeys, MANAGERS, /"i:\d+"/, OWNERSHIP),
+      object(/^(FlowSchema|PriorityLevelConfiguration)$/, MANAGERS, OWNERSHIP, ABSENT, { hasStatus: true }),
+      error(withOptionalKeys, ANY_FIELD, /^(200|409|422)/, /^500 \(failed to create (manager|typed live).*omits all key fields/),
       object(/^(FlowSchema|PriorityLevelConfiguration)$/, /^metadata\.managedFields/, /k:\{\\"type\\":\\"\\"\}/, OWNERSHIP),
     ],
     difference:
@@ -129,6 +130,45 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     accepts: [error("Pod", /^(propagationPolicy|dryRun)$/, INVALID, /^409 .*in the precondition/, { subresource: "eviction" })],
     difference: "An Eviction with invalid options and a failed precondition gets 422 instead of 409.",
     reason: "No retry can make it succeed.",
+  },
+  {
+    accepts: [
+      object(/^(LimitRange|Role|ClusterRole)$/, MANAGERS, ABSENT, /"f:(limits|rules)":\{\}/, { hasEmpty: true }),
+      object(/^(LimitRange|Role|ClusterRole)$/, /\.f:(spec|limits|rules)$/, ABSENT, /^(\{\}|\{"f:limits":\{\}\})$/, { hasEmpty: true }),
+    ],
+    difference: "The creator of a role with `rules: []`, or of a LimitRange with `limits: []`, does not own that list.",
+    reason: "Both servers store it as `null`.",
+  },
+  {
+    accepts: [
+      object(/^(NetworkPolicy|\w+WebhookConfiguration)$/, GENERATION, NUMBER, NUMBER, {
+        verb: "jsonPatch",
+        hasEmpty: true,
+        isUnchanged: true,
+      }),
+      error("ResourceClaimTemplate", /^spec\.metadata\./, OK, /^422 Forbidden: cannot be set/, { verb: "jsonPatch", hasEmpty: true }),
+    ],
+    difference: "An empty list or map that a JSON patch adds always means the same as none.",
+    reason: "Nothing is stored for it. In other writes, kubun tells the two apart where upstream does.",
+  },
+  {
+    accepts: [error(WITH_METADATA, "", /^409 .*": Precondition failed: UID/, /^409 .*StorageError: .*Precondition failed: UID/)],
+    difference: "The 409 for an update with another object's UID does not quote the storage key.",
+    reason: "The rest of the message is upstream's.",
+  },
+  {
+    accepts: [
+      error("Pod", "spec", /^422 Forbidden: only cpu and memory/, /^422 \(.*Limit must be set for non overcommitable/, {
+        subresource: "resize",
+      }),
+    ],
+    difference: "A resize that adds a request for an extended resource is also told that only CPU and memory can change.",
+    reason: "Upstream rejects it only for its missing limit.",
+  },
+  {
+    accepts: [object("Widget", `${MANAGERS}[].time`, TIME, ABSENT, { verb: "get" })],
+    difference: "A write to a custom resource's `/scale` that changes nothing keeps the times in `managedFields`.",
+    reason: "Upstream writes the object again, without the time of the replicas' manager.",
   },
   {
     accepts: [error("Pod", "dryRun", INVALID, /^500 \(Non-matching dry-run options/, { subresource: "eviction" })],
@@ -292,7 +332,7 @@ export const apiDifferences: readonly Row<Pattern>[] = [
       object("CSINode", "status", ABSENT, "{}"),
       warning(/^(Pod|ResourceSlice)$/, /^unknown field .*nodeAllocatableResource/, UNKNOWN_FIELD, UNKNOWN_FIELD),
       error(/^(Pod|ResourceSlice)$/, "", OK, /^500 .*nodeAllocatableResource/),
-      error(new RegExp(`^(${withPodSpec}|ResourceClaim\\w*)$`), /(distinctAttribute|\.image\.reference)$/, OK, INVALID),
+      error(new RegExp(`^(${POD_SPEC_KINDS}|ResourceClaim\\w*)$`), /(distinctAttribute|\.image\.reference)$/, OK, INVALID),
     ],
     difference: "The validation and types of 1.37.",
     reason: "1.37 changed them without a feature gate.",
@@ -375,8 +415,8 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      error(WITH_POD_SPEC, /spec\./, /^422 \(.*NetworkIsolatedPods feature gate is disabled/, /when podNetwork is/),
-      error(WITH_POD_SPEC, /seccompProfile\.oci\.(ref|baseProfile\.localhostProfile)$/, OTHER_ERRORS, INVALID),
+      error(withPodSpec, /spec\./, /^422 \(.*NetworkIsolatedPods feature gate is disabled/, /when podNetwork is/),
+      error(withPodSpec, /seccompProfile\.oci\.(ref|baseProfile\.localhostProfile)$/, OTHER_ERRORS, INVALID),
     ],
     difference:
       "A pod that is rejected for `podNetwork: Isolated` or an OCI seccomp profile is not also checked against the rules of those alpha features.",
@@ -494,6 +534,7 @@ export const apiDifferences: readonly Row<Pattern>[] = [
         /^422 .*Duplicate value/,
         /^422 .*Duplicate value/,
       ),
+      error(/^ResourceClaim/, /matchAttribute$/, /^422 .*Invalid value: ""/, /^422 Required value: name required/),
       error("ResourceClaim", /^status\.reservedFor\[\]/, /^422 .*Duplicate value/, /^422 .*Duplicate value/),
     ],
     difference: "Some invalid objects are rejected with other causes.",

@@ -143,15 +143,17 @@ function errorsOf(code: number, { details, message }: JsonObject) {
   return { causes, outcome, texts };
 }
 
-const STRING = /"(\\.|[^"\\])*"/.source;
-const VALUE = `(${STRING}|[[{](${STRING}|[^"\\s])*|-?\\d[\\d.e+]*|true|false|null)`;
-const SHOWN_VALUE = new RegExp(`(?<=^(Invalid|Unsupported) value): ${VALUE}(?=: )|(?<=^(Duplicate value|Not found)): ${VALUE}(?=: |$)`);
+const quoted = /"(\\.|[^"\\])*"/.source;
+const jsonValue = `(${quoted}|[[{](${quoted}|[^"\\s])*|-?\\d[\\d.e+]*|true|false|null)`;
+const shownValue = new RegExp(
+  `(?<=^(Invalid|Unsupported) value): ${jsonValue}(?=: )|(?<=^(Duplicate value|Not found)): ${jsonValue}(?=: |$)`,
+);
 
 /** The first line of a cause without its value, which upstream prints as one of its Go types. */
 const wordingOf = (message = ""): string =>
   message
     .split("\n")[0]!
-    .replace(SHOWN_VALUE, "")
+    .replace(shownValue, "")
     .replace(/^Invalid value: \{"match.*\}$/, "Invalid value")
     .replace(/selfType\d+/g, "selfType")
     .replace(UID, "UID");
@@ -171,7 +173,10 @@ export function* differencesOf(ours: RawResponse, upstream: RawResponse, ignores
   });
   const causes = new Set(errorsB.causes.keys()).symmetricDifference(errorsA.causes);
   for (const key of causes) yield error(key);
-  const isReworded = comparedMessages.includes(ours.code) && errorsA.causes.size === 0 && !apartFrom(UID)(`${a.message}`, `${b.message}`);
+  const isReworded =
+    comparedMessages.includes(ours.code) &&
+    errorsA.causes.size === 0 &&
+    !apartFrom(UID, /in record \(\d+\)/)(`${a.message}`, `${b.message}`);
   if (causes.size === 0 && (ours.code !== upstream.code || isReworded || (ours.code >= 400 && a.reason !== b.reason))) yield error();
   if (ours.code !== upstream.code) return;
   for (const [key, { field }] of causes.size === 0 ? errorsA.causes : []) {

@@ -52,10 +52,14 @@ function path(p: networking.HTTPIngressPath, field: string, errors: Errors): voi
   backend(p.backend ?? {}, `${field}.backend`, errors);
 }
 
+const WILDCARD =
+  "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, which must consist of lower case alphanumeric characters, '-' or '.' and end with an alphanumeric character (e.g. '*.example.com', regex used for validation is '\\*\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
+
 /** A TLS host may be an IP address, but a rule's host may not. */
 function host(name: string, field: string, errors: Errors, forAddress = false): void {
   if (!forAddress && isAddress(name)) errors.invalid(field, name, "must be a DNS name, not an IP address");
-  else errors.names(field, name, dns1123Subdomain(name.replace(/^\*\./, "")));
+  else if (!name.includes("*")) errors.names(field, name, dns1123Subdomain(name));
+  else if (dns1123Subdomain(name.replace(/^\*\./, "")).length > 0) errors.invalid(field, name, WILDCARD);
 }
 
 export const ingress: Rules<networking.Ingress> = {
