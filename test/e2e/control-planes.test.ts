@@ -260,13 +260,14 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     const link = `kn${200 + planes.indexOf(plane)}-${cluster.state.id}`;
     const writer = new Writer(api, "cut");
     await writer.progress(20);
-    await ok(["ip", "link", "set", link, "nomaster"]);
+    // The bridge port is disabled, because kubun would attach a detached link again.
+    await ok(["ip", "link", "set", link, "type", "bridge_slave", "state", "0"]);
     try {
       await writer.progress(50);
       await until(`${plane} to be told as unwell`, async () => (await status()).some((r) => r.node === plane && !r.healthy));
       expect(await cluster.kubectl(["get", "nodes"])).toContain(" Ready ");
     } finally {
-      await ok(["ip", "link", "set", link, "master", `kn-${cluster.state.id}`]);
+      await ok(["ip", "link", "set", link, "type", "bridge_slave", "state", "3"]);
     }
     await well();
     await writer.progress(20);
