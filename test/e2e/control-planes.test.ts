@@ -260,14 +260,15 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     const link = `kn${200 + planes.indexOf(plane)}-${cluster.state.id}`;
     const writer = new Writer(api, "cut");
     await writer.progress(20);
-    // The bridge port is disabled, because kubun would attach a detached link again.
-    await ok(["ip", "link", "set", link, "type", "bridge_slave", "state", "0"]);
+    // Packets are dropped, because kubun would attach a detached link again.
+    const drop = (hook: string, match: string) => `chain ${hook} { type filter hook ${hook} priority 0; ${match} "${link}" drop; };`;
+    await ok(["nft", `table bridge ${link} { ${drop("prerouting", "iifname")} ${drop("postrouting", "oifname")} }`]);
     try {
       await writer.progress(50);
       await until(`${plane} to be told as unwell`, async () => (await status()).some((r) => r.node === plane && !r.healthy));
       expect(await cluster.kubectl(["get", "nodes"])).toContain(" Ready ");
     } finally {
-      await ok(["ip", "link", "set", link, "type", "bridge_slave", "state", "3"]);
+      await ok(["nft", "delete", "table", "bridge", link]);
     }
     await well();
     await writer.progress(20);

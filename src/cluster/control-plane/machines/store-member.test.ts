@@ -7,6 +7,7 @@ import { freePorts } from "../../../testing/ports.ts";
 import { until } from "../../../testing/until.ts";
 import { Renewal } from "../../certificates/renewal.ts";
 import { DataDir } from "../../model/data-dir.ts";
+import { specFrom } from "../../model/spec-values.ts";
 import { EtcdMembers } from "./etcd-members.ts";
 import { newMembership, readMembership, writeMembership } from "./membership.ts";
 import { BEFORE_RECOVERY, recoverStore } from "./recover.ts";
@@ -28,6 +29,7 @@ class Machine {
   /** With `first`, it has the keys that a join brings. */
   constructor(name: string, first?: Machine) {
     this.name = name;
+    this.dir.create(specFrom({}));
     const joining = first && { server: "", endpoints: [first.member.address!] };
     const [client = 0, peer = 0] = freePorts(2);
     writeMembership(this.dir, { ...newMembership(), ports: { client, peer }, joining });
