@@ -44,7 +44,7 @@ export const leaveFirst = (dir: DataDir): string => `run ${remedy("leave", dir)}
 export const localVolumes = (dir: DataDir, cluster: ClusterFile): string[] =>
   nodeHomes(dir, cluster).flatMap((home) => readableNames(join(home.dir, "volumes")));
 
-/** What goes with a data directory. Deleting that of the only control plane deletes the cluster, and leaves nobody to miss its volumes. */
+/** What deleting a data directory would lose. The last control plane's volumes do not count, since the whole cluster is deleted. */
 export async function lossOf(dir: DataDir, cluster: ClusterFile): Promise<Loss> {
   const { peers, isLast } = readMembership(dir)
     ? await (await import("./join/control-plane-leave.ts")).standingOf(dir, cluster)

@@ -17,7 +17,7 @@ import { type DataDir, isRunning } from "./model/data-dir.ts";
 import { explainFullDisk } from "./model/full-disk.ts";
 import { remedy } from "./model/remedy.ts";
 import { SpecError } from "./model/spec-error.ts";
-import { impatient } from "./node/end-programs.ts";
+import { interactiveStop } from "./node/end-programs.ts";
 import { restartRequested } from "./processes/restart.ts";
 import { fetchStatus } from "./processes/status-socket.ts";
 import { type Supervised, supervise } from "./processes/supervisor.ts";
@@ -223,7 +223,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   // Ctrl-C is a person who is done; SIGTERM may be an upgrade, and containers outlive that.
   if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
     process.stdout.write(`\nstopping the ${nouns[main.command]} in ${dir.path} ...\n`);
-    await takeDown(dir, impatient());
+    await takeDown(dir, interactiveStop());
   }
   return 0;
 }

@@ -19,14 +19,14 @@ import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
 import { cgroupRootOf, flowTable, machinesTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
 import { isRootless } from "./model/owner.ts";
-import { type Ending, endPrograms } from "./node/end-programs.ts";
+import { endPrograms, type PodStopOptions } from "./node/end-programs.ts";
 import { removeContainers } from "./node/remove-containers.ts";
 import { endGroup } from "./processes/process-group.ts";
 import { endMainProcess } from "./processes/supervisor.ts";
 import { takeDownInside } from "./rootless/namespaces.ts";
 
 /** Returns false where there is no cluster. */
-export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boolean> {
+export async function takeDown(dir: DataDir, ending: PodStopOptions = {}): Promise<boolean> {
   const cluster = dir.readActive();
   if (!cluster) return false;
   if (cluster.rootless?.cgroup && !isRootless()) {

@@ -6,7 +6,7 @@ import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
-import { impatient } from "../cluster/node/end-programs.ts";
+import { interactiveStop } from "../cluster/node/end-programs.ts";
 import { removeAsMappedRoot } from "../cluster/rootless/id-map.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { stopService } from "./install/stop-service.ts";
@@ -60,7 +60,7 @@ export default command({
     const { dir } = revived ?? located;
     const seconds = values["grace-period"];
     await stopService(located.dir);
-    await takeDown(dir, { ...impatient(), ...(seconds < 0 ? {} : { gracePeriod: seconds }) });
+    await takeDown(dir, { ...interactiveStop(), ...(seconds < 0 ? {} : { gracePeriod: seconds }) });
     let outcome = `; the data stays in ${dir.path}`;
     if (values.purge) outcome = await purge(dir);
     else if (orphan && !hasData(dir)) {

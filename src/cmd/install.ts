@@ -13,12 +13,12 @@ import { needsRoot } from "../cluster/model/sudo.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { inits, runningInit } from "../cluster/service/init.ts";
 import { checkUnit, install, linkProgram, type Unit } from "../cluster/service/install.ts";
-import { at, folderOf, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "../cluster/service/service.ts";
+import { at, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf, workingDirOf } from "../cluster/service/service.ts";
 import { shareNewFiles } from "../platform/files.ts";
 import { shellWord } from "../platform/shell-word.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { copySelf } from "./executable/compile.ts";
-import { clusterFolder, flagsIn, settingsText } from "./install/settings-file.ts";
+import { flagsIn, installedDataDir, settingsText } from "./install/settings-file.ts";
 import { readFlags, withConfigFlag } from "./model/flag-file.ts";
 import { bool, command, UsageError } from "./model/flags.ts";
 import type { Service } from "./model/row.ts";
@@ -32,9 +32,9 @@ const defaultsOf = (name: string, root: string): Record<string, string> => {
   const user = root === "" ? sudoUser() : undefined;
   const owner: Record<string, string> = user ? { owner: `${user.uid}:${user.gid}` } : {};
   if (name === "up")
-    return { "data-dir": folderOf(name), kubeconfig: `${SETTINGS}/admin.kubeconfig`, "backup-schedule": "0 */12 * * *", ...owner };
-  if (name === "join") return { "data-dir": folderOf(name) };
-  return name === "provisioner" ? { path: `${folderOf(name)}/volumes` } : {};
+    return { "data-dir": workingDirOf(name), kubeconfig: `${SETTINGS}/admin.kubeconfig`, "backup-schedule": "0 */12 * * *", ...owner };
+  if (name === "join") return { "data-dir": workingDirOf(name) };
+  return name === "provisioner" ? { path: `${workingDirOf(name)}/volumes` } : {};
 };
 
 interface Asked {
@@ -77,7 +77,7 @@ async function newSettings(root: string, { service: { name, load }, argv }: Aske
 
 /** The saved flags describe one cluster, and its pods would be left without a kubelet. */
 async function checkSameDirectory(name: string, dir: DataDir): Promise<void> {
-  const current = new DataDir(await clusterFolder("", name));
+  const current = new DataDir(await installedDataDir("", name));
   if (current.path === dir.path || !existsSync(settingsOf(name)) || !current.read()) return;
   throw new UsageError(
     `${settingsOf(name)} has the flags of the cluster in ${current.path}, not of the one in ${dir.path}: stop that cluster with ${remedy("down", current)} and move that file away, or delete both with ${asRoot(`uninstall ${name}`)}`,
@@ -92,7 +92,9 @@ async function planUnit(root: string, service: Service, settings: string | undef
     (starts || settings) &&
     (await readFlags(withConfigFlag(await load()), settingsOf(name), settings ?? savedSettings(root, name) ?? ""));
   if (!line) return { ...service, settings, starts };
-  const dir = starts ? new DataDir(resolve(folderOf(name), String(line.values["data-dir"] ?? (name === "up" ? ".kubun" : "")))) : undefined;
+  const dir = starts
+    ? new DataDir(resolve(workingDirOf(name), String(line.values["data-dir"] ?? (name === "up" ? ".kubun" : ""))))
+    : undefined;
   if (dir && settings) await checkSameDirectory(name, dir);
   if (name === "up") await checkService(line, dir?.path);
   return { ...service, settings, starts, dir };

@@ -14,9 +14,9 @@ import { DataDir } from "../cluster/model/data-dir.ts";
 import { remedy, setSubject } from "../cluster/model/remedy.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
-import { impatient } from "../cluster/node/end-programs.ts";
+import { interactiveStop } from "../cluster/node/end-programs.ts";
 import { inits } from "../cluster/service/init.ts";
-import { folderOf, installed } from "../cluster/service/service.ts";
+import { installed, workingDirOf } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { shellWord } from "../platform/shell-word.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
@@ -30,7 +30,7 @@ function defaultDir(): DataDir {
 }
 
 const isInstalled = (dir: DataDir): boolean =>
-  dir.path === folderOf("join") && Object.values(inits).some(({ file }) => installed([{ name: "join" }], "", file).length > 0);
+  dir.path === workingDirOf("join") && Object.values(inits).some(({ file }) => installed([{ name: "join" }], "", file).length > 0);
 
 /** Returns whether the cluster knows. */
 async function leaveAsWorker(dir: DataDir, cluster: WorkerFile, force: boolean): Promise<boolean> {
@@ -38,7 +38,7 @@ async function leaveAsWorker(dir: DataDir, cluster: WorkerFile, force: boolean):
   // Without a certificate, it is what an interrupted join or leave has left.
   if (!connected && !force && existsSync(dir.file("node/pki/kubelet-client.pem")))
     throw new Error(`the API server at ${cluster.server} does not answer or refuses this node: try again later, or add --force`);
-  await takeDown(dir, impatient());
+  await takeDown(dir, interactiveStop());
   if (connected) await deregister(dir, cluster);
   return connected;
 }
@@ -53,7 +53,7 @@ async function leaveAsControlPlane(dir: DataDir, cluster: ClusterFile, force: bo
     );
   };
   const others = isMember ? await otherMachines(dir, cluster).catch(withoutQuorum) : undefined;
-  const stop = () => takeDown(dir, impatient());
+  const stop = () => takeDown(dir, interactiveStop());
   await (others ? leaveControlPlane(dir, cluster, others, stop) : stop());
   for (const problem of await leaveKubeconfigs(dir)) process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
   // Before its keys are deleted, so that a leave that is killed can be repeated without them.

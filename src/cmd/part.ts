@@ -1,6 +1,5 @@
-// The command of a process that `up` starts for a part of a cluster on this
-// machine: what it has to know lies in the data directory, and it tells `up` how
-// far it is on its output.
+// Defines the command of a child process of `up` (a "part"). It reads its settings from the data directory and reports
+// progress on stdout.
 
 import { isUnanswered } from "../client/external-etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
@@ -19,22 +18,22 @@ import { dataDir } from "./model/shared-flags.ts";
 export interface PartStart {
   dir: DataDir;
   cluster: ClusterFile;
-  /** Which of its kind. */
+  /** The index among the processes of this command. */
   index: number;
   args: readonly string[];
   progress: DetachedProgress;
-  /** Resolves when it is to end. */
+  /** Resolves on SIGINT or SIGTERM. */
   ended: Promise<void>;
 }
 
 /** A part that runs. */
 export interface Part {
-  /** Where its apiserver is reached, and the file for kubectl, as `up` is told them. */
+  /** The API server URL, reported to `up` with the kubeconfig path. */
   server: string;
   kubeconfig?: string;
   /** Its components, which `status` can then name while it does not answer. */
   rows?: ComponentStatus[];
-  /** Resolves when it can't go on: it is stopped, and the process fails. */
+  /** Resolves on a fatal error. The part is then stopped and the process fails. */
   broken?: Promise<unknown>;
   stop(): Promise<void>;
 }
@@ -42,7 +41,7 @@ export interface Part {
 export interface PartOptions {
   name: string;
   summary: string;
-  /** Of the flag --index: its default, what it says, and its least and most. */
+  /** The default, help text and range of --index. */
   index: [value: number, what: string, range: [number, number]];
   /** Its one argument, if it takes any. */
   argument?: { usage: string; example: string };
@@ -69,7 +68,7 @@ export const partCommand = ({ name, summary, index: [value, what, range], argume
       setVerbosity(values.v);
       interpretUntilReady();
       await startFetch();
-      // A terminal's and `up`'s may both come, and the second must not cut the end short.
+      // Both the terminal and `up` may send a signal, and the second must not interrupt the shutdown.
       const ended = new Promise<void>((done) => {
         for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done());
       });

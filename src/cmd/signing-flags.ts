@@ -1,11 +1,11 @@
-// The flags of kube-controller-manager that say who signs certificates for CertificateSigningRequests.
+// The kube-controller-manager flags that select the CAs for CertificateSigningRequests.
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { ManagerSettings } from "../controllers/framework/settings.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { type Flag, text, UsageError } from "./model/flags.ts";
 
-/** What the flags of one signer are called, and the signer. */
+/** Signer names by their part of the flag name. */
 const signers = {
   "kubelet-serving": "kubernetes.io/kubelet-serving",
   "kubelet-client": "kubernetes.io/kube-apiserver-client-kubelet",
@@ -40,8 +40,8 @@ function read(flag: Name, file: string): string {
   }
 }
 
-/** What two flags name. Throws a UsageError where one of them is missing, or holds something else. */
-function authority(o: Readonly<Record<Name, string>>, prefix: "" | `${Kind}-`): (() => KeyPair) | undefined {
+/** Returns a loader for a certificate flag and its key flag. Throws UsageError if only one is set or the pair is invalid. */
+function caLoader(o: Readonly<Record<Name, string>>, prefix: "" | `${Kind}-`): (() => KeyPair) | undefined {
   const [certFlag, keyFlag] = [`cluster-signing-${prefix}cert-file`, `cluster-signing-${prefix}key-file`] as const;
   if (!o[certFlag] && !o[keyFlag]) return undefined;
   if (!o[certFlag] || !o[keyFlag]) throw new UsageError(`--${certFlag} and --${keyFlag} must be set together`);
@@ -57,12 +57,12 @@ function authority(o: Readonly<Record<Name, string>>, prefix: "" | `${Kind}-`): 
   return pair;
 }
 
-/** Who signs for each signer, read anew each time: the files may be replaced. Undefined where nobody does. */
+/** Looks up a signer's CA, rereading the files each time because they may be replaced. Undefined if no CA is set. */
 export function authorityOf(o: Readonly<Record<Name, string>>): ManagerSettings["authorityOf"] {
-  const general = authority(o, "");
+  const general = caLoader(o, "");
   const own = new Map<string, () => KeyPair>();
   for (const kind of kinds) {
-    const pair = authority(o, `${kind}-`);
+    const pair = caLoader(o, `${kind}-`);
     if (pair) own.set(signers[kind], pair);
   }
   if (general && own.size)

@@ -1,26 +1,22 @@
-// How a command ends with whoever started it. `npm run up` and `npx kubun up` put
-// npm and a shell in front of it, each of which may be ended alone, and its
-// terminal may be closed.
+// Ends a command when its launcher exits or its terminal closes. Under `npm run up` and `npx kubun up`, npm and a shell
+// are its ancestors, and either may be killed alone.
 
 import { alive, identify, type ProcessId } from "../platform/process.ts";
 import { ignoresHangup, parentOf, variableOf } from "../platform/process-table.ts";
 
-type Ending = "SIGINT" | "SIGTERM" | "SIGHUP";
+type StopSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
-/** Milliseconds between two looks at the processes in front. */
+/** Milliseconds between liveness checks of the ancestors. */
 const INTERVAL = 250;
-/** Milliseconds within which a signal is the same one again: npm passes on a Ctrl-C that the terminal has sent to all. */
+/** Milliseconds within which a signal is a duplicate: npm forwards a Ctrl-C that the terminal sent to the whole group. */
 const REPEAT = 1000;
 
-/** The name of the script that a package manager runs it for, which the package manager itself has not. */
+/** The npm script that a process runs for. The package manager itself lacks this value. */
 const scriptOf = (pid: number): string | undefined => variableOf(pid, "npm_lifecycle_event");
 
-/**
- * The processes from this one's parent up to the package manager that runs a
- * script for it, however many of them are shells. None without a package manager.
- */
-function inFront(): ProcessId[] {
-  // Set by bin/kubun, which becomes this process. What we start may live on.
+/** The ancestors up to the package manager that runs this script. Empty without a package manager. */
+function findAncestors(): ProcessId[] {
+  // Set by bin/kubun, which execs this process. Children must not inherit it, since they may outlive us.
   const [self, parent] = (process.env.KUBUN_STARTER ?? "").split(" ").map(Number);
   delete process.env.KUBUN_STARTER;
   const script = process.env.npm_lifecycle_event;
@@ -34,48 +30,47 @@ function inFront(): ProcessId[] {
     try {
       if (!alive(id) || scriptOf(pid) !== script) return found;
     } catch {
-      // Another user's, whose environment is hidden: not a shell that npm started for us.
+      // The environment is unreadable, so this is another user's process and not npm's shell.
       return found;
     }
   }
 }
 
-/** Ends this process as the signal does where nobody handles it. */
-function endBy(signal: Ending): void {
+/** Terminates this process with the signal's default action. */
+function raise(signal: StopSignal): void {
   process.removeAllListeners(signal);
   process.kill(process.pid, signal);
 }
 
 /**
- * Lets the command end when whoever started it does, or when the terminal is
- * closed, as it does on SIGTERM. Returns how to exit: a package manager, and
- * whoever closed the terminal, is told of the signal.
+ * Treats the launcher's exit and a hangup like SIGTERM. Returns an exit function that re-raises the signal after a
+ * clean shutdown, so that the parent sees it.
  */
 export function endWithStarter(): (code: number) => void {
-  const front = inFront();
-  let ended: { by: Ending; at: number } | undefined;
-  const listen = (signal: Ending, as: Ending = signal) => {
-    const own = () => {
+  const ancestors = findAncestors();
+  let ended: { by: StopSignal; at: number } | undefined;
+  const listen = (signal: StopSignal, as: StopSignal = signal) => {
+    const handler = () => {
       if (ended && performance.now() - ended.at < REPEAT) return;
       ended ??= { by: signal, at: performance.now() };
       const handled = process.listeners(as).some((listener) => !ours.has(listener));
-      if (!handled) endBy(signal);
+      if (!handled) raise(signal);
       else if (as !== signal) process.emit(as, as);
     };
-    ours.add(own);
-    process.on(signal, own);
+    ours.add(handler);
+    process.on(signal, handler);
   };
   const ours = new Set<unknown>();
   if (!ignoresHangup()) listen("SIGHUP", "SIGTERM");
-  if (front.length > 0) {
+  if (ancestors.length > 0) {
     listen("SIGINT");
     listen("SIGTERM");
     const timer = setInterval(() => {
-      if (front.every(alive)) return;
+      if (ancestors.every(alive)) return;
       clearInterval(timer);
       process.kill(process.pid, "SIGTERM");
     }, INTERVAL);
     timer.unref();
   }
-  return (code) => (ended && code === 0 ? endBy(ended.by) : process.exit(code));
+  return (code) => (ended && code === 0 ? raise(ended.by) : process.exit(code));
 }

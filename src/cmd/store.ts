@@ -1,4 +1,4 @@
-// `kubun store`: a store of its own, with etcd's flags.
+// `kubun store`: a standalone store with etcd's flags.
 
 import { notify } from "../platform/linux/systemd.ts";
 import { logger } from "../platform/log.ts";
@@ -38,7 +38,7 @@ export default command({
     const { Store } = await import("../store/mod.ts");
     const store = new Store(options);
     const { promise: ended, resolve: end } = Promise.withResolvers<Error | undefined>();
-    // It is no member any more, which it may hear while it starts.
+    // The member may learn of its removal during startup.
     store.member.onRemoved = () => end(undefined);
     store.member.onBroken = end;
     try {
@@ -54,7 +54,10 @@ export default command({
       throw new UsageError(`--listen-metrics-urls ${http.map((u) => u.url).join(",")}: ${(error as Error).message}`);
     }
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => end(undefined));
-    const waiting = setTimeout(() => log.warn("Waiting for the etcd cluster to elect a leader", { name: options.name }), PATIENCE);
+    const waiting = setTimeout(
+      () => log.warn("Waiting for the etcd cluster to elect a leader", { name: options.name }),
+      LEADER_WARNING_DELAY,
+    );
     if (await Promise.race([store.joined, ended.then(() => false)])) {
       const secure = clients.some((u) => u.secure) ? {} : { insecure: true };
       log.info("Ready to serve client requests", { name: options.name, urls: store.urls.join(","), ...secure });
@@ -68,16 +71,16 @@ export default command({
   },
 });
 
-/** Milliseconds without a leader until that is said. */
-const PATIENCE = 5000;
+/** Milliseconds without a leader before a warning is logged. */
+const LEADER_WARNING_DELAY = 5000;
 
-/** What the system says of a directory that can't be one, or not ours. */
-const noDirectory = new Set(["ENOTDIR", "EEXIST", "EACCES", "EPERM", "EROFS", "ENAMETOOLONG", "ELOOP"]);
+/** Error codes for an unusable directory. */
+const directoryErrors = new Set(["ENOTDIR", "EEXIST", "EACCES", "EPERM", "EROFS", "ENAMETOOLONG", "ELOOP"]);
 
-/** What keeps it from starting, as a wrong flag where it is one. */
+/** Converts a startup error to a UsageError if a flag caused it. */
 function explain(error: unknown, { dataDir, walDir }: { dataDir: string; walDir?: string }): unknown {
   const { message, name, code, path } = error as { message: string; name: string; code?: string; path?: string };
-  if (code && path && noDirectory.has(code)) {
+  if (code && path && directoryErrors.has(code)) {
     if (walDir && path.startsWith(walDir)) return new UsageError(`--wal-dir: ${message}`);
     if (path.startsWith(dataDir)) return new UsageError(`--data-dir: ${message}`);
   }

@@ -9,13 +9,13 @@ import { DataDir } from "../cluster/model/data-dir.ts";
 import { remedy } from "../cluster/model/remedy.ts";
 import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
-import { impatient } from "../cluster/node/end-programs.ts";
+import { interactiveStop } from "../cluster/node/end-programs.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { type Init, inits, runningInit } from "../cluster/service/init.ts";
-import { at, folderOf, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "../cluster/service/service.ts";
+import { at, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf, workingDirOf } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
-import { clusterFolder } from "./install/settings-file.ts";
+import { installedDataDir } from "./install/settings-file.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";
 import { bool, command, parseFlags, UsageError } from "./model/flags.ts";
 import type { Service } from "./model/row.ts";
@@ -26,7 +26,7 @@ import { services } from "./services.ts";
 async function removeData(root: string, name: string): Promise<string[]> {
   const left: string[] = [];
   if (hasDataDir.includes(name)) {
-    const dir = new DataDir(await clusterFolder(root, name));
+    const dir = new DataDir(await installedDataDir(root, name));
     const cluster = dir.read();
     if (cluster) {
       process.stdout.write(`deleting the ${cluster.worker ? "node" : "cluster"} in ${dir.path}\n`);
@@ -36,8 +36,8 @@ async function removeData(root: string, name: string): Promise<string[]> {
       left.push(...(await leaveKubeconfigs(dir)));
       left.push(...(await dir.purge()).map((file) => `${dir.file(file)} does not belong to the cluster and was kept`));
     }
-    removeEmpty(at(root, folderOf(name)));
-  } else await removeTree(at(root, folderOf(name)));
+    removeEmpty(at(root, workingDirOf(name)));
+  } else await removeTree(at(root, workingDirOf(name)));
   removeEmpty(at(root, SYSTEM_STATE_DIR));
   return left;
 }
@@ -99,14 +99,14 @@ export default command({
         `${args.join(" ")} is not installed; ${there.length > 0 ? `installed: ${there.map(displayName).join(", ")}` : "nothing is"}`,
       );
     if (root === "" && !o["keep-data"])
-      for (const name of names) if (hasDataDir.includes(name)) await checkData(new DataDir(await clusterFolder(root, name)));
+      for (const name of names) if (hasDataDir.includes(name)) await checkData(new DataDir(await installedDataDir(root, name)));
     const progress = new Checklist();
     const left: string[] = [];
     for (const name of names)
       await progress.run(unitOf(name), async () => {
         if (root === "") {
           init.stop(unitOf(name));
-          if (hasDataDir.includes(name)) await takeDown(new DataDir(await clusterFolder(root, name)), impatient());
+          if (hasDataDir.includes(name)) await takeDown(new DataDir(await installedDataDir(root, name)), interactiveStop());
           else await cleanUp(found.find((service) => service.name === name)!, !o["keep-data"]);
         }
         removeUnit(root, init, name);

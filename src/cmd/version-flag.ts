@@ -1,4 +1,4 @@
-// What `--version` and `version` say.
+// The output of `--version` and `version`.
 import { DEFAULT_VERSION, type KubernetesVersion, kubernetesVersions, releaseOf, versionInfo } from "../api/version.ts";
 import { isDeno, runtime } from "../platform/runtime/runtime.ts";
 import { VERSION } from "../platform/version.ts";
@@ -29,7 +29,7 @@ export function printKubernetesVersion(kind: string, version: KubernetesVersion 
 /** The release of flannel that `kubun flannel` stands in for. */
 export const FLANNEL_VERSION = "0.28.9";
 
-/** Every version there is to know, by name. */
+/** The versions of kubun, its runtime and the projects that it implements. */
 export function versions(): Record<string, string> {
   return {
     kubun: VERSION,

@@ -1,5 +1,5 @@
-// The cluster's certificates and keys, laid out as kubeadm does (pki/ca.crt,
-// pki/apiserver.crt, …), made on the first start and renewed before they end.
+// The cluster's certificates and keys, in kubeadm's layout (pki/ca.crt, pki/apiserver.crt, …). They are created on the
+// first start and renewed before they expire.
 import { createPrivateKey, generateKeyPair, generateKeyPairSync, hash, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { isIP } from "node:net";
@@ -22,13 +22,13 @@ const DAY = 86_400_000;
 export type { KeyPair };
 
 export interface LeafSpec {
-  /** File name below pki/, without an ending. */
+  /** File name under pki/, without the extension. */
   name: string;
   commonName: string;
   organizations?: string[];
   /** DNS names and addresses of a serving certificate; none for a client's. */
   hosts?: string[];
-  /** A server that shows the same certificate where it is a client, as members of a store do to each other. */
+  /** Valid for both server and client authentication, as etcd peers need. */
   peer?: boolean;
   /** An RSA key instead of an EC key. It takes about 70 ms to generate: see {@link Pki.prepare}. */
   rsa?: boolean;
@@ -52,7 +52,7 @@ export const RENEW_BEFORE = 30 * DAY;
 /** Milliseconds since the epoch. Throws for a damaged certificate. */
 export const expiryOf = (cert: string): number => Date.parse(new X509Certificate(cert).validTo);
 
-/** From a day ago: a clock that ran in local time may be set back by hours once the network tells it the time. */
+/** Backdated by a day, because NTP may set a clock that ran in local time back by hours. */
 const lifetime = (days: number) => ({ notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + days * DAY) });
 
 /** Linux allows any bytes in a hostname, and Go clients reject a whole certificate for one name that is not valid. */
@@ -60,10 +60,10 @@ export const isCertificateHost = (host: string): boolean => isIP(host) !== 0 || 
 
 export const caSpec = (commonName: string): CertificateSpec => ({ commonName, authority: true, hosts: [commonName], ...lifetime(3650) });
 
-/** Whether they are whole and belong together. */
+/** Whether the certificate and the key are intact and match. */
 export function isPair({ cert, key }: KeyPair): boolean {
   try {
-    // Of another key, where a start was killed after it had written a new one.
+    // They differ if a start was killed between writing the key and the certificate.
     return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
   } catch {
     // Empty after a power cut.
@@ -81,7 +81,7 @@ export function pairIn(bundle: string, key: string): KeyPair | undefined {
 /** Changes with each stage of a rotation. */
 export const caFingerprint = (dir: string): string => hash("sha256", ["ca.crt", "ca.key"].map((name) => readText(join(dir, name))).join());
 
-/** The certificate authority and every certificate that it signed, in one folder. */
+/** A CA and the certificates that it signed, in one directory. */
 export class Pki {
   readonly #dir: string;
   /** The CA that signs. */
@@ -95,7 +95,7 @@ export class Pki {
     this.trusted = ca.cert;
   }
 
-  /** Opens the folder, or fills it with a new authority. Throws when only half of it is there. */
+  /** Loads the CA, or creates one. Throws if ca.crt exists without ca.key. */
   static open(dir: string): Pki {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const [certFile, keyFile] = [join(dir, "ca.crt"), join(dir, "ca.key")];
@@ -110,10 +110,7 @@ export class Pki {
     return new Pki(dir, pair);
   }
 
-  /**
-   * The same for an authority whose certificate nobody keeps, so that another one
-   * does as well: the disk is not waited for, and what a power cut left is replaced.
-   */
+  /** Like `open`, for a CA that is safe to replace: skips fsync, and recreates files that a power cut damaged. */
   static renewable(dir: string, commonName: string): Pki {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const [certFile, keyFile] = [join(dir, "ca.crt"), join(dir, "ca.key")];
@@ -136,21 +133,18 @@ export class Pki {
     return join(this.#dir, `${name}.crt`);
   }
 
-  /** A certificate that an earlier call made. */
+  /** Reads a certificate that was issued earlier. */
   stored(name: string): KeyPair {
-    const read = (ending: string) => readFileSync(join(this.#dir, `${name}.${ending}`), "utf8");
+    const read = (extension: string) => readFileSync(join(this.#dir, `${name}.${extension}`), "utf8");
     return { cert: read("crt"), key: read("key") };
   }
 
-  /**
-   * A certificate signed by the authority: the stored one while it has 30 days
-   * left, covers every host asked for and is whole, otherwise a new one for a year.
-   */
+  /** Returns the stored certificate if it is intact, has 30 days left and covers all hosts. Otherwise issues one for a year. */
   leaf(spec: LeafSpec, keys?: Keys): KeyPair {
     const [certFile, keyFile] = [this.certFile(spec.name), join(this.#dir, `${spec.name}.key`)];
     if (existsSync(certFile) && existsSync(keyFile)) {
       const stored = { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
-      if (this.#stillGood(stored, spec)) return this.#readable(stored, keyFile);
+      if (this.#isReusable(stored, spec)) return this.#migrateKey(stored, keyFile);
     }
     const pair = this.#sign(spec, keys ?? (spec.rsa ? generateKeyPairSync("rsa", rsaOptions) : newKeys()));
     mkdirSync(join(certFile, ".."), { recursive: true, mode: 0o700 });
@@ -164,15 +158,15 @@ export class Pki {
     if (spec.rsa && !existsSync(this.certFile(spec.name))) this.leaf(spec, await promisify(generateKeyPair)("rsa", rsaOptions));
   }
 
-  /** Earlier versions wrote keys as PKCS#8: the same key is written anew, and the certificate stays. */
-  #readable({ cert, key }: KeyPair, keyFile: string): KeyPair {
+  /** Re-encodes a PKCS#8 key of an earlier version. The certificate stays valid. */
+  #migrateKey({ cert, key }: KeyPair, keyFile: string): KeyPair {
     if (!key.includes("-----BEGIN PRIVATE KEY-----")) return { cert, key };
     const written = privatePem(createPrivateKey(key));
     if (written !== key) writeAtomic(keyFile, written, PRIVATE);
     return { cert, key: written };
   }
 
-  #stillGood(pair: KeyPair, spec: LeafSpec): boolean {
+  #isReusable(pair: KeyPair, spec: LeafSpec): boolean {
     if (!isPair(pair)) return false;
     const cert = new X509Certificate(pair.cert);
     if (Date.parse(cert.validTo) - Date.now() < RENEW_BEFORE) return false;

@@ -1,5 +1,4 @@
-// One address for several apiservers: connections are handed on as they are,
-// so that clients and servers keep their TLS, to those that say they are ready.
+// A TCP load balancer that forwards connections to the ready API servers. It does not terminate TLS.
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Component } from "../../platform/component.ts";
@@ -7,25 +6,28 @@ import { logger } from "../../platform/log.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 
 const log = logger("balancer");
-/** Milliseconds between two looks at a server, and that it has to answer. */
-const INTERVAL = 500;
-const PATIENCE = 1000;
-/** A look that took so many times as long was late by itself, on a machine that is busy: it tells nothing of the server. */
-const LATE = 1.5;
-/** Milliseconds between two looks while the cluster waits for a server that was never seen, and before a second look in doubt. */
-const EAGER = 100;
-const EAGER_LOOKS = 100;
+/** Milliseconds. */
+const PROBE_INTERVAL = 500;
+const PROBE_TIMEOUT = 1000;
+/** A probe that overran its timeout by this factor was delayed by local load, and does not count as a failure. */
+const OVERRUN_FACTOR = 1.5;
+/** Milliseconds between probes before a server's first success, and after an unconfirmed failure. */
+const FAST_PROBE_INTERVAL = 100;
+const MAX_FAST_PROBES = 100;
 /**
- * Looks in vain after which the connections to a server are cut. New ones go
- * elsewhere after the first. One that refuses connections is gone at once.
+ * Failed probes after which a server's connections are closed. New connections avoid it after the first failure. A
+ * refused connection reaches the threshold at once.
  */
-const STRIKES = 2;
-/** What a look counts that a server had no time for, while it answered its clients: cut off, they'd not know what became of their writes. */
+const FAILURE_THRESHOLD = 2;
+/**
+ * Weight of a probe timeout while the server still answers clients. Disconnecting them would leave the outcome of their
+ * writes unknown.
+ */
 const BUSY_STRIKE = 0.25;
-/** What a look counts that a server missed while its process waited for a CPU or a disk: it gets half a minute. */
+/** Weight of a failed probe while the server waits for CPU or disk, which gives it about half a minute. */
 const STARVED_STRIKE = 1 / 16;
-/** Milliseconds for a connection to a server. */
-const CONNECT = 2000;
+/** Milliseconds. */
+const CONNECT_TIMEOUT = 2000;
 
 export interface Backend {
   name: string;
@@ -38,25 +40,22 @@ export interface BalancerOptions {
   /** More addresses to listen on, with the same port. */
   otherHosts?: readonly string[] | undefined;
   backends: readonly Backend[];
-  /**
-   * Asks a server whether it is ready. Resolves where it is, rejects where not;
-   * an error with the code ECONNREFUSED says that nobody is there.
-   */
+  /** The readiness probe. Rejects if the server is not ready, with the code ECONNREFUSED if it is not listening. */
   look(backend: Backend, signal: AbortSignal): Promise<void>;
   /** Whether a server's process has work to do right now. One that is frozen or partitioned has none. */
   isBusy?(backend: Backend): boolean;
-  /** Milliseconds that a server has to answer a look. Default 1 000. */
+  /** The probe timeout in milliseconds. Default 1000. */
   patience?: number;
 }
 
 interface Target extends Backend {
-  /** Whether it answered the last look. */
+  /** Whether the last probe succeeded. */
   ready: boolean;
-  /** Looks in vain, one after the other. */
+  /** Consecutive failed probes, weighted. */
   strikes: number;
-  /** Whether it has sent a client something since the last look began. */
+  /** Whether it has sent data to a client since the last probe began. */
   spoke: boolean;
-  /** What cuts the connections that run to it. */
+  /** The close function of each open connection. */
   connections: Set<() => void>;
 }
 
@@ -82,7 +81,7 @@ export class Balancer implements Component {
     return `https://127.0.0.1:${this.#port}`;
   }
 
-  /** Listens, and begins to look at the servers; rejects where the port is taken. */
+  /** Listens and starts probing. Rejects if the port is in use. */
   async start(): Promise<void> {
     const { listen, otherHosts = [] } = this.#options;
     for (const host of [listen.host, ...otherHosts]) {
@@ -105,28 +104,28 @@ export class Balancer implements Component {
   async stop(): Promise<void> {
     this.#stop.abort();
     const closed = Promise.all(this.#servers.map((server) => new Promise((done) => server.close(done))));
-    for (const b of this.#backends) this.#cut(b);
+    for (const b of this.#backends) this.#closeConnections(b);
     await closed;
   }
 
-  /** Those to try, in order: each ready one has its turn, then the others, one of which may just have come. */
+  /** The ready backends in round-robin order, then the others, which may have just started. */
   #order(): Target[] {
     const at = this.#next++ % this.#backends.length;
-    const turned = [...this.#backends.slice(at), ...this.#backends.slice(0, at)];
-    return [...turned.filter((b) => b.ready), ...turned.filter((b) => !b.ready)];
+    const rotated = [...this.#backends.slice(at), ...this.#backends.slice(0, at)];
+    return [...rotated.filter((b) => b.ready), ...rotated.filter((b) => !b.ready)];
   }
 
   #accept(client: Socket): void {
     client.on("error", () => client.destroy());
     client.setNoDelay(true);
     client.pause();
-    this.#hand(client, this.#order());
+    this.#forward(client, this.#order());
   }
 
-  #hand(client: Socket, [backend, ...others]: Target[]): void {
+  #forward(client: Socket, [backend, ...others]: Target[]): void {
     if (!backend || client.destroyed) return void client.destroy();
     const { host, port } = backend;
-    const onward = connect({ host, port, lookup });
+    const upstream = connect({ host, port, lookup });
     let joined = false;
     let over = false;
     const end = () => {
@@ -134,33 +133,33 @@ export class Balancer implements Component {
       over = true;
       clearTimeout(late);
       backend.connections.delete(end);
-      onward.destroy();
+      upstream.destroy();
       if (joined) client.destroy();
-      else this.#hand(client, others);
+      else this.#forward(client, others);
     };
-    const late = setTimeout(end, CONNECT);
+    const late = setTimeout(end, CONNECT_TIMEOUT);
     backend.connections.add(end);
-    onward.on("error", end).on("close", end);
-    onward.once("connect", () => {
+    upstream.on("error", end).on("close", end);
+    upstream.once("connect", () => {
       clearTimeout(late);
       joined = true;
-      onward.setNoDelay(true);
+      upstream.setNoDelay(true);
       client.once("close", end);
       if (client.destroyed) return end();
-      client.pipe(onward).pipe(client);
-      onward.on("data", () => {
+      client.pipe(upstream).pipe(client);
+      upstream.on("data", () => {
         backend.spoke = true;
       });
     });
   }
 
-  #cut(backend: Target): void {
+  #closeConnections(backend: Target): void {
     for (const cut of [...backend.connections]) cut();
   }
 
   async #watch(backend: Target): Promise<void> {
     const { signal } = this.#stop;
-    const { patience = PATIENCE } = this.#options;
+    const { patience = PROBE_TIMEOUT } = this.#options;
     for (let seen = false; !signal.aborted; ) {
       const began = performance.now();
       backend.spoke = false;
@@ -172,10 +171,10 @@ export class Balancer implements Component {
         seen = true;
       } catch (error) {
         if (signal.aborted) return;
-        this.#failed(backend, error as NodeJS.ErrnoException, performance.now() - began > patience * LATE);
+        this.#failed(backend, error as NodeJS.ErrnoException, performance.now() - began > patience * OVERRUN_FACTOR);
       }
-      const doubt = seen ? backend.strikes > 0 && backend.strikes < STRIKES : backend.strikes <= EAGER_LOOKS;
-      await delay(doubt ? EAGER : INTERVAL);
+      const probeSoon = seen ? backend.strikes > 0 && backend.strikes < FAILURE_THRESHOLD : backend.strikes <= MAX_FAST_PROBES;
+      await delay(probeSoon ? FAST_PROBE_INTERVAL : PROBE_INTERVAL);
     }
   }
 
@@ -186,17 +185,17 @@ export class Balancer implements Component {
 
   #failed(backend: Target, error: NodeJS.ErrnoException, late: boolean): void {
     const refused = error.code === "ECONNREFUSED" || error.code === "ConnectionRefused";
-    if (refused) backend.strikes += STRIKES;
+    if (refused) backend.strikes += FAILURE_THRESHOLD;
     else if (!late) backend.strikes += this.#strike(backend, error);
     if (backend.ready)
       log.warn("An API server is not ready; sending new connections to the others", { name: backend.name, err: error.message });
     backend.ready = false;
-    // Who waits on a connection to it would wait for ever where the network is cut, and is helped where another server answers.
+    // During a partition its clients would hang forever. Disconnecting them helps only if another server is ready.
     const others = this.#backends.some((b) => b.ready);
-    // While all fail, the cause is common to them, and the first to recover says nothing against the rest.
+    // When all servers fail, they share a cause, so the first to recover must not get the others disconnected.
     if (!others && !refused && backend.connections.size > 0) backend.strikes = 0;
-    if (backend.strikes < STRIKES || backend.connections.size === 0 || !others) return;
+    if (backend.strikes < FAILURE_THRESHOLD || backend.connections.size === 0 || !others) return;
     log.warn("Closing the connections to an unresponsive API server", { name: backend.name, connections: backend.connections.size });
-    this.#cut(backend);
+    this.#closeConnections(backend);
   }
 }

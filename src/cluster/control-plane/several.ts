@@ -1,5 +1,4 @@
-// Several control planes: each a process in a network namespace of its own,
-// behind one address.
+// Runs control plane replicas behind one address, each as a process in a separate network namespace.
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -25,17 +24,17 @@ import type { ControlPlane, PlaneAddresses, PlaneStart } from "./single.ts";
 import { markGrowing, takeOver } from "./store-growth.ts";
 
 export const planeName = (index: number) => `control-plane-${index + 1}`;
-/** Its folder below the data directory. */
+/** A replica's directory, relative to the data directory. */
 export const planeDir = (index: number) => `control-plane${index + 1}`;
 export const planeRunDir = (cluster: Pick<ClusterFile, "runDir">, index: number) => join(cluster.runDir, `c${index + 1}`);
 export const planeFile = (cluster: Pick<ClusterFile, "runDir">, index: number) => join(cluster.runDir, `${planeDir(index)}.json`);
 
-/** What a plane's process is told. */
+/** The settings of a replica's process. */
 export interface PlaneFile extends Features {
   index: number;
   /** Addresses of all planes, in order. */
   hosts: string[];
-  /** Of every apiserver, and of the address in front of them. */
+  /** The port of every API server and of the load balancer. */
   port: number;
   /** A process that outlived the main one is replaced if this has changed. */
   spec: ClusterSpec;
@@ -43,22 +42,22 @@ export interface PlaneFile extends Features {
 
 class ControlPlanes implements Component {
   readonly name = "control planes";
-  readonly #front: BalancerProcess;
+  readonly #balancer: BalancerProcess;
   readonly #group: ProcessGroup;
   readonly #hosts: () => Promise<Wiring>;
   #unwatch: (() => Promise<void>) | undefined;
   readonly #indexes: readonly number[];
 
   constructor(front: BalancerProcess, group: ProcessGroup, indexes: readonly number[], hosts: () => Promise<Wiring>) {
-    this.#front = front;
+    this.#balancer = front;
     this.#group = group;
     this.#indexes = indexes;
     this.#hosts = hosts;
   }
 
-  /** Makes their hosts, and goes on with what a kubun that was killed left behind. */
+  /** Creates the namespaces, and adopts processes that outlived a killed main process. */
   async start(): Promise<void> {
-    await this.#front.find();
+    await this.#balancer.find();
     const [wiring] = await Promise.all([this.#hosts(), ...this.#indexes.map((index) => this.#group.adopt(index))]);
     this.#unwatch = keepWiring(() => wiring);
   }
@@ -68,12 +67,12 @@ class ControlPlanes implements Component {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#front.stop(), this.#group.stop(), this.#unwatch?.()]);
+    await Promise.all([this.#balancer.stop(), this.#group.stop(), this.#unwatch?.()]);
   }
 
-  /** What runs in these processes, which tell of themselves. */
+  /** The component statuses that the processes report. */
   async rows(): Promise<ComponentStatus[]> {
-    return (await Promise.all([this.#front.group.components(), this.#group.components()])).flat();
+    return (await Promise.all([this.#balancer.group.components(), this.#group.components()])).flat();
   }
 }
 
@@ -90,7 +89,7 @@ async function certificates(renewal: Renewal, dir: DataDir, cluster: ClusterFile
   return { pki, admin };
 }
 
-/** As startControlPlane, with several. */
+/** Like `startControlPlane`, for several replicas. */
 export async function startControlPlanes(
   { dir, cluster, previous, kubeconfig, verbosity, renewal, progress }: PlaneStart,
   net: HostNetwork,

@@ -1,5 +1,5 @@
-// A store that gets more members: the first plane takes over what there is, and
-// adds the others one by one, each as a learner until it has caught up.
+// Scales etcd up. The first replica takes over the existing data and adds the other members one by one, each as a
+// learner until it has caught up.
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { syncDirectory, writeDurable } from "../../platform/files.ts";
@@ -10,20 +10,20 @@ import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 
 const log = logger("etcd");
-/** Milliseconds between two tries, and that a member may take to come or to catch up. */
-const RETRY = 100;
-const PATIENCE = 120_000;
+/** Milliseconds. */
+const RETRY_INTERVAL = 100;
+const MEMBER_TIMEOUT = 120_000;
 
-/** There while members are still to be added. */
+/** This file exists while members remain to be added. */
 const marker = (dir: DataDir) => dir.file("growing");
 
-/** Before the new number of members is on record, so that no crash leaves planes that nobody adds. A cluster that never ran has nothing to add them to. */
+/** Call this before saving the new member count, so that scaling resumes after a crash. Does nothing for a cluster that never ran. */
 export function markGrowing(dir: DataDir, first: string): void {
   if ([dir.file("etcd"), dir.file(first, "etcd")].some((store) => existsSync(join(store, "wal")))) writeDurable(marker(dir), "");
 }
 export const isGrowing = (dir: DataDir): boolean => existsSync(marker(dir));
 
-/** What one process kept becomes the first plane's, once. */
+/** Moves the data of a single control plane to the first replica's directory. Idempotent. */
 export function takeOver(dir: DataDir, first: string): void {
   const [from, to] = [dir.file("etcd"), dir.file(first, "etcd")];
   if (!existsSync(from) || existsSync(to)) return;
@@ -34,14 +34,14 @@ export function takeOver(dir: DataDir, first: string): void {
   syncDirectory(dir.path);
 }
 
-/** Adds the members at these URLs, of which this one has the first, until the signal comes. Goes on where an earlier call ended. */
+/** Adds the members at `urls`, the first of which is this member's. Resumes an interrupted call. */
 export async function growStore(store: Store, urls: readonly string[], dir: DataDir, signal: AbortSignal): Promise<void> {
   const { member } = store;
   const { membership } = member.state;
-  const own = member.identity.memberId;
+  const localId = member.identity.memberId;
   const at = (url: string) => membership.members.find((m) => m.peerUrls.includes(url));
   await eventually("to update its peer URL", signal, async () => {
-    if (at(urls[0]!)?.id !== own) await member.propose({ type: "memberUpdate", id: own, peerUrls: [urls[0]!] });
+    if (at(urls[0]!)?.id !== localId) await member.propose({ type: "memberUpdate", id: localId, peerUrls: [urls[0]!] });
   });
   for (const url of urls.slice(1)) {
     await eventually(`to add ${url}`, signal, async () => {
@@ -56,7 +56,7 @@ export async function growStore(store: Store, urls: readonly string[], dir: Data
   rmSync(marker(dir), { force: true });
 }
 
-/** Starts a member that is about to be added, again and again until it has been, or the signal comes. */
+/** Retries starting a new member until the cluster has added it, or the signal aborts. */
 export async function joinStore(make: () => Store, signal: AbortSignal): Promise<Store> {
   let store = make();
   await eventually("to join the others", signal, async () => {
@@ -66,7 +66,7 @@ export async function joinStore(make: () => Store, signal: AbortSignal): Promise
   return store;
 }
 
-/** Tries until it works, and says why it does not yet; rejects with that. */
+/** Retries `work` until the timeout, logging each new error. */
 async function eventually(what: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
   let logged = "";
   const attempt = () =>
@@ -75,5 +75,5 @@ async function eventually(what: string, signal: AbortSignal, work: () => Promise
       logged = cause.message;
       throw new Error(`etcd failed ${what}: ${cause.message}`, { cause });
     });
-  await retry(attempt, { interval: RETRY, timeout: PATIENCE, signal });
+  await retry(attempt, { interval: RETRY_INTERVAL, timeout: MEMBER_TIMEOUT, signal });
 }

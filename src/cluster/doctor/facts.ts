@@ -1,4 +1,4 @@
-// What `kubun doctor` finds out about a machine. Nothing is judged here.
+// Gathers the facts about a machine that `kubun doctor` checks.
 
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -7,7 +7,7 @@ import { closedChains } from "../../network/firewall/firewall.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { chooseNetworks, type Networks } from "../machine/choose-networks.ts";
 import { machineClaims, nameServers } from "../machine/claims.ts";
-import { clockBehind, clockProblem, ownAge, validitiesOf } from "../machine/clock-check.ts";
+import { clockBehind, clockProblem, installTime, validitiesOf } from "../machine/clock-check.ts";
 import { holderOf, listeners, processOf } from "../machine/listeners.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
@@ -28,20 +28,20 @@ export interface Facts extends NodeFacts {
   rootless?: readonly Check[] | undefined;
   /** Server of the cluster in the data directory, if it is running. */
   running?: string;
-  /** Whether somebody's containerd runs, and whether one is installed. */
+  /** The state of the system's containerd. */
   containerd: "running" | "installed" | "absent";
   networks: (Networks & { notes: string[] }) | { error: string };
   port: { wanted: number; holder?: string };
-  /** Chains of the machine's firewall that stop what no rule lets through; or why they can't be told. */
+  /** Firewall chains that drop traffic by default, or the error from listing them. */
   firewall: string[] | { error: string };
   nameServers: string[];
   /** Variables such as HTTPS_PROXY, by name. */
   proxies: Record<string, string>;
   clockError?: string;
   limits: { openFiles: number; inotifyInstances: number; inotifyWatches: number };
-  /** Minor version of the one on PATH; undefined for none that tells it. */
+  /** The minor version of kubectl on PATH, if known. */
   kubectl?: number;
-  /** Of the cluster, if there is one. */
+  /** Undefined without a cluster. */
   kubernetesVersion?: KubernetesVersion;
 }
 
@@ -79,7 +79,7 @@ export async function gather(dir: DataDir): Promise<Facts> {
     isRoot() && which("nft") ? closedChains().catch((e: unknown) => ({ error: messageOf(e) })) : [],
   ]);
   const openFiles = /^Max open files\s+\d+\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
-  const clock = clockProblem(Date.now(), validitiesOf(dir.file("pki"))) ?? clockBehind(Date.now(), ownAge());
+  const clock = clockProblem(Date.now(), validitiesOf(dir.file("pki"))) ?? clockBehind(Date.now(), installTime());
   return {
     ...node,
     sudoCommand: sudoCommand(),

@@ -1,5 +1,4 @@
-// Kubeconfigs that kubun writes. One may be a file that others write too, such as
-// ~/.kube/config: what is theirs stays, as with kind and minikube.
+// Writes kubeconfigs. In a shared file such as ~/.kube/config, other entries are preserved, as with kind and minikube.
 import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
@@ -16,14 +15,14 @@ import { changeShared, editShared } from "./shared-file.ts";
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
 /**
- * The name of a cluster in kubeconfigs. For one without a name it is that of its data directory, or for
- * a hidden one that of the parent, and four digits that tell it from others called the same.
+ * The name of a cluster in kubeconfigs. An unnamed cluster uses its data directory's name (the parent's, if it is
+ * hidden) and four hex digits of the path's hash.
  */
 export function contextName(dataDir: string, name?: string): string {
   if (name) return `kubun-${name}`;
   const path = resolve(dataDir);
-  const folder = basename(path).startsWith(".") ? dirname(path) : path;
-  const label = basename(folder).replace(/[^\p{L}\p{N}._-]+/gu, "-");
+  const labelDir = basename(path).startsWith(".") ? dirname(path) : path;
+  const label = basename(labelDir).replace(/[^\p{L}\p{N}._-]+/gu, "-");
   const digits = createHash("sha256").update(path).digest("hex").slice(0, 4);
   return ["kubun", ...(label && label !== "kubun" ? [label] : []), digits].join("-");
 }
@@ -113,7 +112,7 @@ export async function keepKubeconfigs(
   await renew(admin.current).catch((error: unknown) => logger("kubun").error("Failed to update the certificate in a kubeconfig", error));
 }
 
-/** Has a cluster's file remember that its credentials are in a kubeconfig. */
+/** Records that `file` holds the cluster's credentials. */
 export function noteKubeconfig<C extends Pick<ClusterFile, "kubeconfig" | "kubeconfigs">>(cluster: C, file: string): C {
   const files = new Set([...(cluster.kubeconfigs ?? []), ...(cluster.kubeconfig ? [cluster.kubeconfig] : []), file]);
   return { ...cluster, kubeconfigs: [...files] };
@@ -132,7 +131,7 @@ export async function addKubeconfig(dir: DataDir, cluster: ClusterFile & RunStat
   dir.write(noteKubeconfig(dir.read() ?? cluster, file));
 }
 
-/** Takes a cluster that is to be deleted out of every kubeconfig that it is in. Returns why it is still in some. */
+/** Removes a cluster from all of its kubeconfigs. Returns the messages of any failures. */
 export async function leaveKubeconfigs(dir: DataDir): Promise<string[]> {
   const [cluster, caPem] = [dir.read(), readText(dir.file("pki/ca.crt"))];
   if (!cluster || !caPem) return [];
@@ -152,7 +151,7 @@ current-context: ""
 users: []
 `;
 
-/** Throws UsageError where a cluster can't be added to a file, before there is one. */
+/** Preflight check: throws UsageError if a cluster cannot be added to the file. */
 export async function checkKubeconfig(file: string): Promise<void> {
   if (!existsSync(file)) return;
   await changeShared(file, async (before) => {
@@ -162,7 +161,7 @@ export async function checkKubeconfig(file: string): Promise<void> {
   });
 }
 
-/** Takes a cluster out of a file, by its authority. A file that kubun made, and in which nothing else is, goes. */
+/** Removes the cluster with this CA from a file. Deletes a file that kubun created if it becomes empty. */
 export async function leaveKubeconfig(file: string, caPem: string, copyId?: string): Promise<void> {
   if (!existsSync(file)) return;
   const remove = async (before: string | undefined) => {

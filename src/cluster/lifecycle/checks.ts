@@ -15,7 +15,7 @@ import { checkFewerNodes } from "../deletion.ts";
 import { preflight } from "../doctor/preflight.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
 import { faultsFile } from "../hosts/faults.ts";
-import { clockBehind, clockProblem, ownAge, validitiesOf } from "../machine/clock-check.ts";
+import { clockBehind, clockProblem, installTime, validitiesOf } from "../machine/clock-check.ts";
 import { holderOf, listeners } from "../machine/listeners.ts";
 import { chooseMtu } from "../machine/mtu.ts";
 import { boundAddress } from "../model/bind-address.ts";
@@ -125,7 +125,7 @@ export async function checkData(dir: DataDir, stored: ClusterFile | undefined, {
     stored &&
     existsSync(faultsFile(stored)) &&
     `network faults are injected between hosts: ${remedy("hosts list")} shows them, ${remedy("hosts heal")} removes them`;
-  return [faults, clockBehind(Date.now(), ownAge())].filter((note) => typeof note === "string");
+  return [faults, clockBehind(Date.now(), installTime())].filter((note) => typeof note === "string");
 }
 
 /** Throws a UsageError if a running cluster would not come back after it was stopped. */

@@ -15,7 +15,7 @@ import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { sudoUser } from "../model/owner.ts";
 import { remedy, startRemedy } from "../model/remedy.ts";
-import { impatient } from "../node/end-programs.ts";
+import { interactiveStop } from "../node/end-programs.ts";
 import { Checklist } from "../progress/checklist.ts";
 import { takeDown } from "../take-down.ts";
 import { isOwnCa } from "../tokens/text.ts";
@@ -66,7 +66,7 @@ async function followArguments({ dir, server, token, choices }: Join, stored: Cl
   await checkNodeArguments(choices, found.settings);
   resolveOnMachine(dir, stored, choices);
   checkDiskSpace(dir);
-  await moveControlPlane(dir, stored, { server, token, found }, () => takeDown(dir, impatient()));
+  await moveControlPlane(dir, stored, { server, token, found }, () => takeDown(dir, interactiveStop()));
   process.stdout.write(`moving to the cluster at ${server}; this machine's earlier etcd data is in ${dir.file(BEFORE_RECOVERY)}\n`);
 }
 

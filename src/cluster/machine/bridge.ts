@@ -1,4 +1,4 @@
-// The bridge of a machine's pods, which has an address of the node that stays.
+// The pod bridge, which also gives the node a stable address.
 
 import { addressIn, familyOf, formatNetwork, parseNetwork } from "../../api/rules/ip.ts";
 import { bridgeName } from "../../network/bridge.ts";
@@ -7,13 +7,13 @@ import { routeCommand, type Wiring, wiringChanges } from "../../network/kernel/l
 import { readNetwork } from "../../network/watcher.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 
-/** The routing table of a cluster, out of the range of those that people number. */
+/** A cluster's routing table ID, above the range that administrators use. */
 const tableOf = (clusterId: string) => String((Number.parseInt(clusterId, 16) | 0x1000_0000) >>> 0);
 /** After the main table and the default one, so that every other route wins. */
-const LAST = 33_000;
+const RULE_PRIORITY = 33_000;
 
 /** Commands that delete the cluster's rules, of which earlier starts may have left some. */
-async function withoutRules(ip: IpRoute, clusterId: string): Promise<string[]> {
+async function deleteRuleCommands(ip: IpRoute, clusterId: string): Promise<string[]> {
   const table = tableOf(clusterId);
   const [rules] = await ip.list<{ table?: string }>("ip", ["rule show"]);
   return rules!.rows.filter((r) => r.table === table).map(() => `rule del lookup ${table}`);
@@ -22,7 +22,7 @@ async function withoutRules(ip: IpRoute, clusterId: string): Promise<string[]> {
 type Cluster = Pick<ClusterFile, "id" | "serviceCidr" | "ipv6" | "network">;
 
 export interface BridgedNode {
-  /** The node's own. The first node's is on the bridge, where it stays whatever network the machine is in. */
+  /** The node's IP. The first node has it on the bridge, so it survives a change of the machine's network. */
   address: string;
   /** The bridge has the first address of each. */
   podCidrs: readonly string[];
@@ -35,14 +35,14 @@ const gatewayOf = (podCidr: string, network: Cluster["network"]): string =>
 /** The bridge of the machine's pods. Services are reached through it where there is no default route. */
 export function bridgeWiring({ id, serviceCidr, ipv6, network }: Cluster, { address, podCidrs }: BridgedNode): Wiring {
   const [dev, table] = [bridgeName(id), tableOf(id)];
-  // With an address of its own a bridge keeps it, whatever links it has.
+  // Without an explicit MAC address, a bridge's address changes with its ports.
   const mac = ["02", "ff", ...id.match(/../g)!].join(":");
   const services = [serviceCidr, ipv6?.serviceCidr].flatMap((cidr) => (cidr ? [formatNetwork(parseNetwork(cidr))] : []));
   return {
     bridges: [{ name: dev, mac, addresses: podCidrs.map((cidr) => gatewayOf(cidr, network)) }],
-    // IPv6's route goes with the bridge, and every other route to a part of it wins.
+    // The IPv6 route is deleted with the bridge, and any more specific route wins.
     routes: services.map((dst) => (familyOf(dst) === "IPv4" ? { dst, dev, src: address, table } : { dst, dev })),
-    rules: services.filter((cidr) => familyOf(cidr) === "IPv4").map((to) => ({ priority: LAST, to, table })),
+    rules: services.filter((cidr) => familyOf(cidr) === "IPv4").map((to) => ({ priority: RULE_PRIORITY, to, table })),
   };
 }
 
@@ -65,5 +65,5 @@ export async function disconnectPods(clusterId: string): Promise<void> {
 
 export async function removeBridge(clusterId: string): Promise<void> {
   const ip = new IpRoute();
-  await ip.apply("ip", [...(await withoutRules(ip, clusterId)), `link del ${bridgeName(clusterId)}`]);
+  await ip.apply("ip", [...(await deleteRuleCommands(ip, clusterId)), `link del ${bridgeName(clusterId)}`]);
 }

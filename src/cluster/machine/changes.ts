@@ -1,15 +1,15 @@
-// What clusters change on the machine, noted down before the first change. All clusters share
-// the notes, and the last one that ends puts things back by them.
+// Records the original values of machine settings that clusters change. All clusters share the records, and the last
+// one to stop restores the values.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { writeAtomic } from "../../platform/files.ts";
 
 export const SHARED_DIR = "/run/kubun";
 
-/** Values as they were before kubun, by what they belong to. */
+/** Original values by setting. */
 export interface Notes {
   read(): Record<string, string>;
-  /** Keeps what is noted already: that was before. */
+  /** Never overwrites a recorded value, since the first is the original. */
   add(before: Readonly<Record<string, string>>): void;
   forget(): void;
 }
@@ -29,12 +29,12 @@ export function notes(name: string): Notes {
   };
 }
 
-/** Beside the folders of clusters: a file for each component that runs by itself and has changed something. */
-const NEED = ".needs";
+/** Suffix of the marker file of a standalone component that has changed settings. */
+const MARKER_SUFFIX = ".needs";
 
-/** Keeps the changes for a component that is part of no cluster of `up`, also when it ends, until `needed` is false. */
+/** Keeps the changes for a standalone component, even after it exits, until `needed` is false. */
 export function setNeeded(component: string, needed: boolean): void {
-  const file = join(SHARED_DIR, `${component}${NEED}`);
+  const file = join(SHARED_DIR, `${component}${MARKER_SUFFIX}`);
   if (!needed) return rmSync(file, { force: true });
   mkdirSync(SHARED_DIR, { recursive: true });
   writeFileSync(file, "");
@@ -43,9 +43,9 @@ export function setNeeded(component: string, needed: boolean): void {
 /** Whether clusters or components are left on this machine that need its settings. */
 export const isUsed = (): boolean =>
   existsSync(SHARED_DIR) &&
-  readdirSync(SHARED_DIR, { withFileTypes: true }).some((entry) => entry.isDirectory() || entry.name.endsWith(NEED));
+  readdirSync(SHARED_DIR, { withFileTypes: true }).some((entry) => entry.isDirectory() || entry.name.endsWith(MARKER_SUFFIX));
 
-/** Removes the notes' folder, unless another cluster that starts in this moment has made its own there. */
+/** Removes the shared directory, unless another cluster has just started using it. */
 export function removeNotes(): void {
   try {
     rmdirSync(SHARED_DIR);

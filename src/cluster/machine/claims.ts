@@ -1,5 +1,4 @@
-// What this machine uses already of the networks that a cluster might take:
-// addresses, routes of every table, name servers, proxies, other clusters.
+// Finds the IP ranges already in use on this machine: addresses, routes of every table, DNS servers, proxies and other clusters.
 import { existsSync, readFileSync } from "node:fs";
 import { familyOf, formatNetwork, type Network, networkOf, overlaps, parseAddress, parseNetwork, widthOf } from "../../api/rules/ip.ts";
 import { runSync } from "../../platform/process.ts";
@@ -9,9 +8,9 @@ import { type Neighbour, neighbours } from "./neighbours.ts";
 
 export interface Claim {
   cidr: Network;
-  /** The interface that leads there; empty where none is meant. */
+  /** The route's interface, or empty. */
   link: string;
-  /** What it is: "a network that tun0 of this machine leads to". */
+  /** A description for messages. */
   by: string;
   /** The id of the kubun cluster that it belongs to. */
   cluster?: string;
@@ -19,7 +18,7 @@ export interface Claim {
   dataDir?: string | undefined;
 }
 
-/** As `ip -json route show table all` prints it; what is left out is of no use here. */
+/** The fields that are used from `ip -json route show table all`. */
 export interface Route {
   /** A network, an address, or "default". */
   dst: string;
@@ -28,17 +27,17 @@ export interface Route {
   type?: string;
 }
 
-/** A route for more than a /8 is a default route in parts, as VPNs set it. */
-const WIDEST = 8;
+/** VPNs split the default route into routes wider than /8. */
+const MIN_PREFIX_LENGTH = 8;
 
 const CLUSTER_LINK = /^k[bnfx]\d*-([0-9a-f]{8})$/;
 
-/** What leads somewhere in particular. */
+/** The destinations of all but default routes. */
 export function claimsOfRoutes(routes: readonly Route[]): Claim[] {
   return routes.flatMap(({ dst, dev, type = "unicast" }) => {
     if (dst === "default" || dev === undefined || !["unicast", "local"].includes(type)) return [];
     const cidr = parseNetwork(dst.includes("/") ? dst : `${dst}/${widthOf(familyOf(dst))}`);
-    if (cidr.prefix < WIDEST) return [];
+    if (cidr.prefix < MIN_PREFIX_LENGTH) return [];
     const cluster = CLUSTER_LINK.exec(dev)?.[1];
     const by =
       type === "local" && cidr.prefix === widthOf(cidr.family) ? `an address of ${dev}` : `a network that ${dev} of this machine leads to`;
@@ -66,7 +65,7 @@ export function claimsOfNeighbours(clusters: readonly Neighbour[]): Claim[] {
   });
 }
 
-/** Routes of every table; of the main one where there is no `ip` of iproute2, which only a node needs. */
+/** Routes of every table. Without iproute2, which only a node needs, reads the main table alone. */
 export function readRoutes(): Route[] {
   if (isLinux && which("ip")) {
     const { code, stdout } = runSync(["ip", "-json", "route", "show", "table", "all"]);
@@ -86,8 +85,8 @@ export function readRoutes(): Route[] {
 const resolvConfs = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"];
 const proxyVariables = ["http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "all_proxy"];
 
-/** All that is taken but by the cluster `own`. */
-export function machineClaims(own: string | undefined): Claim[] {
+/** All ranges in use, except by the cluster `ownId`. */
+export function machineClaims(ownId: string | undefined): Claim[] {
   const address = (text: string, by: string): Claim[] => {
     const found = parseAddress(text);
     return found ? [{ cidr: networkOf(found, 32), link: "", by }] : [];
@@ -99,14 +98,14 @@ export function machineClaims(own: string | undefined): Claim[] {
     ...claimsOfRoutes(readRoutes()),
     ...[...new Set(servers)].flatMap((ip) => address(ip, "a DNS server of this machine")),
     ...[...new Set(proxies)].flatMap((ip) => address(ip, "the proxy of this machine")),
-  ].filter((c) => own === undefined || c.cluster !== own);
+  ].filter((c) => ownId === undefined || c.cluster !== ownId);
 }
 
-/** Those that no other holds. */
+/** Drops the CIDRs that another one contains. */
 export const outermost = (cidrs: readonly Network[]): Network[] =>
   cidrs.filter((c, i) => !cidrs.some((o, j) => overlaps(o, c) && (o.prefix < c.prefix || (o.prefix === c.prefix && j < i))));
 
-/** A function that tells which networks in `cidr` the machine uses itself. It looks closely only when routes or name servers have changed. */
+/** Returns a function that lists the machine's networks that overlap `cidr`. Its result is cached until routes or DNS servers change. */
 export function claimsWithin(cidr: string, cluster: string): () => readonly string[] {
   const all = parseNetwork(cidr);
   const files = ["/proc/net/fib_trie", ...resolvConfs];

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Pki } from "../certificates/pki.ts";
-import { clockBehind, clockProblem, ownAge, validitiesOf } from "./clock-check.ts";
+import { clockBehind, clockProblem, installTime, validitiesOf } from "./clock-check.ts";
 
 const HOUR = 3_600_000;
 const at = (text: string) => Date.parse(`${text}Z`);
@@ -37,8 +37,8 @@ test("certificates are valid for a day before they were made, and damaged ones a
 });
 
 test("a clock that is older than the program is told", () => {
-  expect(clockBehind(Date.now(), ownAge())).toBeUndefined();
-  expect(clockBehind(at("1970-01-01T00:02"), ownAge())).toStartWith(
+  expect(clockBehind(Date.now(), installTime())).toBeUndefined();
+  expect(clockBehind(at("1970-01-01T00:02"), installTime())).toStartWith(
     "this machine's clock says 1970-01-01 00:02 UTC, before this copy of kubun was written",
   );
 });

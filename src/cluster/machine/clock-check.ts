@@ -1,5 +1,4 @@
-// Whether the machine's clock fits a cluster's certificates. One that is wrong
-// shows as errors of TLS everywhere, which nobody takes for a matter of time.
+// Checks the clock against a cluster's certificates, because a wrong clock otherwise causes misleading TLS errors.
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -11,20 +10,20 @@ export interface Validity {
   to: number;
 }
 
-const day = (ms: number) => new Date(ms).toISOString().slice(0, 16).replace("T", " ");
+const formatTime = (ms: number) => new Date(ms).toISOString().slice(0, 16).replace("T", " ");
 
-/** What is wrong, in words; undefined where the clock lies within all of them. The first is the authority's, which is not renewed. */
+/** Describes the problem if a certificate is not valid yet or the CA has expired. The CA comes first in `validities`. */
 export function clockProblem(now: number, validities: readonly Validity[]): string | undefined {
   const from = Math.max(...validities.map((v) => v.from));
   if (now < from)
-    return `this machine's clock says ${day(now)} UTC, and the cluster's certificates are valid from ${day(from)} on: set the clock, such as by 'timedatectl set-ntp true'`;
+    return `this machine's clock says ${formatTime(now)} UTC, and the cluster's certificates are valid from ${formatTime(from)} on: set the clock, such as by 'timedatectl set-ntp true'`;
   const end = validities[0]?.to;
   if (end !== undefined && now > end)
-    return `this machine's clock says ${day(now)} UTC, and the cluster's CA expired at ${day(end)}: set the clock, or make another cluster`;
+    return `this machine's clock says ${formatTime(now)} UTC, and the cluster's CA expired at ${formatTime(end)}: set the clock, or make another cluster`;
   return undefined;
 }
 
-/** When the certificates of a folder are valid, its authority's first. One that can't be read is made anew by the next start. */
+/** The validity periods of a directory's certificates, the CA's first. Skips unreadable ones, which the next start reissues. */
 export function validitiesOf(dir: string): Validity[] {
   if (!existsSync(join(dir, "ca.crt"))) return [];
   const files = readdirSync(dir).filter((f) => f.endsWith(".crt") && f !== "ca.crt");
@@ -39,13 +38,13 @@ export function validitiesOf(dir: string): Validity[] {
   });
 }
 
-/** When this copy of kubun was written: no later moment can lie before it. */
-export const ownAge = (): number => statSync(launcher()).mtimeMs;
+/** The modification time of this copy of kubun, a lower bound for the current time. */
+export const installTime = (): number => statSync(launcher()).mtimeMs;
 
 const DAY = 86_400_000;
 
-/** What a clock that is far behind means, in words: certificates made now end by it, and not by the right one. */
+/** Returns a warning if the clock is over a day behind, since new certificates would expire early. */
 export function clockBehind(now: number, written: number): string | undefined {
   if (now > written - DAY) return undefined;
-  return `this machine's clock says ${day(now)} UTC, before this copy of kubun was written: set it, and then start again, or certificates expire too early`;
+  return `this machine's clock says ${formatTime(now)} UTC, before this copy of kubun was written: set it, and then start again, or certificates expire too early`;
 }

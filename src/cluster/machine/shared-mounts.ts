@@ -1,15 +1,14 @@
-// What a storage driver mounts in its pod reaches the kubelet, and so other pods, only
-// where the machine's own mounts are shared. systemd makes them so; in a container, or
-// under another init, kubun does while it runs there.
+// Mounts that a CSI driver creates in its pod propagate to the kubelet only if the host's mounts are shared. systemd
+// shares them. In a container or under another init system, kubun shares them while it runs.
 import { Errno, SystemError } from "../../platform/ffi.ts";
 import { MountFlag, mount } from "../../platform/linux/mount.ts";
 import { mountTable } from "../../platform/linux/mount-table.ts";
 import { notes } from "./changes.ts";
 
-const noted = notes("mounts.json");
+const originals = notes("mounts.json");
 const flags: Readonly<Record<string, number>> = { private: MountFlag.PRIVATE, slave: MountFlag.SLAVE };
 
-/** Leaves alone what is mounted no more, or lies below another mount. */
+/** Ignores a mount that is gone or hidden by another. */
 function setPropagation(mountPoint: string, flag: number): void {
   try {
     mount(null, mountPoint, null, flag);
@@ -18,16 +17,16 @@ function setPropagation(mountPoint: string, flag: number): void {
   }
 }
 
-/** Shares all mounts of the machine that aren't, but for those that nobody may copy. */
+/** Makes all private and slave mounts shared. Skips unbindable ones. */
 export function shareMounts(): void {
-  // Of several at one place, the last is the one that is seen.
-  const seen = new Map(mountTable().map((m) => [m.mountPoint, m.propagation]));
-  const own = [...seen].filter(([, propagation]) => propagation in flags);
-  noted.add(Object.fromEntries(own));
-  for (const [mountPoint] of own) setPropagation(mountPoint, MountFlag.SHARED);
+  // The last mount at a path is the visible one.
+  const visible = new Map(mountTable().map((m) => [m.mountPoint, m.propagation]));
+  const unshared = [...visible].filter(([, propagation]) => propagation in flags);
+  originals.add(Object.fromEntries(unshared));
+  for (const [mountPoint] of unshared) setPropagation(mountPoint, MountFlag.SHARED);
 }
 
 export function restoreMounts(): void {
-  for (const [mountPoint, before] of Object.entries(noted.read())) setPropagation(mountPoint, flags[before]!);
-  noted.forget();
+  for (const [mountPoint, before] of Object.entries(originals.read())) setPropagation(mountPoint, flags[before]!);
+  originals.forget();
 }

@@ -8,16 +8,13 @@ import { loadModule } from "./modules.ts";
 
 export type Sysctls = Readonly<Record<string, string>>;
 
-const noted = notes("sysctls.json");
+const originals = notes("sysctls.json");
 export const procFile = (key: string) => join("/proc/sys", key);
 
 /** What every host needs, also one that only forwards. */
 export const forwarding: Sysctls = { "net/ipv4/ip_forward": "1" };
 
-/**
- * What a host needs to forward IPv6. One that forwards takes no routes from its
- * routers any more, unless it is told to, and would lose the way out.
- */
+/** Enables IPv6 forwarding. A forwarding host ignores router advertisements unless accept_ra is 2, and would lose its default route. */
 export function forwardingV6(): Sysctls {
   const dir = procFile("net/ipv6/conf");
   if (!existsSync(dir)) throw new Error("this cluster needs IPv6, which the kernel does not have: boot without ipv6.disable=1");
@@ -35,11 +32,11 @@ export function ensureSysctl(key: string): boolean {
   loadModule("br_netfilter");
   if (!existsSync(procFile(key))) return false;
   // The module turns these on. It stays loaded, so `down` turns them off to leave other bridges unfiltered as before.
-  noted.add(Object.fromEntries(["arptables", "iptables", "ip6tables"].map((name) => [`net/bridge/bridge-nf-call-${name}`, "0"])));
+  originals.add(Object.fromEntries(["arptables", "iptables", "ip6tables"].map((name) => [`net/bridge/bridge-nf-call-${name}`, "0"])));
   return true;
 }
 
-/** Sets a kernel setting after noting down what it was; false if it was so. */
+/** Sets a sysctl after recording its original value. Returns whether it changed. */
 export function setSysctl(key: string, value: string): boolean {
   const file = procFile(key);
   if (!ensureSysctl(key)) {
@@ -48,12 +45,12 @@ export function setSysctl(key: string, value: string): boolean {
   }
   const before = readFileSync(file, "utf8").trim();
   if (before === value) return false;
-  noted.add({ [key]: before });
+  originals.add({ [key]: before });
   writeFileSync(file, value);
   return true;
 }
 
-/** Sets those again that another program has changed, and names them. A link's settings end with it. */
+/** Resets the sysctls that another program changed, and returns their keys. Skips those of deleted links. */
 export function repairSysctls(wanted: Sysctls, set: (key: string, value: string) => unknown): string[] {
   const changed = Object.entries(wanted).filter(([key, value]) => (readText(procFile(key))?.trim() ?? value) !== value);
   for (const [key, value] of changed) set(key, value);
@@ -62,9 +59,9 @@ export function repairSysctls(wanted: Sysctls, set: (key: string, value: string)
 
 /** A setting's value without any cluster's change; undefined if the kernel lacks the setting. */
 export const valueBeforeKubun = (key: string): string | undefined =>
-  noted.read()[key] ?? (existsSync(procFile(key)) ? readFileSync(procFile(key), "utf8").trim() : undefined);
+  originals.read()[key] ?? (existsSync(procFile(key)) ? readFileSync(procFile(key), "utf8").trim() : undefined);
 
 export function restoreSysctls(): void {
-  for (const [key, value] of Object.entries(noted.read())) if (existsSync(procFile(key))) writeFileSync(procFile(key), value);
-  noted.forget();
+  for (const [key, value] of Object.entries(originals.read())) if (existsSync(procFile(key))) writeFileSync(procFile(key), value);
+  originals.forget();
 }

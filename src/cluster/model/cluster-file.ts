@@ -1,4 +1,4 @@
-// What is on record of a cluster: cluster.json in its data directory.
+// The schema of cluster.json, a cluster's record in its data directory.
 
 import type { ProcessId } from "../../platform/process.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
@@ -10,15 +10,15 @@ export const DEFAULT_MTU = 1500;
 /** The cluster's spec, and what identifies it on this machine. */
 export interface ClusterConfig extends ClusterSpec {
   format: number;
-  /** The data directory when this was written, by which a copy is told from the cluster. */
+  /** The data directory at the time of writing, used to detect a copy. */
   path?: string;
-  /** Eight hex digits; everything made on the machine carries them. */
+  /** Eight hex digits that label every resource created on the machine. */
   id: string;
   /** Set if it was restored or cloned: the ID of the original, which may still exist, and after a restore has the same CA. */
   restoredFrom?: string;
   /** Hashes of the CAs that this machine had before rotations. Kubeconfigs, and the token of its `join` line, may still have them. */
   formerCas?: string[];
-  /** Who can use the cluster without root, if root runs it for somebody. */
+  /** The user who can access a cluster that root runs. */
   owner?: Owner;
   /** Set if an ordinary user runs its node. The fields are those of its namespaces, until `down`. */
   rootless?: { cgroup?: string; holder?: ProcessId | undefined } | undefined;
@@ -44,7 +44,7 @@ export interface Worker {
 /** What the last start chose; stays after a crash, for `down` and `status`. */
 export interface RunState {
   pid: number;
-  /** Clock ticks after boot (proc_pid_stat(5), field 22): tells the process from a later one of the same pid. */
+  /** Clock ticks after boot (proc_pid_stat(5), field 22), used to detect PID reuse. */
   startTime: string;
   server: string;
   kubeconfig: string;
@@ -52,7 +52,7 @@ export interface RunState {
   kubeconfigs?: string[];
   /** The MTU of the cluster's links. DEFAULT_MTU where absent. */
   linkMtu?: number;
-  /** Network of the hosts of nodes after the first, once there were any. */
+  /** The CIDR of the additional nodes' namespaces, once allocated. */
   hostCidr?: string;
 }
 

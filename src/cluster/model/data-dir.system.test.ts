@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { detachAllUnder, mount } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
-import { DataDir, socketFolder } from "./data-dir.ts";
+import { chooseSocketDir, DataDir } from "./data-dir.ts";
 
 const dir = realpathSync(mkdtempSync(join(tmpdir(), "state-")));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -81,6 +81,6 @@ test("a folder that can't work is refused at once, and nothing is made", () => {
 test("sockets go where their paths fit and the user may write", () => {
   const long = join(dir, "y".repeat(100));
   mkdirSync(long);
-  expect(socketFolder(["", long, join(dir, "missing"), "/tmp"])).toBe("/tmp");
-  expect(() => socketFolder([long])).toThrow("no directory for sockets");
+  expect(chooseSocketDir(["", long, join(dir, "missing"), "/tmp"])).toBe("/tmp");
+  expect(() => chooseSocketDir([long])).toThrow("no directory for sockets");
 });

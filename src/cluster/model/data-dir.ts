@@ -33,7 +33,7 @@ import { readableJson, readableNames, StateSubdir, SYSTEM_STATE_DIR } from "./st
 import { addToIndex, removeFromIndex } from "./state-index.ts";
 import { checkSupported } from "./upgrade.ts";
 
-/** Bytes of a data directory's path. The kernel takes 4095 of a whole one. */
+/** In bytes. The kernel's limit for a full path is 4095. */
 const MAX_PATH = 3072;
 
 /** Begins the name of a directory in which `up` or `doctor` tests the file system for a moment. */
@@ -48,7 +48,7 @@ export const runCopyOf = (runDir: string): string => join(runDir, "cluster.json"
 /** The record with the spec of a start that has not succeeded yet. It is deleted with all else that `down` undoes. */
 export const startFileOf = (runDir: string): string => join(runDir, "starting.json");
 
-/** The cluster with those of its paths that lay in its earlier data directory leading into the present one. */
+/** Rewrites the paths that point into the data directory's previous location. */
 function afterMove(cluster: ClusterFile, now: string): ClusterFile {
   const { path: before, kubeconfig, kubeconfigs } = cluster;
   if (before === undefined || before === now) return cluster;
@@ -56,11 +56,11 @@ function afterMove(cluster: ClusterFile, now: string): ClusterFile {
   return { ...cluster, kubeconfig: kubeconfig && moved(kubeconfig), kubeconfigs: kubeconfigs?.map(moved) };
 }
 
-/** Clock ticks after boot; undefined once it has ended with all that it had open. */
+/** Clock ticks after boot. Undefined once the process has exited and closed its files. */
 export const processStartTime = (pid: number): string | undefined => identify(pid)?.start;
 
 export class DataDir {
-  /** Without links: mounts and processes of the cluster are found by it. */
+  /** Symlinks are resolved, because the cluster's mounts and processes are matched by this path. */
   readonly path: string;
   constructor(path: string) {
     try {
@@ -74,7 +74,7 @@ export class DataDir {
     return join(this.path, ...parts);
   }
 
-  /** The cluster that lives here, or undefined. Throws UsageError for a newer format or a folder of something else. */
+  /** Reads cluster.json, if it exists. Throws UsageError for a newer format or another program's file. */
   read(): ClusterFile | undefined {
     const file = this.file("cluster.json");
     let parsed: ClusterFile;
@@ -108,13 +108,13 @@ export class DataDir {
     return starting?.pid === saved.pid ? starting : this.read();
   }
 
-  /** All that a cluster made on the machine is found by its ID, so a copy would take the original's containers for its own. */
+  /** Rejects a copied directory: it has the same cluster ID, and would take over the original's containers. */
   #checkCopy({ path, id }: ClusterFile): void {
     if (path === undefined || path === this.path) return;
-    const there = join(path, "cluster.json");
+    const originalFile = join(path, "cluster.json");
     // Moved, or shown at two places by a bind mount.
-    if (!existsSync(there) || statSync(there).ino === statSync(this.file("cluster.json")).ino) return;
-    if ((JSON.parse(readFileSync(there, "utf8")) as Partial<ClusterFile>).id !== id) return;
+    if (!existsSync(originalFile) || statSync(originalFile).ino === statSync(this.file("cluster.json")).ino) return;
+    if ((JSON.parse(readFileSync(originalFile, "utf8")) as Partial<ClusterFile>).id !== id) return;
     throw new UsageError(
       `${this.path} is a copy of the cluster in ${path}: use that one, or delete it before you use the copy; for a second cluster, use 'kubun clone'`,
     );
@@ -189,13 +189,13 @@ export class DataDir {
     if (existsSync(runDir)) share(realPath(runDir), owner, Access.search);
   }
 
-  /** What lies there, but for what a file system of its own brings along. */
+  /** The directory's entries, except lost+found and the state subdirectories. */
   #names(): string[] {
     const ignored: string[] = ["lost+found", ...(this.path === SYSTEM_STATE_DIR ? Object.values(StateSubdir) : [])];
     return readdirSync(this.path).filter((name) => !ignored.includes(name));
   }
 
-  /** What keeps a new cluster from being created here: all but the leftovers of an attempt that was interrupted. */
+  /** The entries that prevent creating a cluster here. Leftovers of an interrupted attempt do not count. */
   contents(): string[] {
     if (!existsSync(this.path)) return [];
     return this.#names().filter((name) => !/^cluster\.json\..*tmp$/.test(name) && !this.#isDisposable(name));
@@ -215,11 +215,11 @@ export class DataDir {
     return readdirSync(this.file(name)).flatMap((child) => (child === "volumes" ? [] : join(name, child)));
   }
 
-  /** Deletes the cluster. Returns the names of what else lies there: it stays, and with it the directory. */
+  /** Deletes the cluster. Keeps unrelated files and returns their names. */
   async purge({ keepsVolumes = false } = {}): Promise<string[]> {
     const [names, cluster] = [this.#names(), this.read()];
     const own = names.filter((name) => isClusterFile(name) || this.#isDisposable(name));
-    // Last what says that there is a cluster, so that a purge that failed can be done again.
+    // Delete cluster.json last, so that a failed purge can be retried.
     for (const name of own.toSorted((a, b) => Number(a === "cluster.json") - Number(b === "cluster.json")))
       for (const path of keepsVolumes ? this.#withoutVolumes(name) : [name]) await removeTree(this.file(path));
     try {
@@ -238,24 +238,24 @@ export function newIdentity(): Pick<ClusterFile, "format" | "id" | "runDir" | "c
   return { format: FORMAT, id, runDir: runDirOf(id), createdAt: new Date().toISOString() };
 }
 
-/** A short folder for sockets, whose paths the kernel limits to 107 bytes. */
+/** A short directory for sockets, whose paths the kernel limits to 107 bytes. */
 export function runDirOf(id: string): string {
   if (isMachineRoot()) return `/run/kubun/${id}`;
-  return join(socketFolder([process.env.XDG_RUNTIME_DIR ?? "", tmpdir(), "/tmp"]), `kubun-${id}`);
+  return join(chooseSocketDir([process.env.XDG_RUNTIME_DIR ?? "", tmpdir(), "/tmp"]), `kubun-${id}`);
 }
 
 /** Bytes that "/kubun-ID/kubun.sock" leaves of a socket's path. */
 const maxSocketDirBytes = (isLinux ? 107 : 103) - 27;
 
-/** The first folder that sockets can be made below. */
-export function socketFolder(choices: readonly string[]): string {
+/** The first directory that is writable and short enough for sockets. */
+export function chooseSocketDir(choices: readonly string[]): string {
   const found = choices.find((dir) => {
     if (dir === "" || Buffer.byteLength(resolve(dir)) > maxSocketDirBytes) return false;
     try {
       accessSync(dir, constants.W_OK | constants.X_OK);
       return true;
     } catch {
-      // As after `su`, which leaves the variable of the user before.
+      // For example, `su` keeps the previous user's XDG_RUNTIME_DIR.
       return false;
     }
   });

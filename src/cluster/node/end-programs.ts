@@ -1,5 +1,4 @@
-// Lets the programs in a cluster's pods end before their containers are taken
-// away: each hears its stop signal and has the time that its pod promised.
+// Stops a cluster's pods gracefully before their containers are removed: each gets its stop signal and grace period.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
@@ -10,17 +9,17 @@ import { makeRuntime } from "./runtime.ts";
 
 const log = logger("kubun");
 
-export interface Ending {
-  /** Seconds that no pod gets more than; 0 ends all by force at once. */
+export interface PodStopOptions {
+  /** Caps each pod's grace period, in seconds. 0 kills immediately. */
   gracePeriod?: number;
-  /** Aborts when somebody does not want to wait any longer. */
+  /** Aborts the wait. */
   hurry?: AbortSignal;
-  /** Told after a while what is waited for. */
+  /** Receives a progress message if the wait is long. */
   waiting?(text: string): void;
 }
 
-/** The runtime went with the cluster's process; containers are ended through one of their own node's, started for that. */
-async function endProgramsOf(home: NodeHome, cluster: ClusterFile, ending: Ending): Promise<void> {
+/** The node's runtime exited with the cluster's process, so this starts it temporarily. */
+async function stopNodePods(home: NodeHome, cluster: ClusterFile, ending: PodStopOptions): Promise<void> {
   const rootDir = join(home.dir, "kubelet");
   const pods = join(rootDir, "pods");
   if (!existsSync(pods) || readdirSync(pods).length === 0) return;
@@ -30,7 +29,7 @@ async function endProgramsOf(home: NodeHome, cluster: ClusterFile, ending: Endin
       ...home,
       clusterId: cluster.id,
       cniConfDir: join(home.dir, "cni/net.d"),
-      // One that was killed while it started had not written it down.
+      // A cluster that was killed during its start has not recorded its runtime.
       runtime: cluster.runtime === undefined || cluster.runtime === "none" ? "embedded" : cluster.runtime,
       externalEndpoint: cluster.runtimeEndpoint ?? "",
     },
@@ -47,17 +46,17 @@ async function endProgramsOf(home: NodeHome, cluster: ClusterFile, ending: Endin
   }
 }
 
-/** Ends the programs of these nodes side by side. What can't be asked is ended by force with its container later. */
-export async function endPrograms(homes: readonly NodeHome[], cluster: ClusterFile, ending: Ending = {}): Promise<void> {
+/** Stops the pods of these nodes concurrently. After a failure they are killed when their containers are removed. */
+export async function endPrograms(homes: readonly NodeHome[], cluster: ClusterFile, ending: PodStopOptions = {}): Promise<void> {
   if (ending.gracePeriod === 0) return;
-  const ends = await Promise.allSettled(homes.map((home) => endProgramsOf(home, cluster, ending)));
+  const ends = await Promise.allSettled(homes.map((home) => stopNodePods(home, cluster, ending)));
   for (const [i, end] of ends.entries())
     if (end.status === "rejected")
       log.warn("Failed to stop a node's pods gracefully; killing them", { node: homes[i]!.dir, err: end.reason });
 }
 
-/** What a command that people run has to say while it waits; their Ctrl-C ends the wait. */
-export function impatient(): Required<Pick<Ending, "hurry" | "waiting">> {
+/** Options for interactive commands: prints progress, and lets Ctrl-C end the wait. */
+export function interactiveStop(): Required<Pick<PodStopOptions, "hurry" | "waiting">> {
   const hurry = new AbortController();
   process.once("SIGINT", () => hurry.abort());
   return { hurry: hurry.signal, waiting: (text) => void process.stdout.write(`${text}\nCtrl-C kills them now.\n`) };

@@ -6,7 +6,7 @@ import { podNetwork } from "../model/network-choice.ts";
 import type { NodeHome } from "../model/node-layout.ts";
 import { containerdPaths, containerdPlugins, embeddedPaths } from "./runtime.ts";
 
-/** Ends a node's containers and removes what runtime and kubelet made for them. */
+/** Kills a node's containers and removes their runtime and kubelet state. */
 export async function removeContainers(home: NodeHome, cluster: ClusterFile): Promise<void> {
   const { removeAllPods } = await import("../../kubelet/mod.ts");
   const rootDir = join(home.dir, "kubelet");
@@ -17,7 +17,7 @@ export async function removeContainers(home: NodeHome, cluster: ClusterFile): Pr
       cniConfDir: join(home.dir, "cni/net.d"),
       cniBinDirs: containerdPlugins(home).cniBinDirs,
     });
-    // Further nodes have them in a network of their own, which goes as a whole.
+    // The host ports of additional nodes are deleted with their network namespaces.
     if (home.index === 0) await removeAllHostPorts(cluster.id);
   } else if (cluster.runtime !== "external") {
     const { removeAll } = await import("../../runtime/mod.ts");

@@ -1,5 +1,4 @@
-// Processes of a cluster beside the main one: each is started again when it
-// ends, and found after a crash by its command line.
+// Supervises a cluster's child processes: restarts them when they exit, and finds them by command line after a crash.
 
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import type { Readable } from "node:stream";
@@ -20,28 +19,28 @@ import { DATA_DIR, type GroupCommand, launch } from "./launch.ts";
 import { type ComponentStatus, fetchComponents, reconnectComponents } from "./status-socket.ts";
 
 const log = logger("kubun");
-/** Milliseconds that a process has to end by itself. */
-const GRACE = 10_000;
-/** How often in a row one is started that a silent store had end. */
-const TRIES = 5;
-/** Milliseconds that the output of a process may take to come after its end. */
-const LAST_WORDS = 200;
+/** Milliseconds that a process has to exit before it is killed. */
+const GRACE_PERIOD = 10_000;
+/** Consecutive retries of a start that failed because etcd did not respond. */
+const MAX_START_RETRIES = 5;
+/** Milliseconds to wait for remaining output after a process exits. */
+const DRAIN_TIMEOUT = 200;
 /** Milliseconds that a process has to answer before it is replaced. Replacing one that is only slow interrupts its clients. */
 const ADOPT_TIMEOUT = 10_000;
-/** Milliseconds between two looks at a process that is not a child. */
-const FOLLOW = 100;
+/** Milliseconds between liveness checks of an adopted process. */
+const POLL_INTERVAL = 100;
 
-/** The processes that a group of this process stands for. */
-const kept = new Set<string>();
+/** Keys of the processes that this process supervises. */
+const supervised = new Set<string>();
 const keyOf = (dir: DataDir, command: string, index: number): string => `${dir.path} ${command} ${index}`;
 
-/** What a process is told, and where it reads that. */
+/** A process's settings and the file that it reads them from. */
 export interface Settings {
   file: string;
   content: object;
 }
 
-/** What the last process was told, or undefined where there was none. */
+/** The settings of the last process, if any. */
 export function readSettings<T>(file: string): T | undefined {
   return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as T) : undefined;
 }
@@ -50,31 +49,31 @@ export interface ProcessGroupOptions {
   dir: DataDir;
   command: GroupCommand;
   indexes: readonly number[];
-  /** What people call one of them. */
+  /** The display name. */
   name(index: number): string;
-  /** What stands in front of its command, such as what puts it into a network. */
+  /** A command prefix, for example to enter a network namespace. */
   inside(index: number): string[];
-  /** Folder of its socket. */
+  /** The directory of the status socket. */
   runDir(index: number): string;
   /** Below the data directory. */
   logFile(index: number): string;
   verbosity: number;
-  /** Written before it starts. A process that was told the same may be gone on with. */
+  /** Written before the start. A running process with equal settings can be adopted. */
   settings(index: number): Settings;
-  /** Called before it starts, also before it starts again. */
+  /** Called before each start and restart. */
   prepare(index: number): void;
-  /** Names the code that a process runs which starts now; by default `codeOnDisk`. */
+  /** Identifies the code that a new process would run. Defaults to `codeOnDisk`. */
   code?(): string;
 }
 
 interface Child {
-  /** Undefined where it could not even be started. */
+  /** Undefined if spawning failed. */
   process: ProcessId | undefined;
   since: number;
-  /** Settles once it serves, or ended before. */
+  /** Resolves when the process is ready, and rejects if it exits first. */
   serving: PromiseWithResolvers<void>;
   isReady?: boolean;
-  /** Why it could not start, as it says itself. */
+  /** The startup error that the process reported. */
   failure?: Extract<DetachedMessage, { type: "failed" }>;
   /** Gets the steps of its start. */
   progress?: Progress | undefined;
@@ -91,14 +90,14 @@ export class ProcessGroup {
   readonly #children = new Map<number, Child>();
   readonly #exits = new Map<number, Exits>();
   readonly #lastRows = new Map<number, ComponentStatus[]>();
-  /** What those wait for whose process is started again. */
+  /** Readiness promises that carry over to a retried start. */
   readonly #awaited = new Map<number, PromiseWithResolvers<void>>();
   readonly #restarts = new Map<number, ReturnType<typeof setTimeout>>();
   #stopping = false;
 
   constructor(options: ProcessGroupOptions) {
     this.#options = options;
-    for (const index of options.indexes) kept.add(keyOf(options.dir, options.command, index));
+    for (const index of options.indexes) supervised.add(keyOf(options.dir, options.command, index));
   }
 
   /** Starts one that was not adopted; resolves once it serves, rejects when it can't. */
@@ -119,17 +118,14 @@ export class ProcessGroup {
     return processesOf(dir, command).flatMap((p) => (p.index === index ? [p.process] : []));
   }
 
-  /** What the process of an index is told now, and the code and keys that it would run with. */
+  /** The current settings of a process, with fingerprints of its code and CA. */
   #settings(index: number): { file: string; text: string } {
     const { dir, settings, code = codeOnDisk } = this.#options;
     const { file, content } = settings(index);
     return { file, text: JSON.stringify({ ...content, code: code(), keys: caFingerprint(dir.file("pki")) }) };
   }
 
-  /**
-   * Goes on with a process that an earlier main process left, if it runs the
-   * code that lies here, was told the same and answers; ends it otherwise.
-   */
+  /** Adopts a process left by an earlier main process if it responds and its code and settings are current. Otherwise terminates it. */
   async adopt(index: number): Promise<boolean> {
     if (this.#children.has(index)) return false;
     const found = this.#found(index);
@@ -139,7 +135,7 @@ export class ProcessGroup {
     const same = existsSync(file) && readFileSync(file, "utf8") === text;
     const rows = same && found.length === 1 ? await reconnectComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
     if (!rows.some((row) => row.pid === first.pid)) {
-      await endProcesses(found, GRACE);
+      await endProcesses(found, GRACE_PERIOD);
       return false;
     }
     const child: Child = { process: first, since: performance.now(), serving: Promise.withResolvers(), isReady: true };
@@ -150,9 +146,9 @@ export class ProcessGroup {
     return true;
   }
 
-  /** It is not our child, so the kernel does not tell us of its end. */
+  /** Polls, because the kernel only reports the exit of a child. */
   async #follow(index: number, child: Child, process: ProcessId): Promise<void> {
-    while (runs(process)) await delay(FOLLOW);
+    while (isRunning(process)) await delay(POLL_INTERVAL);
     this.#ended(index, child, "ended");
   }
 
@@ -162,7 +158,7 @@ export class ProcessGroup {
     return missing.length > 0 ? `exited, restarting: ${missing.join(", ")}` : undefined;
   }
 
-  /** Components of every process, or what keeps one from telling. */
+  /** The component statuses of each process, marked unhealthy if it does not respond. */
   async components(of = this.#options.indexes): Promise<ComponentStatus[]> {
     const rows = await Promise.all(
       of.map(async (index) => {
@@ -205,7 +201,7 @@ export class ProcessGroup {
     for (const timer of this.#restarts.values()) clearTimeout(timer);
     for (const { reject } of this.#awaited.values()) reject(new Error("stopped before it was ready"));
     const processes = [...this.#children.values()].flatMap((c) => c.process ?? []);
-    await endProcesses(processes, GRACE);
+    await endProcesses(processes, GRACE_PERIOD);
   }
 
   #spawn(index: number): Child {
@@ -222,27 +218,27 @@ export class ProcessGroup {
       serving: this.#awaited.get(index) ?? Promise.withResolvers(),
     };
     this.#awaited.delete(index);
-    // Whoever waits for it hears of a failure; a restart, for which nobody waits, is logged below.
+    // `start` reports the failure to its caller. A failed restart has no caller and is logged below.
     child.serving.promise.catch(() => {});
     this.#children.set(index, child);
     const ended = (why: string) => {
       const { again, usage } = child.failure ?? {};
-      if (again && !this.#stopping && (this.#exits.get(index)?.count ?? 0) < TRIES) this.#awaited.set(index, child.serving);
+      if (again && !this.#stopping && (this.#exits.get(index)?.count ?? 0) < MAX_START_RETRIES) this.#awaited.set(index, child.serving);
       else child.serving.reject(new (usage ? UsageError : Error)(`${this.#title(index)} could not start: ${why} (log: ${file})`));
       this.#ended(index, child, why);
     };
-    // It has no output where it could not even be started.
+    // A process that failed to spawn has no stdout.
     process.on("error", (error) => ended(error.message));
-    const told = process.stdout ? readMessages(process.stdout, (message) => this.#heard(index, child, message)) : undefined;
+    const drained = process.stdout ? readMessages(process.stdout, (message) => this.#onMessage(index, child, message)) : undefined;
     process.on("exit", async (code, signal) => {
-      // Its last words may come after its end, and somebody else may hold its output open.
-      await waitAtMost(told, LAST_WORDS);
+      // Output may arrive after the exit, but another process may hold the pipe open.
+      await waitAtMost(drained, DRAIN_TIMEOUT);
       ended(child.failure?.message ?? `exited with ${signal ?? `exit code ${code}`}`);
     });
     return child;
   }
 
-  #heard(index: number, child: Child, message: DetachedMessage): void {
+  #onMessage(index: number, child: Child, message: DetachedMessage): void {
     if (message.type === "step") child.progress?.step(message.step);
     else if (message.type === "problem") child.progress?.problem(message.text);
     else if (message.type === "failed") child.failure = message;
@@ -257,10 +253,10 @@ export class ProcessGroup {
   #ended(index: number, child: Child, why: string): void {
     if (this.#children.get(index) !== child) return;
     this.#children.delete(index);
-    this.#startAgain(index, child.since, why);
+    this.#scheduleRestart(index, child.since, why);
   }
 
-  #startAgain(index: number, since: number, why: string): void {
+  #scheduleRestart(index: number, since: number, why: string): void {
     if (this.#stopping) return;
     const failures = performance.now() - since > SETTLED ? 0 : (this.#exits.get(index)?.count ?? 0);
     this.#exits.set(index, { count: failures + 1, why });
@@ -273,16 +269,16 @@ export class ProcessGroup {
         try {
           this.#spawn(index);
         } catch (error) {
-          // Such as a disk that is full, or no more files to be opened.
-          this.#startAgain(index, performance.now(), (error as Error).message);
+          // For example, the disk is full or file descriptors ran out.
+          this.#scheduleRestart(index, performance.now(), (error as Error).message);
         }
       }, delay),
     );
   }
 }
 
-/** Whether it still runs. One that can't be looked at, for want of files to be opened, is looked at again. */
-function runs(process: ProcessId): boolean {
+/** Assumes that the process runs if its state cannot be read, as when file descriptors run out. */
+function isRunning(process: ProcessId): boolean {
   try {
     return alive(process);
   } catch (error) {
@@ -291,8 +287,8 @@ function runs(process: ProcessId): boolean {
   }
 }
 
-/** What a line of a process's output tells; undefined for what is none of its messages. */
-function messageIn(line: string): DetachedMessage | undefined {
+/** Parses a line of output. Returns undefined if it is not JSON. */
+function parseMessage(line: string): DetachedMessage | undefined {
   try {
     return JSON.parse(line) as DetachedMessage;
   } catch {
@@ -301,15 +297,15 @@ function messageIn(line: string): DetachedMessage | undefined {
   }
 }
 
-/** Follows what a process tells while it starts; resolves with the end of its output. */
-function readMessages(output: Readable, heard: (message: DetachedMessage) => void): Promise<void> {
+/** Reads a process's startup messages until its output closes. */
+function readMessages(output: Readable, onMessage: (message: DetachedMessage) => void): Promise<void> {
   let buffered = "";
   output.on("data", (chunk: Buffer) => {
     const lines = (buffered + chunk).split("\n");
     buffered = lines.pop()!;
     for (const line of lines) {
-      const message = messageIn(line);
-      if (message) heard(message);
+      const message = parseMessage(line);
+      if (message) onMessage(message);
     }
   });
   return new Promise((resolve) => output.once("close", resolve));
@@ -332,18 +328,18 @@ function allProcessesOf(dir: DataDir): Found[] {
 
 const isOf = (found: Found, command: GroupCommand): boolean => found.command === command || found.command.startsWith(`${command} `);
 
-/** Processes of a cluster, whoever started them. The command "addon" finds every add-on. */
+/** A cluster's processes, including orphans. The command "addon" matches every add-on. */
 export const processesOf = (dir: DataDir, command: GroupCommand): Found[] => allProcessesOf(dir).filter((found) => isOf(found, command));
 
 /** Ends the nodes and add-ons that an earlier main process left, and that this one does not run. */
 export function endLeftovers(dir: DataDir): Promise<void> {
-  const isLeft = (found: Found) => (isOf(found, "node") || isOf(found, "addon")) && !kept.has(keyOf(dir, found.command, found.index));
+  const isLeft = (found: Found) => (isOf(found, "node") || isOf(found, "addon")) && !supervised.has(keyOf(dir, found.command, found.index));
   const processes = allProcessesOf(dir).flatMap((found) => (isLeft(found) ? [found.process] : []));
-  return endProcesses(processes, GRACE);
+  return endProcesses(processes, GRACE_PERIOD);
 }
 
 /** Ends such processes of a cluster whose main process is gone: all, or those from index `from` on. */
 export function endGroup(dir: DataDir, command: GroupCommand, from = 0): Promise<void> {
   const processes = processesOf(dir, command).flatMap(({ process, index }) => (index >= from ? [process] : []));
-  return endProcesses(processes, GRACE);
+  return endProcesses(processes, GRACE_PERIOD);
 }

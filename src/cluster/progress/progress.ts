@@ -1,5 +1,4 @@
-// Who is told how the start goes: a checklist on the screen, or the process
-// that waits in front of a detached one.
+// Reports startup progress to a terminal checklist, or to the parent of a detached process.
 
 import type { ComponentStatus } from "../../platform/component.ts";
 
@@ -23,7 +22,7 @@ export abstract class Progress {
     return work;
   }
 
-  /** Runs a step and tells how it goes; `note` of its result stands behind its name. */
+  /** Runs a step and reports its state. `note` formats the text shown after the step's name. */
   async run<T>(name: string, work: () => Promise<T>, note?: (result: T) => string): Promise<T> {
     const started = performance.now();
     this.step({ name, state: "starting", note: "", took: 0 });
@@ -38,12 +37,12 @@ export abstract class Progress {
   }
 }
 
-/** What a detached `up` tells the one that waits for it, a JSON line each. */
+/** The messages that a detached `up` sends to its parent, one JSON line each. */
 export type DetachedMessage =
   | { type: "step"; step: StepEvent }
   | { type: "problem"; text: string }
   | { type: "ready"; server: string; kubeconfig: string; rows?: ComponentStatus[] | undefined }
-  /** `again`: what it waited for may come yet, so that another start may do. */
+  /** `again` marks a transient failure that is worth a retry. */
   | { type: "failed"; message: string; usage: boolean; template?: string | undefined; again?: boolean };
 
 export class DetachedProgress extends Progress {

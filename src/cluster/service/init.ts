@@ -10,21 +10,21 @@ import { openrcScript, systemdUnit } from "./units.ts";
 
 export interface Init {
   readonly name: "systemd" | "openrc";
-  /** Its file for a unit, the permissions of that, and the link that starts it at boot. */
+  /** The path of a unit's file. `mode` is its permissions, and `link` enables it at boot. */
   file(unit: string): string;
   readonly mode: number;
   link(unit: string): string;
   text(service: Service): string;
-  /** Has it read files that changed. */
+  /** Reloads the unit files. */
   reload(): void;
-  /** Resolves once the unit serves; rejects when it ended instead. */
+  /** Resolves once the unit is ready. Rejects if it exits instead. */
   restart(unit: string): Promise<void>;
   stop(unit: string): void;
   /** False if its program has exited since the unit was started. */
   runs(unit: string): boolean;
-  /** What a unit said last, and the command that prints the rest. */
+  /** The unit's last error, and the command that prints its log. */
   why(unit: string): string;
-  /** Files that it makes for a unit, which stay when the unit goes. */
+  /** Files that the init system leaves behind when a unit is removed. */
   leftovers(unit: string): string[];
 }
 
@@ -35,7 +35,7 @@ function call(program: string, ...args: string[]): string {
 }
 
 /** kubun's last error in a log, without the line about the cluster's state, which a rollback changes. */
-function ended(unit: string, log: string, more: string): string {
+function exitMessage(unit: string, log: string, more: string): string {
   const lines = log.trimEnd().split("\n").slice(-LOG_LINES);
   const error = lines
     .slice(lines.findLastIndex((line) => line.startsWith("kubun: ")))
@@ -46,9 +46,9 @@ function ended(unit: string, log: string, more: string): string {
 const LOG_LINES = 12;
 /** Milliseconds in which a component with bad settings exits. */
 const EARLY_EXIT = 1000;
-/** Milliseconds between two looks at a unit that starts, and until one that still waits for others is left to itself. */
-const LOOK = 200;
-const PATIENCE = 120_000;
+/** Milliseconds. A unit that is still starting after the timeout is left to continue. */
+const POLL_INTERVAL = 200;
+const START_TIMEOUT = 120_000;
 
 const systemd: Init = {
   name: "systemd",
@@ -58,21 +58,22 @@ const systemd: Init = {
   text: systemdUnit,
   reload: () => void call("systemctl", "daemon-reload"),
   async restart(unit) {
-    // One that failed too often may start again.
+    // Resets the start rate limit.
     spawnSync("systemctl", ["reset-failed", unit], { stdio: "ignore" });
     call("systemctl", "restart", "--no-block", unit);
-    const deadline = performance.now() + PATIENCE;
+    const deadline = performance.now() + START_TIMEOUT;
     while (performance.now() < deadline) {
-      await delay(LOOK);
+      await delay(POLL_INTERVAL);
       const state = call("systemctl", "show", "--property=ActiveState,SubState,NRestarts,Job", unit);
       if (/^ActiveState=active$/m.test(state) && !/^Job=[1-9]/m.test(state)) return;
       if (/^ActiveState=failed$/m.test(state) || /^NRestarts=[1-9]/m.test(state)) throw new Error(systemd.why(unit));
     }
   },
   stop: (unit) => void call("systemctl", "stop", unit),
-  // One that still waits, for the network or for a control plane, has not exited.
+  // A unit that waits for the network or a control plane counts as running.
   runs: (unit) => /^(SubState=(running|start)|Job=[1-9]\d*)$/m.test(call("systemctl", "show", "--property=SubState,Job", unit)),
-  why: (unit) => ended(unit, call("journalctl", "-u", unit, "-t", "kubun", "-n", String(LOG_LINES), "-o", "cat"), `journalctl -u ${unit}`),
+  why: (unit) =>
+    exitMessage(unit, call("journalctl", "-u", unit, "-t", "kubun", "-n", String(LOG_LINES), "-o", "cat"), `journalctl -u ${unit}`),
   leftovers: () => [],
 };
 
@@ -85,7 +86,7 @@ const openrc: Init = {
   reload: () => {},
   async restart(unit) {
     call("rc-service", unit, "restart");
-    // It returns before the program could fail.
+    // rc-service returns before the program can fail.
     await delay(EARLY_EXIT);
     if (!openrc.runs(unit)) throw new Error(openrc.why(unit));
   },
@@ -95,13 +96,13 @@ const openrc: Init = {
     const [pid, restarts] = ["child_pid", "start_count"].map((name) => Number(readText(`/run/openrc/options/${unit}/${name}`) ?? 0));
     return existsSync(`/run/openrc/started/${unit}`) && restarts === 0 && (!pid || identify(pid) !== undefined);
   },
-  why: (unit) => ended(unit, readText(`/var/log/${unit}.log`) ?? "", `tail /var/log/${unit}.log`),
+  why: (unit) => exitMessage(unit, readText(`/var/log/${unit}.log`) ?? "", `tail /var/log/${unit}.log`),
   leftovers: (unit) => [`/var/log/${unit}.log`],
 };
 
 export const inits = { systemd, openrc } as const;
 
-/** The one that runs this machine. Throws a UsageError where it is neither. */
+/** Detects the init system. Throws UsageError if it is not supported. */
 export function runningInit(): Init {
   if (existsSync("/run/systemd/system")) return systemd;
   if (existsSync("/run/openrc")) return openrc;

@@ -15,7 +15,7 @@ import { fetchStatus } from "../processes/status-socket.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { Init } from "./init.ts";
-import { at, folderOf, installed, LINK, PROGRAM, type Service, settingsOf, unitOf } from "./service.ts";
+import { at, installed, LINK, PROGRAM, type Service, settingsOf, unitOf, workingDirOf } from "./service.ts";
 
 export interface Unit extends Service {
   /** The new text of its settings file, if that changes. */
@@ -89,7 +89,7 @@ function writeUnit(root: string, init: Init, service: Service, undo: Undo): void
   writeDurable(at(root, file), init.text(service), init.mode);
   rmSync(at(root, link), { force: true });
   symlinkSync(file, at(root, link));
-  const folder = at(root, folderOf(service.name));
+  const folder = at(root, workingDirOf(service.name));
   mkdirSync(dirname(folder), { recursive: true });
   // An existing one keeps the ACL of the cluster's owner.
   mkdirSync(folder, { recursive: true, mode: 0o700 });

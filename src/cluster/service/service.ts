@@ -1,5 +1,4 @@
-// What `kubun install` makes of a command, and where. Paths are the machine's;
-// below another root they are looked for with `at`.
+// The names and paths of installed services. `at` resolves a path under another root.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { SYSTEM_STATE_DIR } from "../model/state-dir.ts";
@@ -11,15 +10,15 @@ export interface Service {
   readonly service: string;
 }
 
-/** Begins every file that `install` makes for an init system: all others are the user's. */
+/** Marks the files that `install` generates. Files without it belong to the user. */
 export const MARK = "# Made by 'kubun install', which writes it anew; 'kubun uninstall' removes it."; // wording-ignore: installed files have it
 
 export const PROGRAM = "/usr/local/lib/kubun/kubun";
-/** The program on PATH, unless something else has the name there. */
+/** The symlink on PATH, created unless the name is taken. */
 export const LINK = "/usr/local/bin/kubun";
 export const SETTINGS = "/etc/kubun";
 
-/** Containers and hosts live on while these are away, and the next start takes them over. */
+/** Whether containers and namespaces outlive the command, for its next start to adopt. */
 export const leavesPrograms = (command: string): boolean => ["up", "join", "kubelet", "cri"].includes(command);
 
 /** Commands that run a cluster, or a node of one, from a data directory. */
@@ -29,12 +28,12 @@ const dashed = (command: string): string => command.replaceAll(" ", "-");
 
 export const unitOf = (command: string): string => (command === "up" ? "kubun" : `kubun-${dashed(command)}`);
 export const settingsOf = (command: string): string => `${SETTINGS}/${dashed(command)}.yaml`;
-/** Where the command runs, so that relative paths of its defaults lie there. */
-export const folderOf = (command: string): string => `${SYSTEM_STATE_DIR}/${command === "up" ? "cluster" : dashed(command)}`;
+/** The service's working directory, against which relative default paths resolve. */
+export const workingDirOf = (command: string): string => `${SYSTEM_STATE_DIR}/${command === "up" ? "cluster" : dashed(command)}`;
 
 export const at = (root: string, path: string): string => (root === "" ? path : join(root, path));
 
-/** Commands that are installed as services of an init system, by the files in its folder. */
+/** The services that have a generated unit file. */
 export const installed = <S extends Pick<Service, "name">>(services: readonly S[], root: string, file: (unit: string) => string): S[] =>
   services.filter(({ name }) => {
     const path = at(root, file(unitOf(name)));

@@ -1,6 +1,6 @@
 // The texts of systemd's units and OpenRC's scripts.
 import type { Service } from "./service.ts";
-import { folderOf, leavesPrograms, MARK, PROGRAM, settingsOf, unitOf } from "./service.ts";
+import { leavesPrograms, MARK, PROGRAM, settingsOf, unitOf, workingDirOf } from "./service.ts";
 
 /** Seconds that a component may take to end. `up` ends the systems that it runs one after another. */
 const STOP = 90;
@@ -17,7 +17,7 @@ After=network-online.target${command === "up" ? " containerd.service" : ""}
 [Service]
 Type=notify
 ExecStart=${PROGRAM} ${command} --config=${settingsOf(command)}
-WorkingDirectory=${folderOf(command)}
+WorkingDirectory=${workingDirOf(command)}
 # It may wait for other components, or for images.
 TimeoutStartSec=infinity
 TimeoutStopSec=${STOP}
@@ -45,7 +45,7 @@ description="kubun: ${service}"
 supervisor="supervise-daemon"
 command="${PROGRAM}"
 command_args="${command} --config=${settingsOf(command)}"
-directory="${folderOf(command)}"
+directory="${workingDirOf(command)}"
 pidfile="/run/${unit}.pid"
 output_log="/var/log/${unit}.log"
 error_log="/var/log/${unit}.log"

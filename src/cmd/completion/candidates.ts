@@ -1,4 +1,4 @@
-// What may come next on a command line, from the tables that declare commands and flags.
+// Computes shell completions from the command and flag tables.
 
 import { withConfigFlag } from "../model/flag-file.ts";
 import { type AnyCommand, UsageError } from "../model/flags.ts";
@@ -11,14 +11,14 @@ export interface Candidate {
 
 export interface Candidates {
   readonly list: readonly Candidate[];
-  /** Files or folders may stand there, too. */
+  /** Whether the shell should also complete files or directories. */
   readonly paths?: "files" | "folders";
 }
 
 const none: Candidates = { list: [] };
 const plain = (texts: readonly string[]): Candidate[] => texts.map((text) => ({ text, help: "" }));
 
-/** @param words what stands behind "kubun"; the last is what is being typed, and may be empty */
+/** @param words the arguments after "kubun". The last is being typed, and may be empty */
 export async function candidates(commands: readonly Row[], words: readonly string[]): Promise<Candidates> {
   const typed = words.at(-1) ?? "";
   const before = words.slice(0, -1);
@@ -26,14 +26,14 @@ export async function candidates(commands: readonly Row[], words: readonly strin
     .filter(({ name }) => name.split(" ").every((word, i) => word === before[i]))
     .reduce<Row | undefined>((longest, row) => (longest && longest.name.length > row.name.length ? longest : row), undefined);
   const length = found?.name.split(" ").length ?? 0;
-  // "store" is a command, and begins others.
+  // "store" is both a command and the prefix of others.
   const next = nextWords(commands, before);
   if (!found || (next.length > 0 && before.length > length)) return { list: next };
   const own = await ofCommand(commands, withConfigFlag(await found.load()), before.slice(length), typed);
   return { ...own, list: [...(typed.startsWith("-") ? [] : next), ...own.list] };
 }
 
-/** Words that lead on to commands. One that begins several is there once. */
+/** The distinct command words that can follow `before`. */
 function nextWords(commands: readonly Row[], before: readonly string[]): Candidate[] {
   const found = new Map<string, string>();
   for (const { name, summary } of commands) {
@@ -66,7 +66,7 @@ async function ofCommand(commands: readonly Row[], c: AnyCommand, before: readon
   return (c.maxArguments ?? 0) > 0 ? { list: [], paths: "files" } : { list: typed === "" ? flags : [] };
 }
 
-/** A command proposes nothing where there is no cluster to ask. */
+/** A command's argument completions. Empty without a cluster to query. */
 async function proposed(c: AnyCommand): Promise<readonly string[]> {
   try {
     return (await c.words?.()) ?? [];

@@ -1,8 +1,7 @@
-// Each shell asks kubun what may come next, so that the scripts never grow old.
-// `kubun __complete WORD...` answers a candidate a line, with its help behind a
-// tab, and at last ":", ":files" or ":folders".
+// The scripts get their completions from kubun, so they never go stale. `kubun __complete WORD...` prints a candidate,
+// a tab and its help on each line, then ":", ":files" or ":folders".
 
-/** It splits words at "=", so that what stands before it is not in the answers' place. */
+/** Bash splits words at "=", so the "--flag=" prefix is stripped from the candidates. */
 const BASH = `_kubun() {
   local typed line last words
   read -ra words <<<"\${COMP_LINE:0:COMP_POINT}"

@@ -6,14 +6,14 @@ import { isRoot } from "../../cluster/model/user.ts";
 import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
 
-/** "vm-2,vm-3" as hosts, each once. Throws a UsageError for one that there is not. */
+/** Parses a list such as "vm-2,vm-3", without duplicates. Throws UsageError for an unknown host. */
 export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHost[] {
   const names = new Set(list.split(",").filter((name) => name !== ""));
   if (names.size === 0) throw new UsageError(`a host name is required: ${remedy("hosts list")} shows them`);
   return [...names].map((name) => hostCalled(name, hosts));
 }
 
-/** For shells, which complete them. */
+/** For shell completion. */
 export const hostNames = async (): Promise<string[]> => (await findHosts({})).hosts.map(({ name }) => name);
 
 export async function findHosts(choice: ClusterChoice): Promise<ReturnType<typeof openHosts>> {

@@ -1,44 +1,43 @@
-// The file that a service reads its flags from. It is the user's to change; what
-// `install` is told goes in between, and comments stay.
+// The file that a service reads its flags from. Users may edit it, so `install` merges flags in and preserves comments.
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { at, folderOf, settingsOf } from "../../cluster/service/service.ts";
+import { at, settingsOf, workingDirOf } from "../../cluster/service/service.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { withFile } from "../model/flag-file.ts";
 import { type AnyCommand, type Flag, parseFlags } from "../model/flags.ts";
 
-/** As the flag, with what was written for it in place of its value. */
-function written(flag: Flag<unknown>): Flag<unknown> {
+/** Wraps a flag so that parsing validates the text and returns it unparsed. */
+function rawFlag(flag: Flag<unknown>): Flag<unknown> {
   const isPath = /^(FILE|DIR)(\|URL)?$/.test(flag.placeholder ?? "");
   return {
     ...flag,
     parse(text) {
       const value = flag.parse(text);
-      // The service runs in a folder of its own.
+      // The service has a different working directory.
       return [isPath && typeof value === "string" && value !== "" && !value.includes("://") ? resolve(value) : text];
     },
     merge: flag.merge ? (before, next) => [...(before as string[]), ...(next as string[])] : undefined,
   } as Flag<unknown>;
 }
 
-/** Flags of a command line by their names, each as it was written but for paths, which are absolute. Throws UsageError as the command would. */
+/** The raw flag values of a command line, with paths made absolute. Throws UsageError as the command would. */
 export async function flagsIn(c: AnyCommand, argv: readonly string[]): Promise<Map<string, string[]>> {
-  const flags = Object.fromEntries(Object.entries(c.flags).map(([name, flag]) => [name, name === "config" ? flag : written(flag)]));
+  const flags = Object.fromEntries(Object.entries(c.flags).map(([name, flag]) => [name, name === "config" ? flag : rawFlag(flag)]));
   const { values, given, help } = await withFile({ ...c, flags }, parseFlags({ ...c, flags }, argv));
   if (help) throw new UsageError(`'kubun ${c.name} --help' lists its flags`);
   const texts = (name: string) => (name === "config" ? [resolve(values.config as string)] : (values[name] as string[]));
   return new Map([...given].filter((name) => values[name] !== undefined).map((name) => [name, texts(name)]));
 }
 
-/** Where the data of the installed cluster is, which the user may have put elsewhere. */
-export async function clusterFolder(root: string, command = "up"): Promise<string> {
+/** The installed cluster's data directory, which the settings file may override. */
+export async function installedDataDir(root: string, command = "up"): Promise<string> {
   const { parseTree } = await import("../../api/config/syntax-tree.ts");
   const file = at(root, settingsOf(command));
   const { document, error } = parseTree(existsSync(file) ? readTextFile(file) : "", "strings");
   if (error) throw new UsageError(`${file}:${error.line}: ${error.message}`);
   const settings = document.toJS() as { "data-dir"?: string } | null;
-  return at(root, settings?.["data-dir"] ?? folderOf(command));
+  return at(root, settings?.["data-dir"] ?? workingDirOf(command));
 }
 
 /** The file's text with these flags in it, and `defaults` where there was no file. */

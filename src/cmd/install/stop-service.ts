@@ -3,7 +3,7 @@ import { DataDir } from "../../cluster/model/data-dir.ts";
 import { isMachineRoot } from "../../cluster/model/user.ts";
 import { inits } from "../../cluster/service/init.ts";
 import { hasDataDir, installed, unitOf } from "../../cluster/service/service.ts";
-import { clusterFolder } from "./settings-file.ts";
+import { installedDataDir } from "./settings-file.ts";
 
 /** Stops the OpenRC service that runs this directory, if any. Unlike systemd, OpenRC restarts a program that exited normally. */
 export async function stopService(dir: DataDir): Promise<void> {
@@ -13,5 +13,5 @@ export async function stopService(dir: DataDir): Promise<void> {
     "",
     inits.openrc.file,
   ))
-    if (new DataDir(await clusterFolder("", name)).path === dir.path) inits.openrc.stop(unitOf(name));
+    if (new DataDir(await installedDataDir("", name)).path === dir.path) inits.openrc.stop(unitOf(name));
 }

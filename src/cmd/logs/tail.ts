@@ -1,11 +1,11 @@
-// What is written to files after they were read.
+// Follows log files, like `tail -f`.
 import { closeSync, existsSync, fstatSync, openSync, readSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 
-/** Milliseconds between two looks. */
-const LOOK = 200;
+/** Milliseconds. */
+const POLL_INTERVAL = 200;
 
-/** Whole lines that come to the files from the given offsets on, until the signal. */
+/** Yields complete lines appended after the given offsets, until the signal aborts. */
 export async function* appended(offsets: Map<string, number>, signal: AbortSignal): AsyncGenerator<{ file: string; lines: string[] }> {
   while (!signal.aborted) {
     for (const [file, offset] of offsets) {
@@ -13,7 +13,7 @@ export async function* appended(offsets: Map<string, number>, signal: AbortSigna
       const fd = openSync(file, "r");
       try {
         const { size } = fstatSync(fd);
-        // One that was emptied is read from its start.
+        // A truncated file is read from the start.
         const from = size < offset ? 0 : offset;
         if (size === from) continue;
         const bytes = Buffer.alloc(size - from);
@@ -25,6 +25,6 @@ export async function* appended(offsets: Map<string, number>, signal: AbortSigna
         closeSync(fd);
       }
     }
-    await delay(LOOK, undefined, { signal }).catch(() => {});
+    await delay(POLL_INTERVAL, undefined, { signal }).catch(() => {});
   }
 }

@@ -1,4 +1,4 @@
-// `--config FILE`, which every command takes: a line a flag, such as "nodes: 3".
+// `--config FILE`, which every command takes: one flag per line, such as "nodes: 3".
 
 import { nearest } from "../../api/options/nearest.ts";
 import { takesBooleans } from "../../api/options/option.ts";
@@ -8,19 +8,19 @@ import { type AnyCommand, type Flag, type FlagTable, optionalText, type Parsed, 
 
 const configFlag = optionalText("FILE", 'YAML file with one flag per line, such as "v: 2"; command-line flags take precedence');
 
-/** The command with --config, where it has none of its own. */
+/** Adds --config unless the command defines it. */
 export const withConfigFlag = (c: AnyCommand): AnyCommand => (c.flags.config ? c : { ...c, flags: { ...c.flags, config: configFlag } });
 
 /** YAML 1.1 has more words for booleans than the command line. */
 const spellBoolean = (text: string): string => text.replace(/(?<=^|=)(y|yes|on)$/i, "true").replace(/(?<=^|=)(n|no|off)$/i, "false");
 
-export interface Said {
+export interface FlagSource {
   readonly values: Record<string, unknown>;
   readonly given: ReadonlySet<string>;
 }
 
-/** What the line says, and below it what a file does. */
-export function overlay(flags: FlagTable, line: Said, file: Said): { values: Record<string, unknown>; given: Set<string> } {
+/** Merges flags from the command line and a file. The command line takes precedence. */
+export function overlay(flags: FlagTable, line: FlagSource, file: FlagSource): { values: Record<string, unknown>; given: Set<string> } {
   const values = { ...line.values };
   for (const name of file.given) {
     const { merge, addsUp } = flags[name]!;
@@ -48,27 +48,27 @@ export async function withFile(c: AnyCommand, parsed: Parsed): Promise<Parsed> {
   const isOwn = c.flags.config !== configFlag;
   if (isOwn && (await hasKind(text))) return parsed;
   const file = await readFlags(c, path, text);
-  // The file may name one that the command reads itself.
+  // The flag file may set `config` to a component configuration file.
   const line = { values: { ...parsed.values, config: undefined }, given: new Set([...parsed.given].filter((name) => name !== "config")) };
   return { ...parsed, ...overlay(c.flags, line, file) };
 }
 
-/** Also in JSON. A file that has the word and is not one valid document counts, so that its own reader says what is wrong. */
+/** Whether YAML or JSON has a `kind`. An invalid file that mentions one counts, so that the component's parser reports the error. */
 async function hasKind(text: string): Promise<boolean> {
   if (!/\bkind["']?\s*:/.test(text)) return false;
   const { document, error } = (await import("../../api/config/syntax-tree.ts")).parseTree(text, "strings");
   return error !== undefined || document.has("kind");
 }
 
-export async function readFlags(c: AnyCommand, path: string, text: string): Promise<Said> {
+export async function readFlags(c: AnyCommand, path: string, text: string): Promise<FlagSource> {
   const { isMap, parseTree } = await import("../../api/config/syntax-tree.ts");
-  // Each value as it is written: what a number is, the flag knows.
+  // Scalars stay strings, for each flag to parse.
   const { document, error, lineAt } = parseTree(text, "strings");
   if (error) throw new UsageError(`${path}:${error.line}: ${error.message}`);
   const fault = (node: unknown, why: string) => new UsageError(`${path}:${lineAt((node as { range?: number[] }).range?.[0] ?? 0)}: ${why}`);
   const { contents } = document;
-  const said = { values: {} as Record<string, unknown>, given: new Set<string>() };
-  if (contents === null) return said;
+  const result = { values: {} as Record<string, unknown>, given: new Set<string>() };
+  if (contents === null) return result;
   if (!isMap(contents)) throw fault(contents, 'each line must be a flag and its value, such as "v: 2"');
   let entries: [string, unknown][];
   try {
@@ -82,13 +82,13 @@ export async function readFlags(c: AnyCommand, path: string, text: string): Prom
     const flag = c.flags[name];
     if (!flag || flag === configFlag) throw fault(at, unknown(c, name));
     try {
-      said.values[name] = parseValue(name, flag, value);
+      result.values[name] = parseValue(name, flag, value);
     } catch (cause) {
       throw fault(at, `invalid value ${JSON.stringify(texts(value).join(","))} for ${name}: ${(cause as Error).message}`);
     }
-    said.given.add(name);
+    result.given.add(name);
   }
-  return said;
+  return result;
 }
 
 /** @param value of a file whose scalars are strings */
@@ -104,7 +104,7 @@ function unknown(c: AnyCommand, name: string): string {
   return `unknown flag ${JSON.stringify(name)}; ${meant ? `did you mean ${JSON.stringify(meant)}?` : `'kubun ${c.name} --help' lists them`}`;
 }
 
-/** As they would stand on the command line, each behind the flag's name. */
+/** Converts a YAML value to command-line flag values. */
 function texts(value: unknown): string[] {
   if (Array.isArray(value)) return value.flatMap(texts);
   if (typeof value === "object" && value !== null) return Object.entries(value).map(([key, inner]) => `${key}=${String(inner)}`);

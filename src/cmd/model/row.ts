@@ -6,9 +6,9 @@ export interface Row {
   readonly summary: string;
   /** Also accepted as the last word of `name`: "ls" for "image list". */
   readonly aliases?: readonly string[];
-  /** It works with containers and the kernel's networks, through what only Bun has. */
+  /** The command manages containers or kernel networking through Bun-only APIs. */
   readonly needsBun?: true;
-  /** It loads most of kubun, and so has much code to let go of when idle. */
+  /** The command loads most of kubun, so it has much code to release when idle. */
   readonly isLarge?: true;
   load(): Promise<AnyCommand>;
 }
@@ -16,8 +16,8 @@ export interface Row {
 /** Every way to write the command. */
 export const namesOf = ({ name, aliases = [] }: Row): string[] => [name, ...aliases.map((alias) => name.replace(/\S+$/, alias))];
 
-/** One that runs until it is stopped. */
+/** A command that runs until it is stopped. */
 export interface Service extends Row {
-  /** What it is called in lists of services. */
+  /** The description in service listings. */
   readonly service: string;
 }

@@ -1,24 +1,24 @@
-// What people in front of a terminal see of a command that takes long.
+// Progress messages for slow commands.
 
-/** Seconds until something is said, and between two lines after that. */
-const FIRST = 2;
-const NEXT = 10;
+/** Seconds before the first message, and between later ones. */
+const INITIAL_DELAY_SECONDS = 2;
+const INTERVAL_SECONDS = 10;
 
 interface Screen {
   readonly isTTY?: boolean;
   write(text: string): unknown;
 }
 
-/** Tells each few seconds that it still goes on, until the work has ended. Where nobody watches, nothing is said. */
+/** Prints the elapsed time periodically until `work` settles. Silent without a TTY. */
 export async function whileWorking<T>(what: string, work: () => Promise<T>, screen: Screen = process.stderr, second = 1000): Promise<T> {
   if (!screen.isTTY) return work();
-  let seconds = FIRST;
-  const tell = () => {
+  let seconds = INITIAL_DELAY_SECONDS;
+  const report = () => {
     screen.write(`… ${what}, ${seconds} s\n`);
-    seconds += NEXT;
-    timer = setTimeout(tell, NEXT * second);
+    seconds += INTERVAL_SECONDS;
+    timer = setTimeout(report, INTERVAL_SECONDS * second);
   };
-  let timer = setTimeout(tell, FIRST * second);
+  let timer = setTimeout(report, INITIAL_DELAY_SECONDS * second);
   try {
     return await work();
   } finally {

@@ -1,4 +1,4 @@
-// URLs to listen on and to be found at.
+// Parses etcd's listen and advertise URLs.
 import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import type { Address } from "../../rpc/model/types.ts";
@@ -12,7 +12,7 @@ export interface ListenUrl {
 
 const bad = (flag: string, url: string, why: string) => new UsageError(`invalid value ${JSON.stringify(url)} for flag --${flag}: ${why}`);
 
-/** @throws UsageError for what is no URL of a host and a port, or of a socket */
+/** @throws UsageError unless each URL names a host and port, or a Unix socket */
 export function parseUrls(flag: string, urls: readonly string[]): ListenUrl[] {
   return urls.map((url) => {
     const unix = /^unixs?:\/\/(.+)$/.exec(url);
@@ -23,28 +23,28 @@ export function parseUrls(flag: string, urls: readonly string[]): ListenUrl[] {
     const parsed = URL.canParse(url) ? new URL(url) : undefined;
     if (!parsed || !["http:", "https:"].includes(parsed.protocol)) throw bad(flag, url, "must be an http://, https:// or unix:// URL");
     if (parsed.pathname !== "/" || parsed.search || parsed.username) throw bad(flag, url, "must have only a scheme, a host and a port");
-    // URL leaves out a scheme's own port.
+    // `URL` omits the scheme's default port.
     const port = parsed.port ? Number(parsed.port) : /:(80|443)\/?$/.test(url) ? Number(/:(\d+)\/?$/.exec(url)![1]) : undefined;
     if (port === undefined) throw bad(flag, url, "must have a port");
     return { url, address: { host: parsed.hostname.replace(/^\[|\]$/g, ""), port }, secure: parsed.protocol === "https:" };
   });
 }
 
-/** The same, where it is to be listened: at addresses alone. */
+/** Like `parseUrls`, but hosts must be IP addresses or localhost. */
 export function parseListenUrls(flag: string, urls: readonly string[]): ListenUrl[] {
   return parseUrls(flag, urls).map((u) => {
     if ("unix" in u.address) return u;
-    // As Go has it, which listens at the first address of the name.
+    // Go listens on the name's first address.
     if (u.address.host === "localhost") return { ...u, address: { ...u.address, host: "127.0.0.1" } };
     if (!/^[\d.]+$|:/.test(u.address.host)) throw bad(flag, u.url, `expected IP in URL for binding (${u.url})`);
     return u;
   });
 }
 
-const isAny = (host: string) => host === "0.0.0.0" || host === "::";
+const isWildcard = (host: string) => host === "0.0.0.0" || host === "::";
 
-/** Whether one of them stands for all addresses of the machine, so that nobody can be told it. */
-export const listensAnywhere = (urls: readonly ListenUrl[]) => urls.some(({ address }) => "host" in address && isAny(address.host));
+/** Whether any URL has a wildcard address, which cannot be advertised. */
+export const listensAnywhere = (urls: readonly ListenUrl[]) => urls.some(({ address }) => "host" in address && isWildcard(address.host));
 
 /** The address of the machine's default route, if it has one. */
 function defaultHost(): string | undefined {
@@ -59,10 +59,7 @@ function defaultHost(): string | undefined {
   return device && networkInterfaces()[device]?.find((a) => a.family === "IPv4")?.address;
 }
 
-/**
- * The URLs that others are told: where they are `fallback` and this listens at
- * 0.0.0.0, etcd takes the machine's own address.
- */
+/** The URLs to advertise. Like etcd, replaces the default with the machine's address when listening on 0.0.0.0. */
 export function advertised(urls: readonly string[], fallback: string, listen: readonly ListenUrl[]): readonly string[] {
   const first = listen[0]?.address;
   if (urls.length !== 1 || urls[0] !== fallback || !first || "unix" in first || first.host !== "0.0.0.0") return urls;

@@ -8,14 +8,14 @@ import { SpecError } from "../../cluster/model/spec-error.ts";
 import { decodeValues } from "../../cluster/model/spec-values.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
-import type { Said } from "../model/flag-file.ts";
+import type { FlagSource } from "../model/flag-file.ts";
 import { flagOf } from "./flags.ts";
 
 export const withFlags = (error: SpecError): string =>
   error.render((field) => settingRows.flatMap(([key, row]) => (row.field === field ? `--${flagOf(key)}` : []))[0]);
 
 /** The settings whose flags were given, with absolute paths. */
-export function requestOf({ values, given }: Said, cwd = "."): Promise<SpecValues> {
+export function requestOf({ values, given }: FlagSource, cwd = "."): Promise<SpecValues> {
   const request = Object.fromEntries(settingRows.flatMap(([key]) => (given.has(flagOf(key)) ? [[key, values[flagOf(key)]]] : [])));
   return mapSpecPaths(request as SpecValues, (path) => absolutePath(cwd, path));
 }
@@ -25,7 +25,7 @@ export const withName = ({ name: _, ...request }: SpecValues, name: string | und
   name ? { ...request, name } : request;
 
 /** Runs `work` with the flags over the fields of --config. An error that begins with one of the file's fields names its line. */
-export async function withRequest<T>(line: Said, work: (request: SpecValues) => Promise<T>, cwd = "."): Promise<T> {
+export async function withRequest<T>(line: FlagSource, work: (request: SpecValues) => Promise<T>, cwd = "."): Promise<T> {
   const { config, request } = line.values as { config?: string; request?: string };
   const flags = request ? decodeValues(request) : await requestOf(line, cwd);
   if (!config) return work(flags);

@@ -5,11 +5,11 @@ import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { settingRows } from "../../cluster/model/spec.ts";
 import { specFrom } from "../../cluster/model/spec-values.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
-import { folderOf } from "../../cluster/service/service.ts";
+import { workingDirOf } from "../../cluster/service/service.ts";
 import { checkArguments } from "../../cluster/spec/check.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
 import { clusterToStart } from "../model/find-cluster.ts";
-import type { Said } from "../model/flag-file.ts";
+import type { FlagSource } from "../model/flag-file.ts";
 import type { FlagTexts } from "../model/flags.ts";
 import { flagOf } from "./flags.ts";
 import { reporter } from "./report.ts";
@@ -49,7 +49,7 @@ export async function adoptedCluster(texts: FlagTexts): Promise<DataDir | undefi
  *
  * @param dataDir undefined if the service starts later, so that only the spec itself can be checked
  */
-export function checkService(line: Said, dataDir: string | undefined): Promise<void> {
+export function checkService(line: FlagSource, dataDir: string | undefined): Promise<void> {
   return withRequest(
     line,
     async (request) => {
@@ -57,6 +57,6 @@ export function checkService(line: Said, dataDir: string | undefined): Promise<v
       const { dir, name } = clusterToStart({ name: request.name, "data-dir": dataDir });
       (await checkServiceStart(dir, withName(request, name))).forEach(reporter.warn);
     },
-    folderOf("up"),
+    workingDirOf("up"),
   );
 }

@@ -24,13 +24,13 @@ export const configFlag = (kind: string) =>
 
 export const configDirFlag = optionalText("DIR", "directory of drop-in *.conf files, merged into --config in alphabetical order");
 
-interface Read {
-  /** Texts by flag. */
+interface ConfigFlags {
+  /** Unparsed values by flag name. */
   values: Map<string, string>;
   warnings: string[];
 }
 
-/** Fields by their path. What is empty or "0s" is as if it were not there, as upstream fills in defaults. */
+/** Yields fields by path. Skips empty values and "0s", which upstream replaces with defaults. */
 function* fields(value: object, known: (path: string) => boolean, prefix = ""): Generator<[path: string, value: unknown]> {
   for (const [name, inner] of Object.entries(value)) {
     const path = prefix + name;
@@ -45,16 +45,16 @@ function* fields(value: object, known: (path: string) => boolean, prefix = ""): 
 const hasBoolean = (value: unknown): boolean =>
   typeof value === "boolean" || (typeof value === "object" && value !== null && Object.values(value).some(hasBoolean));
 
-/** As the flag of the same name takes it. */
-function written(value: unknown): string {
-  if (Array.isArray(value)) return value.map((v) => (typeof v === "object" ? part(v) : String(v))).join(",");
+/** Formats a field's value in flag syntax. */
+function toFlagValue(value: unknown): string {
+  if (Array.isArray(value)) return value.map((v) => (typeof v === "object" ? formatItem(v) : String(v))).join(",");
   if (typeof value !== "object" || value === null) return String(value);
   return Object.entries(value)
     .map(([k, v]) => `${k}=${String(v)}`)
     .join(",");
 }
 
-interface Part {
+interface ListItem {
   key?: string;
   value?: string;
   effect?: string;
@@ -64,9 +64,9 @@ interface Part {
   limits?: object;
 }
 
-/** What is reserved of a NUMA node, the time that pods of a priority have when the machine shuts down, or a taint. */
-function part(value: Part): string {
-  if (value.limits) return `${value.numaNode ?? 0}:${written(value.limits)}`;
+/** Formats a NUMA memory reservation, a shutdown grace period by priority, or a taint. */
+function formatItem(value: ListItem): string {
+  if (value.limits) return `${value.numaNode ?? 0}:${toFlagValue(value.limits)}`;
   if (value.shutdownGracePeriodSeconds !== undefined) return `${value.priority ?? 0}=${value.shutdownGracePeriodSeconds}`;
   return `${value.key ?? ""}=${value.value ?? ""}:${value.effect ?? ""}`;
 }
@@ -99,10 +99,10 @@ function dropInsOf(dir: string): string[] {
 }
 
 /**
- * @param dir of files that are merged into it, each as a JSON merge patch
- * @throws UsageError for a file that is of another kind, or asks for what can't be
+ * @param dir holds drop-in files, each applied as a JSON merge patch
+ * @throws UsageError for a file of another kind, or an invalid value
  */
-export async function readConfig(file: string | undefined, of: ConfigKind, flags: Options, dir?: string): Promise<Read> {
+export async function readConfig(file: string | undefined, of: ConfigKind, flags: Options, dir?: string): Promise<ConfigFlags> {
   let rest = file ? await parseConfig(file, of) : {};
   for (const dropIn of dir ? dropInsOf(dir) : []) {
     rest = applyMergePatch(rest, await parseConfig(dropIn, of, "config-dir")) as typeof rest;
@@ -111,20 +111,20 @@ export async function readConfig(file: string | undefined, of: ConfigKind, flags
 }
 
 /** @param source names the configuration in messages */
-export function flagsOfConfig(config: object, of: ConfigKind, flags: Options, source: string): Read {
+export function flagsOfConfig(config: object, of: ConfigKind, flags: Options, source: string): ConfigFlags {
   const rest = Object.fromEntries(Object.entries(config).filter(([name]) => !of.own?.includes(name)));
   const flagOf = (path: string) => of.flags[path] ?? dashed(path.replaceAll(".", "-"));
   const values = new Map<string, string>();
   const warnings: string[] = [];
   for (const [path, value] of fields(rest, (p) => flagOf(p) in flags)) {
     const flag = flags[flagOf(path)];
-    // A program writes every field, and 0 where nobody said anything.
-    const unsaid = Number(value) === 0 && (!flag || (flag.hidden && typeof value !== "boolean"));
-    if (unsaid) continue;
+    // Generated files list every field, with 0 for unset ones.
+    const isUnset = Number(value) === 0 && (!flag || (flag.hidden && typeof value !== "boolean"));
+    if (isUnset) continue;
     // Otherwise `clusterDomain: no` would be the domain "false".
     if (flag && !flag.hidden && hasBoolean(value) && !takesBooleans(flagOf(path), flag))
       throw new UsageError(`${path} in ${source}: must not be a boolean; put a string such as "no" or "on" in quotes`);
-    if (flag) values.set(flagOf(path), written(value));
+    if (flag) values.set(flagOf(path), toFlagValue(value));
     else warnings.push(`${path} of ${source} is ignored: kubun has no such setting`);
   }
   return { values, warnings };

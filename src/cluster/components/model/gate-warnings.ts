@@ -1,4 +1,4 @@
-// What --feature-gates comes to.
+// Validates --feature-gates and warns about gates that have no effect.
 import { type FeatureGates, type Features, gatesOf } from "../../../api/features/gates.ts";
 import type { Feature } from "../../../api/features/table.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
@@ -18,7 +18,7 @@ const unenforced: Readonly<Record<string, string>> = {
   VolumeBindMountOptions: "a volume mount's options, such as noexec, are not applied",
 } satisfies Partial<Record<Feature, string>>;
 
-/** What to say of the gates that components were given. Throws a UsageError for one that can't be so. */
+/** Returns the warnings for these components' gates. Throws UsageError for an invalid gate. */
 export async function gateWarnings(components: readonly string[], features: Features): Promise<string[]> {
   if (Object.keys(features.featureGates ?? {}).length === 0) return [];
   let gates: FeatureGates;
@@ -27,12 +27,12 @@ export async function gateWarnings(components: readonly string[], features: Feat
   } catch (error) {
     throw new UsageError(`--feature-gates: ${(error as Error).message}`);
   }
-  // It reads every type of the API.
+  // Imported lazily because it loads every API type.
   const { unusedGates } = await import("../../../api/features/unused.ts");
-  const without = unusedGates(components, gates.changed).map((name) =>
+  const unusedWarnings = unusedGates(components, gates.changed).map((name) =>
     unenforced[name] && gates.allEnabled(name)
       ? notEnforced(`feature gate ${name}`, unenforced[name])
       : `Ignoring feature gate ${name}: it has no effect on this component`,
   );
-  return [...gates.warnings, ...without];
+  return [...gates.warnings, ...unusedWarnings];
 }

@@ -27,10 +27,10 @@ const NOT_ENFORCED = " is not enforced: ";
 export const notEnforced = (what: string, why: string): string => what + NOT_ENFORCED + why;
 export const isNotEnforced = (warning: string): boolean => warning.includes(NOT_ENFORCED);
 
-/** The same of several flags. */
+/** Applies one rule to a space-separated list of flags. */
 export const each = (names: string, unused: Unused): UnusedFlags => Object.fromEntries(names.split(" ").map((name) => [name, unused]));
 
-/** Takes whatever is given; `checkUnused` says what comes of it. */
+/** Hidden flags that accept any value. `checkUnused` validates them. */
 export const unusedFlags = (unused: UnusedFlags): Record<string, Option<string | undefined>> =>
   Object.fromEntries(
     Object.entries(unused).map(([name, { why, boolean }]) => [
@@ -45,7 +45,7 @@ export const unusedFlags = (unused: UnusedFlags): Record<string, Option<string |
     ]),
   );
 
-/** What to say of those that were given. Throws UsageError for one that is refused. */
+/** Returns warnings for the flags that were set. Throws UsageError for a refused value. */
 export function checkUnused(unused: UnusedFlags, given: (name: string) => unknown): string[] {
   const warnings: string[] = [];
   for (const [name, { silent, refused, restricts, why }] of Object.entries(unused)) {
