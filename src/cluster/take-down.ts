@@ -36,11 +36,11 @@ export async function takeDown(dir: DataDir, ending: PodStopOptions = {}): Promi
   await endMainProcess(dir, cluster);
   await Promise.all([endGroup(dir, "addon"), endGroup(dir, "balancer"), endGroup(dir, "node")]);
   const homes = nodeHomes(dir, cluster);
-  // Programs in pods may need the network to end well.
+  // Pods may need the network to shut down gracefully.
   if (process.getuid?.() === 0) await heal(cluster);
   if (process.getuid?.() === 0 && (cluster.controlPlanes ?? 1) > 1) {
     await endGroup(dir, "control-plane");
-    // Hosts of nodes have containers, which end first.
+    // Node namespaces are removed below, after their containers.
     if (homes.length < 2) await removeHosts(cluster.id);
   }
   if (process.getuid?.() === 0 && homes.length > 0) {
@@ -68,7 +68,7 @@ export async function takeDown(dir: DataDir, ending: PodStopOptions = {}): Promi
   try {
     dir.write(rest as ClusterFile);
   } catch (e) {
-    // On a full disk the ended process stays on record, which nobody takes for a running one.
+    // On a full disk the stale PID stays recorded, which `isRunning` detects.
     if (!(e instanceof UsageError)) throw e;
   }
   return true;

@@ -14,14 +14,14 @@ import { type Flag, text, UsageError } from "./model/flags.ts";
 const DAY = 86_400_000;
 
 export interface HealthOptions extends Monitored {
-  /** What sets the address, for the error when it is taken. */
+  /** The flag to name in a listen error. */
   flag: string;
   host: string;
-  /** 0: none is served. */
+  /** 0 disables the server. */
   port: number;
   /** `kubun up` has the default ports of the scheduler and the controller manager, and a second one may run beside it. */
   isDefaultPort?: boolean;
-  /** In place of all that: what the component itself answers. */
+  /** Replaces the default handler. */
   answer?(request: Request): Response | Promise<Response>;
 }
 

@@ -12,8 +12,8 @@ import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, duration, integer, UsageError } from "./model/flags.ts";
 import { exitWithReader } from "./model/reader.ts";
 
-/** Names by which a component's parts log; undefined for all. Throws a UsageError for one that is not there. */
-function partsOf(name: string | undefined): readonly string[] | undefined {
+/** A component's logger names, or undefined for all. Throws UsageError for an unknown component. */
+function loggersOf(name: string | undefined): readonly string[] | undefined {
   if (name === undefined) return undefined;
   const parts = components[alsoCalled[name] ?? name];
   if (parts) return parts;
@@ -47,12 +47,12 @@ export default command({
   maxArguments: 1,
   words: () => Object.keys(components),
   async run(o, [name]) {
-    const parts = partsOf(name);
+    const parts = loggersOf(name);
     const files = logFiles((await findCluster(o)).dir);
     const now = new Date();
     const since = o.since > 0 ? now.getTime() - o.since : 0;
     const isWanted = ({ component, time }: LogRecord) => time >= since && (parts === undefined || parts.includes(component));
-    // Processes of further nodes and control planes have a log each.
+    // Additional nodes and control planes have separate log files.
     const shown = (file: string, { text }: LogRecord) => {
       const [source] = basename(file).split(".");
       return source === "kubun" ? `${text}\n` : `[${source}] ${text}\n`;

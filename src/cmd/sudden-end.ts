@@ -1,6 +1,5 @@
-// A process that ends by an error that nothing was there to take, or because it
-// has nothing left to wait for, says so. Its state may be anything by then, so it
-// closes nothing: what is stored and the containers outlive it, as a crash.
+// Reports an uncaught error or a prematurely empty event loop. The process's state is unknown by then, so it exits
+// without cleanup. Stored data and containers survive, as after any crash.
 import { logger } from "../platform/log.ts";
 
 function end(error: unknown): void {
@@ -10,7 +9,7 @@ function end(error: unknown): void {
   process.exit(1);
 }
 
-/** Has such an end told in the log and on stderr, with exit code 1. Returns what to call when the command has come to its own end. */
+/** Installs handlers that log the error and exit with code 1. Call the result when the command finishes normally. */
 export function tellSuddenEnd(): () => void {
   process.on("uncaughtException", end);
   process.on("unhandledRejection", end);

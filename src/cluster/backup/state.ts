@@ -54,7 +54,7 @@ export type Entry = EntryContent & {
   xattrs: [name: string, value: Uint8Array][];
 };
 
-/** Of the file that came last. What no such part covers is a hole. */
+/** A chunk of the preceding file. Ranges without a chunk are holes. */
 export interface Data {
   type: "data";
   offset: number;
@@ -74,7 +74,10 @@ export const isInVolume = (path: string): boolean => inVolume.test(path);
 /** The same, or part of an image's layer. Its links are not followed, and it keeps its owner. */
 export const isForeign = (path: string): boolean => isInVolume(path) || inLayer.test(path);
 
-/** Below the prefix: what belongs to the control planes' history, or says which of them run and would lead clients of a copy to the original. */
+/**
+ * Whether a key, without its prefix, holds history or identifies the running control planes, which would lead a copy's
+ * clients to the original.
+ */
 export const isOfControlPlanes = (path: string): boolean =>
   path === AUTHOR_KEY ||
   path.startsWith(TOMBSTONE_PREFIX) ||

@@ -1,4 +1,4 @@
-// What a state holds and what it leaves out, for people.
+// Summarizes the contents and omissions of a backup for the user.
 
 import { NODE_DIR } from "../model/layout.ts";
 import { type Part, prefixOf } from "./state.ts";

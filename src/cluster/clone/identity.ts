@@ -1,4 +1,4 @@
-// Takes out of a cluster's objects what belongs to its keys and to its run. A core.
+// Strips the source cluster's credentials and runtime state from cloned objects.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { edited, retainSharedData } from "../backup/separate.ts";
@@ -20,7 +20,7 @@ function withoutToken(secret: core.Secret): core.Secret | undefined {
   return { ...secret, data, immutable: undefined };
 }
 
-/** Its containers are the source's. It is ready again once the clone's kubelet has started its own. */
+/** A cloned pod has no containers until the clone's kubelet starts them. */
 function notReady(pod: core.Pod): core.Pod | undefined {
   if (pod.status?.phase !== "Running") return undefined;
   const conditions = pod.status.conditions?.map((c) => (/^(Containers)?Ready$/.test(c.type) ? { ...c, status: "False" as const } : c));

@@ -1,4 +1,4 @@
-// The process in front of several apiservers: `kubun balancer`, which `up` keeps.
+// Supervises `kubun balancer`, the load balancer for several API servers.
 import { join } from "node:path";
 import type { Component } from "../../platform/component.ts";
 import { freePort } from "../machine/free-port.ts";
@@ -8,7 +8,7 @@ import { ProcessGroup, readSettings } from "../processes/process-group.ts";
 import type { Backend } from "./balancer.ts";
 import { inUse } from "./single.ts";
 
-/** What the process is told. */
+/** The process's settings. */
 export interface BalancerFile {
   listen: { host: string; port: number };
   otherHosts?: string[];
@@ -36,7 +36,7 @@ export class BalancerProcess implements Component {
     this.#listen = listen;
     this.#takesAnyPort = !cluster.port;
     this.#hosts = hosts;
-    // Who takes any port keeps the one that clients know.
+    // Without a fixed port, reuse the one that clients already know.
     this.#port = cluster.port || (readSettings<BalancerFile>(balancerFile(cluster))?.listen.port ?? 0);
     this.group = new ProcessGroup({
       dir,
@@ -70,7 +70,7 @@ export class BalancerProcess implements Component {
     };
   }
 
-  /** Goes on with the process that is there, or finds the port for a new one. Throws UsageError where it is taken. */
+  /** Adopts a running process, or picks the port for a new one. Throws UsageError if a fixed port is in use. */
   async find(): Promise<void> {
     if (this.#port !== 0 && (await this.group.adopt(0))) return;
     const { host } = this.#file().listen;

@@ -1,16 +1,15 @@
-// An etcd that somebody else runs, as a part of the cluster: it is looked at,
-// and neither started nor ended.
+// An external etcd as a cluster component. kubun checks its health but never starts or stops it.
 import type { StoreClient } from "../../client/etcd.ts";
 import { EtcdClient } from "../../client/etcd-grpc.ts";
 import { etcdTls, pingStore } from "../../client/external-etcd.ts";
 import type { Component } from "../../platform/component.ts";
 import type { EtcdSettings } from "../model/spec.ts";
 
-/** Milliseconds that it may take to answer the first time. */
-const PATIENCE = 4000;
-const LOOK = 2000;
+/** Milliseconds. */
+const STARTUP_TIMEOUT = 4000;
+const PROBE_TIMEOUT = 2000;
 
-/** Rejects within seconds where it does not answer. */
+/** Rejects within seconds if etcd does not respond. */
 export async function lookAt(settings: EtcdSettings): Promise<void> {
   const store = new ExternalEtcd(settings);
   await store.start();
@@ -34,10 +33,10 @@ export class ExternalEtcd implements Component {
     return this.#version;
   }
 
-  /** Rejects within seconds where it does not answer. */
+  /** Rejects within seconds if etcd does not respond. */
   async start(): Promise<void> {
     try {
-      await this.#look(PATIENCE);
+      await this.#probe(STARTUP_TIMEOUT);
     } catch (error) {
       throw new Error(`etcd at ${this.address} can't be used: ${(error as Error).message} (--etcd-servers)`);
     }
@@ -50,7 +49,7 @@ export class ExternalEtcd implements Component {
   }
 
   async refresh(): Promise<void> {
-    await this.#look(LOOK).catch((error: Error) => {
+    await this.#probe(PROBE_TIMEOUT).catch((error: Error) => {
       this.#problem = error.message;
     });
   }
@@ -64,8 +63,8 @@ export class ExternalEtcd implements Component {
     await this.#client?.close();
   }
 
-  /** By a connection of its own, as the certificates may have changed. Throws StoreError, or UsageError for a file. */
-  async #look(requestTimeout: number): Promise<void> {
+  /** Uses a new connection, since the certificates may have changed. Throws StoreError, or UsageError for a bad file. */
+  async #probe(requestTimeout: number): Promise<void> {
     const client = new EtcdClient({
       endpoints: this.#settings.servers,
       tls: etcdTls(this.#settings),

@@ -1,5 +1,4 @@
-// One of several control planes: a member of the store, an apiserver on it, and
-// controllers and scheduler of which one plane's work at a time.
+// A control plane replica: an etcd member, an API server, and leader-elected controllers and scheduler.
 
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -24,10 +23,10 @@ import type { PlaneFile } from "./several.ts";
 import { planeDir, planeName, planeRunDir } from "./several.ts";
 import { growStore, isGrowing, joinStore } from "./store-growth.ts";
 
-const CLIENTS = 2379;
-const PEERS = 2380;
+const CLIENT_PORT = 2379;
+const PEER_PORT = 2380;
 
-export const memberUrl = (host: string) => `https://${host}:${PEERS}`;
+export const memberUrl = (host: string) => `https://${host}:${PEER_PORT}`;
 
 /** This plane's member, started; `grown` settles when the members that were still missing have been added. */
 interface OpenMember {
@@ -59,21 +58,21 @@ async function openMember(
   const dataDir = dir.file(planeDir(plane.index), "etcd");
   const growing = isGrowing(dir);
   const joins = growing && plane.index > 0 && !existsSync(join(dataDir, "wal"));
-  // One that is added knows those before it, which are all that there are then.
+  // Members join in order, so a new member's initial cluster ends with itself.
   const hosts = joins ? plane.hosts.slice(0, plane.index + 1) : plane.hosts;
   const make = () =>
     new Store({
       name,
       dataDir,
       unattended: true,
-      listen: local(CLIENTS),
+      listen: local(CLIENT_PORT),
       tls: tls(),
-      advertiseClientUrls: [`https://${host}:${CLIENTS}`],
+      advertiseClientUrls: [`https://${host}:${CLIENT_PORT}`],
       peerUrls: [memberUrl(host)],
       initialCluster: hosts.map((h, i) => `${planeName(i)}=${memberUrl(h)}`).join(","),
       initialClusterToken: cluster.id,
       ...(joins ? { initialClusterState: "existing" as const } : {}),
-      peer: { listen: [{ host, port: PEERS }], tls: tls(), clientTls: { ...certificate.current, ca: pki.trusted } },
+      peer: { listen: [{ host, port: PEER_PORT }], tls: tls(), clientTls: { ...certificate.current, ca: pki.trusted } },
     });
   const end = new AbortController();
   void ended.then(() => end.abort());
@@ -83,14 +82,14 @@ async function openMember(
   return growing && plane.index === 0 ? { store, grown: growStore(store, plane.hosts.map(memberUrl), dir, end.signal) } : { store };
 }
 
-/** Milliseconds that the store may take to answer when somebody asks how the plane is. */
-const LOOK = 1500;
+/** Milliseconds that etcd has to answer a status check. */
+const PROBE_TIMEOUT = 1500;
 
 export interface Plane {
   stop(): Promise<void>;
-  /** Resolves when its store's disk fails underneath: another start may find a better one. */
+  /** Resolves on a disk failure, which a restart may recover from. */
   broken: Promise<Error>;
-  /** How they are: without a quorum of the store neither its member nor the apiserver is well. */
+  /** Component statuses. Without a quorum, etcd and the API server are unhealthy. */
   rows(): Promise<ComponentStatus[]>;
 }
 
@@ -100,18 +99,18 @@ async function rowsOf(name: string, components: readonly Component[], store: Sto
       () => undefined,
       (error: Error) => error.message,
     ),
-    delay(LOOK).then(() => "no response from a quorum of etcd"),
+    delay(PROBE_TIMEOUT).then(() => "no response from a quorum of etcd"),
   ]);
   const rows = componentRows(
     components.filter((component) => !component.rows),
     name,
   );
   if (problem === undefined) return rows;
-  const needy = ["etcd", "kube-apiserver"];
-  return rows.map((row) => (row.healthy && needy.includes(row.name) ? { ...row, healthy: false, message: problem } : row));
+  const needQuorum = ["etcd", "kube-apiserver"];
+  return rows.map((row) => (row.healthy && needQuorum.includes(row.name) ? { ...row, healthy: false, message: problem } : row));
 }
 
-/** Starts a plane's systems; resolves when its apiserver serves. `ended` ends the waiting for the other planes. */
+/** Starts a replica and resolves when its API server is ready. `ended` cancels the wait for the other replicas. */
 export async function startPlane(
   dir: DataDir,
   cluster: ClusterFile,

@@ -1,5 +1,4 @@
-// Which network the hosts of a cluster's further nodes share, and who has which
-// address in it.
+// Allocates the network and addresses of the additional nodes' namespaces.
 
 import { addressIn, formatNetwork, type Network, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { type Claim, machineClaims } from "../machine/claims.ts";
@@ -8,11 +7,11 @@ import { isIPv6Only } from "../model/dual-stack.ts";
 
 export interface HostNetwork {
   cidr: string;
-  /** The machine's own address, the nodes' way out. */
+  /** The machine's address, which is the nodes' default gateway. */
   gateway: string;
   /** The address of node `index`, 1 and up. */
   address(index: number): string;
-  /** The same of IPv6, with dual stack. */
+  /** The IPv6 network of a dual-stack cluster. */
   v6?: HostNetwork;
 }
 
@@ -29,7 +28,7 @@ export function chooseHostNetwork(clusterId: string, stored: string | undefined,
   const free = (net: Network) => !taken.some((t) => overlaps(t.cidr, net));
   if (stored !== undefined && free(parseNetwork(stored))) return stored;
   const wanted = Number.parseInt(clusterId, 16);
-  // Who uses a part of a range, such as a VPN, may use or filter all of it.
+  // Prefer unused ranges: a VPN that uses part of a range may route or filter all of it.
   const ranges = hostRanges.filter((range) => !taken.some((t) => t.cluster === undefined && overlaps(t.cidr, range)));
   for (const range of [...ranges, ...hostRanges]) {
     const count = 2 ** (24 - range.prefix);

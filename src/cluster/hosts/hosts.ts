@@ -1,6 +1,5 @@
-// The hosts of a cluster on this machine, as `kubun hosts` shows and harms them.
-// What is wrong on purpose stands in a file of the run directory, and the kernel
-// follows it.
+// Lists a cluster's hosts and injects network faults for `kubun hosts`. Faults are stored in the run directory and
+// applied to the kernel.
 import { existsSync, rmSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { IpRoute } from "../../network/iproute.ts";
@@ -16,9 +15,9 @@ import { FIRST_PLANE, furtherHosts, insideHost, outsideLink, uplinkOf } from "./
 export interface ClusterHost {
   /** 0 is the machine itself. */
   index: number;
-  /** Of its node, or of its control plane. */
+  /** The name of its node or control plane. */
   name: string;
-  /** Where the other hosts reach it; undefined where there are none. */
+  /** Undefined if it is the only host. */
   address: string | undefined;
 }
 
@@ -30,11 +29,11 @@ export const readFaults = (cluster: Cluster): Faults => readJson<Faults>(faultsF
 
 /** A cluster and its hosts. Needs root. */
 export function openHosts({ cluster }: { cluster: ClusterFile }): { cluster: ClusterFile; hosts: ClusterHost[] } {
-  const further = furtherHosts(cluster.id);
-  const net = cluster.hostCidr && further.length > 0 ? hostNetwork(cluster.hostCidr) : undefined;
+  const namespaceIndexes = furtherHosts(cluster.id);
+  const net = cluster.hostCidr && namespaceIndexes.length > 0 ? hostNetwork(cluster.hostCidr) : undefined;
   const name = (index: number) => (index < FIRST_PLANE ? nodeName(cluster, index) : `control-plane-${index - FIRST_PLANE + 1}`);
   const address = (index: number) => (index === 0 ? net?.gateway : net?.address(index));
-  return { cluster, hosts: [0, ...further].map((index) => ({ index, name: name(index), address: address(index) })) };
+  return { cluster, hosts: [0, ...namespaceIndexes].map((index) => ({ index, name: name(index), address: address(index) })) };
 }
 
 /** Throws a UsageError that says which hosts there are. */
@@ -44,7 +43,7 @@ export function hostCalled(name: string, hosts: readonly ClusterHost[]): Cluster
   throw new UsageError(`no host ${JSON.stringify(name)}: there are ${hosts.map((h) => h.name).join(", ")}`);
 }
 
-/** Which of the kernel's parts a shaping lacks, in a network that ends with the question. */
+/** Checks in a temporary network namespace that the kernel supports this shaping. */
 async function checkShaping(shaping: Shaping): Promise<void> {
   const [tried] = await new IpRoute(["unshare", "--net", "--"]).apply("tc", queueCommands("lo", shaping));
   if (tried?.failed === undefined) return;
@@ -52,7 +51,7 @@ async function checkShaping(shaping: Shaping): Promise<void> {
   throw new UsageError(`${flag}: the kernel can't do this (${tried.failed}): it needs the module sch_${kind}, try 'modprobe sch_${kind}'`);
 }
 
-/** Brings the kernel from one state of the network to another. Throws, and leaves it as it was, where the kernel can't do that. */
+/** Applies a change of faults. Throws without changing anything if the kernel lacks support. */
 export async function changeFaults(cluster: Cluster, change: (before: Faults) => Faults): Promise<void> {
   const before = readFaults(cluster);
   const after = change(before);
@@ -84,12 +83,12 @@ export async function changeFaults(cluster: Cluster, change: (before: Faults) =>
   rmSync(faultsFile(cluster));
 }
 
-/** Ends all that is wrong on purpose. Does nothing where nothing is. */
+/** Removes all injected faults. */
 export async function heal(cluster: Cluster): Promise<void> {
   if (existsSync(faultsFile(cluster))) await changeFaults(cluster, () => none);
 }
 
-/** Has the next host of this index start without what befell this one. */
+/** Removes a host's faults, so that the next host with this index does not inherit them. */
 export async function forgetHost(cluster: Cluster, host: number): Promise<void> {
   if (existsSync(faultsFile(cluster))) await changeFaults(cluster, (faults) => forget(faults, host));
 }

@@ -1,12 +1,11 @@
-// The entries of a kubeconfig that somebody wrote already, changed in place: its
-// comments, other clusters and settings stay.
+// Edits an existing kubeconfig in place, preserving comments, other clusters and settings.
 
 import { X509Certificate } from "node:crypto";
 import type { Document, YAMLMap, YAMLSeq } from "../../api/config/syntax-tree.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { caHashesOf, isOwnCa } from "../tokens/text.ts";
 
-/** One cluster as one user reaches it. */
+/** A cluster's endpoint and one user's credentials. */
 export interface ClusterAccess {
   /** What cluster, user and context are called. */
   name: string;
@@ -32,7 +31,7 @@ const base64 = (text: string) => Buffer.from(text).toString("base64");
 type Yaml = typeof import("../../api/config/syntax-tree.ts");
 type Kind = "cluster" | "user" | "context";
 
-/** The lists of a kubeconfig, changed in place so that comments and what else is there stay. */
+/** The clusters, users and contexts of a kubeconfig. */
 export class Entries {
   readonly #document: Document;
   readonly #json: boolean;
@@ -53,7 +52,7 @@ export class Entries {
     return new Entries(document, text.trimStart().startsWith("{"), yaml);
   }
 
-  /** Brings what the file says of this cluster up to date, whatever it is called there: earlier versions and users gave other names. */
+  /** Updates this cluster's entries under any name, since users and earlier versions named them differently. */
   refresh(access: ClusterAccess): void {
     for (const cluster of this.#clustersOf(access)) cluster.setIn(["cluster", "server"], access.server);
     this.renew(access);
@@ -89,14 +88,14 @@ export class Entries {
     if (access.copyId) cluster.setIn(["cluster", "extensions"], this.#document.createNode([copyExtension(access.copyId)]));
     else if (this.#copyIdOf(cluster)) cluster.deleteIn(["cluster", "extensions"]);
     this.#credentials(this.#entry("user", name), access);
-    const leading = this.#contextsOf(name);
-    const context = leading.find((c) => c.get("name") === name) ?? leading[0] ?? this.#entry("context", name);
+    const matching = this.#contextsOf(name);
+    const context = matching.find((c) => c.get("name") === name) ?? matching[0] ?? this.#entry("context", name);
     context.setIn(["context", "cluster"], name);
     context.setIn(["context", "user"], name);
     this.#document.set("current-context", context.get("name"));
   }
 
-  /** Takes out the cluster with this authority, its contexts, and the users that no other context has. */
+  /** Removes the cluster with this CA, its contexts, and users that no other context refers to. */
   remove(identity: Identity): void {
     const clusters = new Set(this.#clustersOf(identity).map((c) => c.get("name")));
     const contexts = this.#list("context").filter((c) => clusters.has(c.getIn(["context", "cluster"])));
@@ -124,13 +123,13 @@ export class Entries {
   #entry(kind: Kind, name: string): YAMLMap {
     const found = this.#list(kind).find((entry) => entry.get("name") === name);
     if (found) return found;
-    const made = this.#document.createNode({ name, [kind]: {} }) as YAMLMap;
+    const created = this.#document.createNode({ name, [kind]: {} }) as YAMLMap;
     // kubectl writes `null` for a list without entries.
     if (!this.#yaml.isSeq(this.#document.get(`${kind}s`))) this.#document.set(`${kind}s`, this.#document.createNode([]));
     const list = this.#document.get(`${kind}s`) as YAMLSeq;
     list.flow = false;
-    list.add(made);
-    return made;
+    list.add(created);
+    return created;
   }
 
   #drop(kind: Kind, names: ReadonlySet<unknown>): void {
@@ -153,7 +152,7 @@ export class Entries {
     return all.find((e) => e.get("name") === COPY_EXTENSION)?.getIn(["extension", "id"]);
   }
 
-  /** Users of this cluster's contexts whose certificate is an earlier one of the same person. */
+  /** Users of this cluster's contexts whose certificate has the same subject. */
   #usersOf({ certPem, ...identity }: Credentials): YAMLMap[] {
     const clusters = new Set(this.#clustersOf(identity).map((c) => c.get("name")));
     const contexts = this.#list("context").filter((c) => clusters.has(c.getIn(["context", "cluster"])));
@@ -187,7 +186,7 @@ function subjectOf(data: string): string | undefined {
   try {
     return new X509Certificate(Buffer.from(data, "base64")).subject;
   } catch {
-    // Somebody else's, or damaged: it stays as it is.
+    // Leave an unparsable certificate alone.
     return undefined;
   }
 }

@@ -1,4 +1,4 @@
-// What `up` tells people to type, so that their clients find the cluster.
+// The shell line that `up` prints to point clients at the cluster.
 import { rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../../platform/shell-word.ts";

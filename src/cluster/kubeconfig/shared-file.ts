@@ -12,8 +12,8 @@ import { readTextFile } from "../../platform/text-file.ts";
 import { editFile } from "../model/edit-file.ts";
 import { isRoot, makeDirectories, type Owner, sudoUser } from "../model/owner.ts";
 
-/** Milliseconds after which a lock is one that a dead program left: it is held for one short write. */
-const PATIENCE = 3000;
+/** Milliseconds after which a lock is stale. It is only held for one short write. */
+const LOCK_TIMEOUT = 3000;
 
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
 
@@ -76,9 +76,9 @@ export async function editShared(path: string, change: (before: string) => Promi
   if ((await change(seen)) !== seen) await changeShared(path, async (before) => before && change(before));
 }
 
-/** As kubectl and kind do: who makes the file may write. */
+/** Locks by exclusive file creation, as kubectl and kind do. */
 async function lock(path: string): Promise<() => void> {
-  for (const deadline = Date.now() + PATIENCE; ; await delay(20)) {
+  for (const deadline = Date.now() + LOCK_TIMEOUT; ; await delay(20)) {
     try {
       closeSync(openSync(path, "wx", 0o600));
       return () => rmSync(path, { force: true });

@@ -1,5 +1,4 @@
-// Which networks a cluster's pods and services get on a machine that uses some
-// already. A core: what is taken comes in, and what is said to the user goes out.
+// Chooses pod and Service CIDRs that avoid the ranges in use on the machine.
 
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type Family, formatNetwork, type Network, nthSubnet, overlaps } from "../../api/rules/ip.ts";
@@ -34,10 +33,8 @@ interface Source {
 const range = (within: string, bits: number): Range => ({ within: parseCidr(within), bits });
 
 /**
- * The usual network of each kind, and where others come from: private address
- * space (RFC 1918), then that of benchmarks (RFC 2544) and carriers (RFC 6598).
- * Docker keeps away from networks that have a route, as pods' do, and not from
- * services', so these leave the ones that it takes to the last.
+ * Default CIDRs and fallback ranges (RFC 1918, RFC 2544, RFC 6598). Docker avoids routed networks such as the pod CIDR
+ * but not the Service CIDR, so Services try Docker's ranges last.
  */
 const networkKinds: Record<Kind, Source> = {
   podCidr: {
@@ -86,16 +83,16 @@ const networkKindsV6: Record<Kind, Source> = {
 const clashOf = (cidr: Network, claims: readonly Claim[]) => claims.find((c) => overlaps(c.cidr, cidr));
 
 /** "holds 10.100.1.0/24, a network that vpn0 of this machine leads to" */
-function wordsOf(cidr: Network, { cidr: other, by }: Claim): string {
+function describeOverlap(cidr: Network, { cidr: other, by }: Claim): string {
   if (other.prefix === cidr.prefix) return `is ${by}`;
   return `${other.prefix < cidr.prefix ? "lies in" : "holds"} ${formatNetwork(other)}, ${by}`;
 }
 
-/** The usual network, else a free one; undefined where all is taken. */
+/** The default CIDR or a free alternative, if any. */
 function freeNetwork({ usual, first, ranges }: Source, claims: readonly Claim[]): string | undefined {
   const wanted = parseCidr(usual);
   if (!clashOf(wanted, claims)) return usual;
-  // Who uses a part of a range, such as a company, may use more of it than this machine knows. Other clusters say all.
+  // A corporate network may use more of a range than this machine's routes show. Other clusters' claims are complete.
   const foreign = claims.filter((c) => c.cluster === undefined && overlaps(c.cidr, wanted));
   const untouched = ranges.filter(({ within }) => !foreign.some((c) => overlaps(c.cidr, within)));
   for (const { within, bits } of [...untouched, ...ranges]) {
@@ -109,7 +106,7 @@ function freeNetwork({ usual, first, ranges }: Source, claims: readonly Claim[])
 }
 
 export interface Choice extends Networks {
-  /** What is not as usual, and why; for the user. */
+  /** Explanations for the user of each non-default choice. */
   notes: string[];
 }
 
@@ -131,7 +128,9 @@ export function chooseNetworks(given: Partial<Networks>, claims: readonly Claim[
     const clash = clashOf(cidr, taken);
     if (clash) {
       const free = freeNetwork(sources[kind], taken);
-      throw new SpecError(`${fieldOf(kind)} ${text} ${wordsOf(cidr, clash)}: choose another CIDR${free ? `, such as ${free}` : ""}`);
+      throw new SpecError(
+        `${fieldOf(kind)} ${text} ${describeOverlap(cidr, clash)}: choose another CIDR${free ? `, such as ${free}` : ""}`,
+      );
     }
     take(kind, text);
   }
@@ -142,7 +141,7 @@ export function chooseNetworks(given: Partial<Networks>, claims: readonly Claim[
       throw new SpecError(`no private network is free for ${what}: set ${fieldOf(kind)} to a CIDR that this machine does not need`);
     if (text !== usual) {
       const cidr = parseCidr(usual);
-      notes.push(`${what} get ${text}, because ${usual} ${wordsOf(cidr, clashOf(cidr, taken)!)}`);
+      notes.push(`${what} get ${text}, because ${usual} ${describeOverlap(cidr, clashOf(cidr, taken)!)}`);
     }
     take(kind, text);
   }
@@ -150,10 +149,8 @@ export function chooseNetworks(given: Partial<Networks>, claims: readonly Claim[
 }
 
 /**
- * What came since a cluster was made, whose networks can't change. Throws a
- * UsageError where its pods or services could not be reached: another cluster
- * has the same, or an interface leads to the pods of one of its nodes. A wider
- * network around them only loses what the cluster itself has.
+ * Checks an existing cluster for new conflicts. Throws UsageError if another cluster overlaps it, or a route lies
+ * within a node's pod CIDR. Returns warnings for wider routes, which the cluster partly shadows.
  */
 export function checkNetworks(own: Networks, nodePodCidrs: readonly string[], claims: readonly Claim[]): string[] {
   for (const kind of Object.keys(networkKinds) as Kind[]) {
@@ -163,14 +160,14 @@ export function checkNetworks(own: Networks, nodePodCidrs: readonly string[], cl
     );
     if (clash)
       throw new UsageError(
-        `the ${networkKinds[kind].what}' network ${own[kind]} of this cluster ${wordsOf(parseCidr(own[kind]), clash)}: only one of them can run, so stop the other first with ${stopRemedy(clash.cluster!, clash.dataDir)}`,
+        `the ${networkKinds[kind].what}' network ${own[kind]} of this cluster ${describeOverlap(parseCidr(own[kind]), clash)}: only one of them can run, so stop the other first with ${stopRemedy(clash.cluster!, clash.dataDir)}`,
       );
   }
   return nodePodCidrs.flatMap((text) => {
     const cidr = parseCidr(text);
     const clash = clashOf(cidr, claims);
     if (!clash) return [];
-    const words = wordsOf(cidr, clash);
+    const words = describeOverlap(cidr, clash);
     if (clash.cidr.prefix >= cidr.prefix)
       throw new UsageError(
         `${text}, where this cluster's pods are, ${words}: disconnect that first, or make another cluster with another --data-dir`,

@@ -1,6 +1,6 @@
 import { createServer } from "node:net";
 
-/** A port that can be listened at: the one given, or a free one for 0. Throws what listening does. */
+/** Checks that the port can be bound, or picks a free one for 0. Rejects with the listen error. */
 export async function freePort(host: string, port: number): Promise<number> {
   const server = createServer();
   await new Promise<void>((done, failed) => {

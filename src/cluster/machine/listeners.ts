@@ -1,9 +1,9 @@
-// Who listens on this machine's TCP ports, as proc_net(5) tells.
+// The machine's listening TCP sockets, from proc_net(5).
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { isBun, runtime } from "../../platform/runtime/runtime.ts";
 
 export interface Listener {
-  /** Whether it listens on every address; `local` on loopback's alone. */
+  /** "all" is the wildcard address, and "local" is loopback. */
   scope: "all" | "local" | "other";
   port: number;
   inode: string;
@@ -11,7 +11,7 @@ export interface Listener {
 
 const LISTEN = "0A";
 
-/** What /proc/net/tcp or tcp6 says. */
+/** Parses /proc/net/tcp or tcp6. */
 export function parseListeners(table: string): Listener[] {
   return table
     .trim()
@@ -29,7 +29,7 @@ export function parseListeners(table: string): Listener[] {
 export const listeners = (): Listener[] =>
   ["/proc/net/tcp", "/proc/net/tcp6"].filter((f) => existsSync(f)).flatMap((f) => parseListeners(readFileSync(f, "utf8")));
 
-/** Who keeps others from listening at this port, on all addresses or on loopback's. */
+/** The socket that prevents binding this port on all addresses, or on loopback. */
 export const holderOf = (port: number, all: readonly Listener[], everywhere: boolean): Listener | undefined =>
   all.find((l) => l.port === port && (everywhere || l.scope !== "other"));
 

@@ -1,4 +1,4 @@
-// The machine as nodes need it, and as it was before them.
+// Changes machine-wide settings for nodes, and restores them.
 
 import { isUsed, removeNotes, setNeeded } from "./changes.ts";
 import { removeMountPoints } from "./mount-points.ts";
@@ -16,14 +16,14 @@ export function restoreMachine(): void {
   removeNotes();
 }
 
-/** Sets a kernel setting, where the kernel has it, for a component that is part of no cluster of `up`. */
+/** Sets a sysctl for a standalone component, if the kernel has it. */
 export function setSysctlFor(component: string, key: string, value: string): void {
   if (!ensureSysctl(key)) return;
   setNeeded(component, true);
   setSysctl(key, value);
 }
 
-/** Undoes what was set for a component, unless somebody else needs it. */
+/** Undoes a component's changes, unless a cluster or another component needs them. */
 export function restoreMachineOf(component: string): void {
   setNeeded(component, false);
   restoreMachine();

@@ -1,5 +1,5 @@
-// Other kubun clusters of this machine, by what each leaves in its run directory:
-// which networks and port they have, also while they are only half there.
+// Discovers the CIDRs and ports of other kubun clusters on this machine from their run directories, even if they are
+// only partly started.
 import { chmodSync, closeSync, existsSync, fstatSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { check, libc } from "../../platform/ffi.ts";
@@ -20,22 +20,22 @@ export interface Neighbour {
   podCidr?: string;
   serviceCidr?: string;
   ipv6?: NetworksV6;
-  /** Of its apiserver; 0 while it is not known. */
+  /** The API server port, or 0 if not known yet. */
   port?: number;
 }
 
-const noteOf = (runDir: string) => join(runDir, "networks.json");
+const networksFile = (runDir: string) => join(runDir, "networks.json");
 
-/** Tells the clusters that come later. */
+/** Records this cluster's networks for clusters that start later. */
 export function tellNeighbours(runDir: string, self: Neighbour): void {
   mkdirSync(runDir, { recursive: true, mode: 0o700 });
-  writeAtomic(noteOf(runDir), JSON.stringify(self));
+  writeAtomic(networksFile(runDir), JSON.stringify(self));
 }
 
 export const claimNetworks = (dataDir: string, { id, runDir, podCidr, serviceCidr, ipv6, port }: ClusterFile): void =>
   tellNeighbours(runDir, { id, dataDir, podCidr, serviceCidr, ipv6, port });
 
-/** What the table of a cluster's proxy says of its networks, for clusters of versions that left no note. */
+/** Reads the CIDRs from the proxy's nftables table, for versions that wrote no networks.json. */
 export function networksOfTable(table: string): Pick<Neighbour, "podCidr" | "serviceCidr"> {
   const first = (pattern: RegExp) => pattern.exec(table)?.[1];
   const podCidr = first(/ip saddr (?:\{ )?([\d./]+)[^\n]* masquerade/);
@@ -48,8 +48,8 @@ function readTable(id: string): string {
   return runSync(["nft", "-s", "-n", "list", "table", "ip", `kubun-proxy-${id}`]).stdout;
 }
 
-/** Whether more than a note is left of it: one whose data was deleted can't be taken down any more. */
-const isThere = ({ id, dataDir }: Neighbour) =>
+/** False for a stale record, whose data directory and bridge are both gone. */
+const stillExists = ({ id, dataDir }: Neighbour) =>
   dataDir === undefined || existsSync(join(dataDir, "cluster.json")) || existsSync(`/proc/sys/net/ipv4/conf/kb-${id}`);
 
 /** Clusters that run here, or crashed and were not taken down. */
@@ -58,11 +58,11 @@ export function neighbours(): Neighbour[] {
   return readdirSync(SHARED_DIR, { withFileTypes: true })
     .filter((e) => e.isDirectory())
     .map(({ name: id }) => {
-      const note = noteOf(join(SHARED_DIR, id));
+      const note = networksFile(join(SHARED_DIR, id));
       if (existsSync(note)) return JSON.parse(readFileSync(note, "utf8")) as Neighbour;
       return { id, ...networksOfTable(readTable(id)) };
     })
-    .filter(isThere);
+    .filter(stillExists);
 }
 
 const LOCK_EX = 2;

@@ -1,5 +1,4 @@
-// What the scheduler and the network policies say of a cluster, for commands and
-// for the apiserver's services alike.
+// Explains scheduling and network policy decisions, for commands and API services.
 import type { Explainers } from "../../apiserver/mod.ts";
 
 export const explainers: Explainers = {

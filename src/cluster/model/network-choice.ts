@@ -1,5 +1,4 @@
-// Which pod network a cluster has. It stays with the one that it was made with:
-// its pods have addresses and routes of it.
+// Selects a cluster's pod network. It is fixed at creation, because pod addresses and routes depend on it.
 
 import { bridge as bridgeNetwork } from "../../network/bridge.ts";
 import { tryDevice } from "../../network/host.ts";
@@ -8,10 +7,10 @@ import type { PodNetwork } from "../../network/pod-network.ts";
 import type { ClusterSpec, NetworkChoice } from "./spec.ts";
 import { SpecError } from "./spec-error.ts";
 
-/** Of clusters whose file does not name one. */
+/** The default if cluster.json names none. */
 const bridge: NetworkChoice = { name: "bridge" };
 
-/** The network of a cluster; flannel's code is loaded where it has that. */
+/** Loads flannel or Calico only if the cluster uses it. */
 export async function podNetwork({ network = bridge, wireguard }: Pick<ClusterSpec, "network" | "wireguard">): Promise<PodNetwork> {
   if (network.name === "bridge") return bridgeNetwork;
   if (network.name === "none") return none;

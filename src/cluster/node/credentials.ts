@@ -1,4 +1,4 @@
-// Who a node is in its cluster.
+// A node's identities and certificates.
 
 import { AGENT_GROUP, AGENT_PREFIX, NODE_GROUP, NODE_PREFIX } from "../../api/rules/node-join.ts";
 import type { ServerPool } from "../../client/failover.ts";
@@ -7,7 +7,7 @@ import { transportWith } from "../certificates/client.ts";
 import type { LeafSpec } from "../certificates/pki.ts";
 import type { Certificate } from "../certificates/renewal.ts";
 
-/** A certificate that somebody renews. */
+/** A read-only view of an automatically renewed certificate. */
 export type RenewedCertificate = Pick<Certificate, "path" | "current" | "expiry" | "onRenewed">;
 
 export interface NodeCredentials {

@@ -69,7 +69,7 @@ async function currentAddress(dir: DataDir, cluster: ClusterFile): Promise<{ add
   return before === undefined ? undefined : { address: await memberAddress(dir, cluster, before) };
 }
 
-/** Saves the spec, with what the start came to, such as the port where any free one would do. */
+/** Saves the spec with the results of the start, such as a dynamically chosen port. */
 export function finishStart({ dir, cluster, kubeconfig }: Start, server: string, state: Partial<ClusterFile>): Promise<void> {
   const port = Number(new URL(server).port);
   if (cluster.runtime !== "none") claimNetworks(dir.path, { ...cluster, port });

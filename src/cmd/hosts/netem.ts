@@ -1,4 +1,4 @@
-// `kubun hosts netem`: what hosts send is late, lost or slow, as with tc's netem.
+// `kubun hosts netem`: adds latency, packet loss or a rate limit, like tc's netem.
 import { type Shaping, shape } from "../../cluster/hosts/faults.ts";
 import { changeFaults } from "../../cluster/hosts/hosts.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
@@ -18,7 +18,7 @@ const percent: Flag<number> = {
 
 const prefixes: Record<string, number> = { "": 1, k: 1e3, m: 1e6, g: 1e9 };
 
-/** Bits a second as tc takes them; its units in bytes are left out, which nobody tells apart. */
+/** Bits per second in tc's syntax. Its byte units are rejected because they are easily mistaken for bits. */
 const rate: Flag<number> = {
   placeholder: "RATE",
   fallback: 0,

@@ -4,7 +4,7 @@
 export interface LogRecord {
   /** Milliseconds since 1970. */
   readonly time: number;
-  /** Who logged it; empty for what is no log, such as what a program prints when it dies. */
+  /** The logger name. Empty for other output, such as a crash message. */
   readonly component: string;
   readonly text: string;
 }
@@ -14,7 +14,7 @@ const HEADER = /^[IWEF](\d\d)(\d\d) (\d\d):(\d\d):(\d\d)\.(\d{3})\d* +\d+ ([^\]]
 
 const DAY = 86_400_000;
 
-/** Lines say no year: it is the last one in which they are not ahead of `now`. */
+/** klog omits the year, so this picks the latest one that is not in the future. */
 function timeOf(match: RegExpExecArray, now: Date): number {
   const [month, day, hour, minute, second, ms] = match.slice(1, 7).map(Number) as [number, number, number, number, number, number];
   const inYear = (year: number) => new Date(year, month - 1, day, hour, minute, second, ms).getTime();
@@ -22,7 +22,7 @@ function timeOf(match: RegExpExecArray, now: Date): number {
   return time > now.getTime() + DAY ? inYear(now.getFullYear() - 1) : time;
 }
 
-/** Puts the lines of a log together to records. */
+/** Groups lines into records. */
 export async function* records(lines: AsyncIterable<string>, now: Date): AsyncGenerator<LogRecord> {
   let last: LogRecord | undefined;
   for await (const line of lines) {
@@ -49,13 +49,13 @@ export async function* merged(logs: readonly AsyncGenerator<LogRecord>[]): Async
   }
 }
 
-/** The last ones; all for a negative number. */
+/** The last `count` records, or all if it is negative. */
 export async function* last(count: number, all: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
   if (count < 0) return yield* all;
   let kept: LogRecord[] = [];
   for await (const record of all) {
     kept.push(record);
-    // Twice as many are held, so that dropping the old ones costs nothing a record.
+    // Trimming in batches keeps the amortized cost per record constant.
     if (kept.length >= 2 * count + 1) kept = kept.slice(kept.length - count);
   }
   yield* count === 0 ? [] : kept.slice(-count);

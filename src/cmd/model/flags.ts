@@ -37,9 +37,9 @@ export interface Command<F extends FlagTable> {
   readonly maxArguments?: number;
   /** All from the first argument on is for another command. With "flags too", an unknown flag counts as that argument. */
   readonly passesOn?: true | "flags too";
-  /** What it does, for those who wait for it: "stopping the cluster". */
+  /** The progress message: "stopping the cluster". */
   readonly working?: string;
-  /** What shells propose as its arguments. */
+  /** Shell completions for its arguments. */
   words?(): readonly string[] | Promise<readonly string[]>;
   /** Paragraphs that help prints below the summary, with their line breaks. */
   readonly description?: string;

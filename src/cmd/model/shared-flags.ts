@@ -1,21 +1,21 @@
 // Flags that several commands have, each declared once.
 import { bool, choice, type Flag, text } from "./flags.ts";
 
-/** Of a cluster on this machine. */
+/** For commands on a local cluster. */
 export const dataDir = text("DIR", ".kubun", "directory that holds all of the cluster's data");
 
 export const output: Flag<"text" | "json"> = { ...choice(["text", "json"], "text", "output format"), short: "o" };
 
-/** Of what works through the apiserver. */
+/** For components that are API clients. */
 export const clientFlags = {
   kubeconfig: text("FILE", "", "kubeconfig file (default: $KUBECONFIG, the pod's service account, or ~/.kube/config)"),
   master: text("URL", "", "URL of the API server, overriding the kubeconfig"),
 };
 
-/** Of commands that ask a cluster something. */
+/** For commands that query a cluster. */
 export const clusterConfig = text("FILE", "", "kubeconfig file of the cluster (default: $KUBECONFIG or ~/.kube/config)");
 
-/** Of Calico's systems, each of which runs for one node. */
+/** For Calico's per-node components. */
 export const calicoNodeFlags = {
   ...clientFlags,
   "node-name": text("NAME", "", "name of this host's Node (default: $NODENAME or the hostname)"),
@@ -24,9 +24,9 @@ export const calicoNodeFlags = {
 
 export const hostnameOverride = text("NAME", "", "name of this node (default: the hostname)");
 
-/** Of what is installed: where, and for which init system. */
+/** For `install` and `uninstall`. */
 export const rootFlag = text("DIR", "", "root directory of a file system that is booted later, to use instead of this machine's");
 export const initFlag = choice(["auto", "systemd", "openrc"], "auto", "init system; auto detects the one that runs this machine");
 
-/** Of components whose work in the kernel outlives them. */
+/** For components whose kernel state outlives them. */
 export const cleanupFlag = bool(false, "undo this component's changes to the host and exit");

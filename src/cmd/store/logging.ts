@@ -4,7 +4,7 @@ import { setLogWriter, setVerbosity } from "../../platform/log.ts";
 import { UsageError } from "../model/flags.ts";
 import type { Values } from "./flags.ts";
 
-/** Severities by which klog's lines begin. */
+/** The klog severity letters that each level shows. */
 const shownLevels = { debug: "IWE", info: "IWE", warn: "WE", error: "E", dpanic: "", panic: "", fatal: "" } as const;
 const DEBUG = 4;
 
@@ -31,7 +31,7 @@ function outputOf(target: string): Write {
     try {
       append(line);
     } catch (error) {
-      // A full disk must not end what the log tells of.
+      // A full disk must not crash the store through its logger.
       toStderr(`${(error as Error).message}: ${line}`);
     }
   };

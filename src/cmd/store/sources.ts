@@ -1,5 +1,4 @@
-// Where the values of the flags come from: the command line, ETCD_… variables,
-// or a file, with etcd's rules of which counts.
+// Reads flags from the command line, ETCD_… variables or a file, with etcd's precedence.
 
 import { isObject } from "../../api/equal.ts";
 import { checkUnused } from "../../cluster/components/model/unused-flags.ts";
@@ -13,13 +12,13 @@ type Given = ReadonlyMap<string, unknown>;
 
 export interface Settings {
   readonly values: Values;
-  /** What was said, by whichever means; not the defaults. */
+  /** The flags that any source set explicitly. */
   readonly given: ReadonlySet<string>;
-  /** What there is to be told about it, once it is known where the log goes. */
+  /** Logged once the log outputs are configured. */
   readonly warnings: readonly string[];
 }
 
-/** Ours, which etcd has no variable for. */
+/** Flags without an environment variable. */
 const noVariable = new Set(["v", "version"]);
 const variableOf = (flag: string) => `ETCD_${flag.toUpperCase().replaceAll("-", "_")}`;
 
@@ -72,7 +71,7 @@ function ofEnvironment(env: NodeJS.ProcessEnv, given: ReadonlySet<string>, warni
   return found;
 }
 
-/** Sections of the file, and what their keys are as flags. */
+/** Maps the keys of each file section to flag names. */
 const sections: Record<string, (key: string) => string> = {
   "client-transport-security": (key) => (key === "allowed-hostname" ? "client-cert-allowed-hostname" : key),
   "peer-transport-security": (key) => (key.startsWith("allowed-") ? `peer-cert-${key}` : `peer-${key}`),
@@ -104,7 +103,7 @@ function flat(path: string, key: string, value: unknown): [string, unknown][] {
   return Object.entries(value).map(([inner, v]) => [named(inner), v]);
 }
 
-/** As it would stand on a command line; undefined where nothing is said. */
+/** Converts a value to flag syntax. Undefined if it is empty. */
 function textOf(key: string, value: unknown): string | undefined {
   if (value === null || value === undefined || value === "") return undefined;
   if (Array.isArray(value)) return value.join(",");

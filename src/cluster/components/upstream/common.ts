@@ -1,4 +1,4 @@
-// Flags that several of Kubernetes' components have, and that have nothing to do here.
+// Flags that several Kubernetes components share and kubun does not implement.
 import { each, refuses, toggles, tunes, type UnusedFlags } from "../model/unused-flags.ts";
 
 const NO_PROFILES = "there is no Go runtime to profile";
@@ -15,10 +15,10 @@ export const common: UnusedFlags = {
   ...each("profiling contention-profiling", toggles(NO_PROFILES, "false")),
 };
 
-/** Of those whose versions can be emulated. */
+/** For components with version emulation. */
 export const versioned: UnusedFlags = { "min-compatibility-version": tunes("it is always the version before --kubernetes-version") };
 
-/** Of those that serve HTTPS by the same library. */
+/** Secure serving flags. */
 export const serving: UnusedFlags = {
   "tls-sni-cert-key": refuses("SNI is not supported: use one certificate with all names"),
   "permit-address-sharing": toggles("listeners always have SO_REUSEADDR", "true"),
@@ -26,7 +26,7 @@ export const serving: UnusedFlags = {
   "debug-socket-path": tunes(NO_PROFILES),
 };
 
-/** Of those that ask the apiserver who may see their pages. */
+/** Delegated authentication flags. */
 export const delegated: UnusedFlags = {
   "authentication-token-webhook-cache-ttl": tunes("tokens are not cached: the API server reviews each request's", "0s", "0"),
   "authentication-skip-lookup": toggles("CAs are never read from the ConfigMap extension-apiserver-authentication", "true"),
@@ -38,7 +38,7 @@ export const delegated: UnusedFlags = {
   ),
 };
 
-/** Of the apiserver's clients. */
+/** API client flags. */
 export const client: UnusedFlags = {
   ...each("kube-api-burst kube-api-qps", tunes(NO_LIMIT)),
   "kube-api-content-type": tunes("requests are in JSON", "application/json"),
