@@ -149,7 +149,7 @@ export const apiDifferences: readonly Row<Pattern>[] = [
       error("ResourceClaimTemplate", /^spec\.metadata\./, OK, /^422 Forbidden: cannot be set/, { verb: "jsonPatch", hasEmpty: true }),
     ],
     difference: "An empty list or map that a JSON patch adds always means the same as none.",
-    reason: "Nothing is stored for it. In other writes, kubun tells the two apart where upstream does.",
+    reason: "Nothing is stored for it. In other writes, kubun distinguishes the two where upstream does.",
   },
   {
     accepts: [error(WITH_METADATA, "", /^409 .*": Precondition failed: UID/, /^409 .*StorageError: .*Precondition failed: UID/)],
