@@ -11,7 +11,8 @@ import { lacks } from "../../testing/needs.ts";
 const OWNER = 61_000;
 const STRANGER = 61_001;
 
-const PROGRAM = `console.log(isExecutable ? "executable" : "sources", "v1");
+const PROGRAM = `import { isExecutable, selfCommand } from "./platform/program.ts";
+console.log(isExecutable ? "executable" : "sources", "v1");
 if (process.argv[2] === "stay") {
   await Bun.stdin.text();
   console.log((await import("./late.ts")).default, Bun.spawnSync(selfCommand()).stdout.toString().trim());
