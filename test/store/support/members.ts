@@ -1,4 +1,5 @@
 // Membership changes for tests.
+import { retry } from "../../../src/platform/time/wait.ts";
 import { createClient } from "../../../src/rpc/client.ts";
 import { Cluster, Maintenance } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
 import { leaderOf, serving, statusOf, withChannel } from "./checks.ts";
@@ -69,7 +70,12 @@ export async function removeMember(at: Member, id: bigint): Promise<void> {
 
 export async function moveLeader(leader: Member, to: Member): Promise<void> {
   const targetID = await idOf(to);
-  await withChannel(leader.endpoint, (c) => createClient(Maintenance, c).moveLeader({ targetID }, wait));
+  const transfer = async (): Promise<void> => {
+    if ((await statusOf(to)).leader === targetID) return;
+    await withChannel(leader.endpoint, (c) => createClient(Maintenance, c).moveLeader({ targetID }, wait));
+  };
+  // Raft gives up a transfer after one election timeout, which a busy machine can exceed.
+  await retry(transfer, { interval: 500, timeout: 20_000, isRetriable: (error) => /leader transfer took too long/.test(String(error)) });
 }
 
 /** etcd rejects membership changes until the members have been connected for a while. */
