@@ -49,6 +49,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/example-suites.test.ts", reason: "needs Go modules and Python packages; test:all downloads them" },
   { file: "test/e2e/clients.test.ts", name: "in test:all", reason: "needs the Java and Rust clients; test:all builds them" },
   { file: "test/e2e/go-clients.test.ts", reason: "needs client-go and kubectl of each version; test:all builds them" },
+  { file: "test/e2e/failed-start.test.ts", name: "a failed upgrade keeps the containers", reason: SLOW },
   { file: "test/e2e/full-node.test.ts", reason: SLOW },
   { file: "test/e2e/long-requests.test.ts", reason: SLOW },
   { file: "test/e2e/version-upgrade.test.ts", reason: SLOW },
