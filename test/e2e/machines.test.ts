@@ -204,7 +204,8 @@ describe("machines", () => {
     await machine.ok(["sh", "-c", `echo 0 | tee ${settings}; ip addr flush dev kb-${cluster.state.id}`]);
     const ask = () => cluster.tryKubectl(["exec", "web", "--", "nc", "-w", "2", address, "80"]);
     await until("the cluster's network", async () => (await ask()).stdout === "served\n", 30_000);
-    expect(await machine.ok(["sh", "-c", `cat ${settings}`])).toBe("1\n1\n");
+    // The Service can answer before the periodic check has restored the bridge's sysctl.
+    await until("both sysctls", async () => (await machine.ok(["sh", "-c", `cat ${settings}`])) === "1\n1\n");
     await works();
     await machine.ok(["hostname", "renamed"]);
     await machine.ok(["kill", "-9", String(cluster.state.pid)]);
