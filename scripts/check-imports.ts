@@ -1,5 +1,5 @@
 // Checks the import rules of ARCHITECTURE.md. Dependencies point one way:
-//   cmd → cluster → components → network, client, rpc → api → platform
+//   cmd → cluster → components → network, client, rpc, pod → api → platform
 // A component reaches another only through client/ or a generated stub. Only cluster/, cmd/, library/ and testing/ import several.
 //
 // There are no cycles between files or directories, even for types. Shared code usually goes in the package's model/.
@@ -18,9 +18,10 @@ const layers: Record<string, readonly string[]> = {
   api: ["platform"],
   rpc: ["api", "platform"],
   client: ["rpc", "api", "platform"],
+  pod: ["api", "platform"],
   network: ["client", "rpc", "api", "platform"],
 };
-const componentImports: readonly string[] = ["network", "client", "rpc", "api", "platform"];
+const componentImports: readonly string[] = ["network", "pod", "client", "rpc", "api", "platform"];
 /** Packages that may import every component. */
 const topLayer: readonly string[] = ["cmd", "library", "testing", "main.ts"];
 

@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, symlinkSync,
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { logger } from "../platform/log.ts";
+import { emptyRuntimePod, type RuntimeContainer } from "../pod/runtime-pod.ts";
 import { ContainerLogLinks, removeDeadLinks } from "./container-log-links.ts";
 import { NodePaths } from "./model/node-paths.ts";
-import { emptyRuntimePod, type RuntimeContainer } from "./model/runtime-pod.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-links-"));
 afterAll(() => rmSync(dir, { recursive: true }));

@@ -5,8 +5,8 @@ import { readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { namesIn } from "../platform/files.ts";
 import type { Logger } from "../platform/log.ts";
+import type { RuntimeContainer, RuntimePod } from "../pod/runtime-pod.ts";
 import { isWithin, NodePaths } from "./model/node-paths.ts";
-import type { RuntimeContainer, RuntimePod } from "./model/runtime-pod.ts";
 
 const SUFFIX = ".log";
 const NAME_MAX = 255;

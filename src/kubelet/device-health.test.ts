@@ -6,6 +6,7 @@ import { create } from "@bufbuild/protobuf";
 import { FeatureGates } from "../api/features/gates.ts";
 import { logger } from "../platform/log.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
+import { makePod } from "../pod/testing.ts";
 import { DeviceHealthSchema, DRAResourceHealth, HealthStatus } from "../rpc/gen/kubelet/dra_health_pb.ts";
 import { DRAResourceHealth as OlderHealth } from "../rpc/gen/kubelet/dra_health_v1alpha1_pb.ts";
 import { createRpcServer, service } from "../rpc/server.ts";
@@ -14,7 +15,6 @@ import { until } from "../testing/until.ts";
 import { DeviceDrivers } from "./claims/drivers.ts";
 import { DriverHealth } from "./claims/health.ts";
 import { deviceHealth, type HealthSources } from "./device-health.ts";
-import { makePod } from "./testing/pods.ts";
 
 const overheated = { device: { poolName: "pool", deviceName: "gpu0" }, health: HealthStatus.UNHEALTHY, message: "too hot" };
 

@@ -2,10 +2,10 @@
 import { constants } from "node:os";
 import { type Logger, logger } from "../platform/log.ts";
 import { notices } from "../platform/process.ts";
+import { isLive, restoredPod } from "../pod/runtime-pod.ts";
 import { Signal } from "../rpc/gen/cri/runtime_pb.ts";
 import { type Cri, dial, isRpcNotFound, rpcMessage } from "./cri/client.ts";
 import { Pleg } from "./cri/pleg.ts";
-import { isLive, restoredPod } from "./model/runtime-pod.ts";
 import { Grace } from "./pod/grace.ts";
 import { gracePeriod, killContainers } from "./pod/killer.ts";
 

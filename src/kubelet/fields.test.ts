@@ -41,13 +41,12 @@ const elsewhere: Record<string, string> = {
   IntOrString: "no message in JSON",
 };
 
-const rules = ["pods", "qos", "resources", "host-ports", "node-affinity", "restarts", "taints"].map((name) => `../api/rules/${name}.ts`);
+const rules = ["pods", "qos", "resources", "host-ports", "node-affinity", "restarts", "taints"].map((name) => `api/rules/${name}.ts`);
 
 function sources(): string {
-  const own = [...new Bun.Glob("**/*.ts").scanSync(import.meta.dirname)].filter(
-    (f) => !f.endsWith(".test.ts") && !f.startsWith("testing/"),
-  );
-  return [...own, ...rules].map((file) => readFileSync(join(import.meta.dirname, file), "utf8")).join("\n");
+  const src = join(import.meta.dirname, "..");
+  const own = [...new Bun.Glob("{kubelet,pod}/**/*.ts").scanSync(src)].filter((f) => !/\.test\.ts$|\/testing[./]/.test(f));
+  return [...own, ...rules].map((file) => readFileSync(join(src, file), "utf8")).join("\n");
 }
 
 test("each pod spec field is handled by the kubelet or listed as exempt", () => {

@@ -3,10 +3,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { logger } from "../platform/log.ts";
+import { container, exited, runtimePod } from "../pod/testing.ts";
 import type { Cri } from "./cri/client.ts";
 import type { Pleg } from "./cri/pleg.ts";
 import { LogRotation, plan } from "./log-rotation.ts";
-import { container, exited, runtimePod } from "./testing/pods.ts";
 
 let dir: string;
 beforeEach(() => {

@@ -2,8 +2,8 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { MIRROR_ANNOTATION } from "../api/rules/well-known.ts";
 import { Backoff, type BackoffOptions } from "../platform/time/backoff.ts";
+import { CONFIG_HASH_ANNOTATION } from "../pod/labels.ts";
 import type { MirrorPods } from "./config/static-pods.ts";
-import { CONFIG_HASH_ANNOTATION } from "./model/labels.ts";
 import type { StatusManager } from "./pod/status-manager.ts";
 
 const retries: BackoffOptions = { initial: 500, max: 30_000, factor: 2, jitter: 0.5 };

@@ -10,6 +10,9 @@ import type { Informer } from "../client/informer.ts";
 import { persistentVolumeClaims, persistentVolumes, runtimeClasses, secrets } from "../client/resources.ts";
 import { hasController } from "../platform/linux/cgroup.ts";
 import type { Logger } from "../platform/log.ts";
+import { Backoff } from "../pod/backoff.ts";
+import { isStaticPod } from "../pod/labels.ts";
+import { crashLoop } from "../pod/restarts.ts";
 import type { DeviceDrivers } from "./claims/drivers.ts";
 import { ClaimManager } from "./claims/manager.ts";
 import type { ObjectCache } from "./config/objects.ts";
@@ -21,9 +24,7 @@ import type { Pleg } from "./cri/pleg.ts";
 import { deviceHealth } from "./device-health.ts";
 import { ImageManager } from "./images/manager.ts";
 import { IMAGES_FOLDER, PullRecords } from "./images/pull-records.ts";
-import { Backoff } from "./model/backoff.ts";
 import type { CgroupDriver } from "./model/cgroup-names.ts";
-import { isStaticPod } from "./model/labels.ts";
 import { StartCounts } from "./model/start-counts.ts";
 import type { Machine } from "./node/machine.ts";
 import type { KubeletOptions } from "./options.ts";
@@ -42,8 +43,6 @@ import type { KubeletSettings } from "./settings.ts";
 import type { TopologyManager } from "./topology/manager.ts";
 import { VolumeManager } from "./volumes/manager.ts";
 import { MemoryVolumes } from "./volumes/memory-volumes.ts";
-
-const crashLoop = { initial: 10_000, max: 300_000 };
 
 export interface Parts {
   machine: Machine;

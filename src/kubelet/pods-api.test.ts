@@ -6,10 +6,10 @@ import { decodeMessage } from "../api/codec/protobuf-decode.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { messageSchema } from "../api/schema.ts";
 import { logger } from "../platform/log.ts";
+import { makePod } from "../pod/testing.ts";
 import { connect, createClient } from "../rpc/client.ts";
 import { EventType, Pods } from "../rpc/gen/kubelet/pods_pb.ts";
 import { servePods } from "./pods-api.ts";
-import { makePod } from "./testing/pods.ts";
 
 const decode = (bytes: Uint8Array) => decodeMessage(messageSchema("k8s.io.api.core.v1.Pod"), bytes) as unknown as coreV1.Pod;
 

@@ -8,10 +8,10 @@ import { bool, choice, duration, integer, lenient, list, type Option, optionalTe
 import type { Settings } from "../api/options/settings.ts";
 import { compareQuantity, toBytes } from "../api/quantity.ts";
 import { kubernetesVersions } from "../api/version.ts";
+import { parseDefaultSysctls, SysctlAllowlist } from "../pod/sysctls.ts";
 import { cgroupDrivers } from "./model/cgroup-names.ts";
 import { type ThresholdSettings, thresholdsOf } from "./model/thresholds.ts";
 import { reservable } from "./node/reserved.ts";
-import { parseDefaultSysctls, SysctlAllowlist } from "./pod/sysctls.ts";
 import { serverOptions } from "./server/settings.ts";
 import type { ShutdownGroup } from "./shutdown/groups.ts";
 import { topologyOptions } from "./topology/settings.ts";

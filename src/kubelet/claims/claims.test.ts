@@ -7,11 +7,11 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as dra from "../../api/gen/resource/v1.ts";
 import { resource, resourceClaims, resourceSlices } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
+import { makePod } from "../../pod/testing.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
 import { PluginRegistry } from "../plugins/registry.ts";
 import { DRIVER, type TestDriver, testDriver } from "../testing/device-driver.ts";
-import { makePod } from "../testing/pods.ts";
 import { DeviceDrivers } from "./drivers.ts";
 import { ClaimManager } from "./manager.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { configMaps } from "../../client/resources.ts";
+import { makePod } from "../../pod/testing.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
-import { makePod } from "../testing/pods.ts";
 import { ObjectCache } from "./objects.ts";
 
 test("a missing object gives upstream's error, and is found once it is created", async () => {

@@ -19,7 +19,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
-import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../model/labels.ts";
+import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../../pod/labels.ts";
 
 /** The file is read this often even when no change was noticed, in milliseconds. */
 const REREAD_PERIOD = 20_000;

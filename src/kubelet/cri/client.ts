@@ -1,12 +1,12 @@
 // The CRI clients, and the conversion of their responses to the kubelet's types.
 
 import { labelText } from "../../platform/metrics.ts";
+import { containerInfo, OWNER_ANNOTATION, POD_NAME_LABEL, POD_NAMESPACE_LABEL, POD_UID_LABEL } from "../../pod/labels.ts";
+import type { RuntimeContainer, RuntimeContainerState, RuntimePod, RuntimeSandbox } from "../../pod/runtime-pod.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { ContainerState, ImageService, NamespaceMode, PodSandboxState, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type CallOptions, type Client, Code, RpcError } from "../../rpc/model/types.ts";
-import { containerInfo, OWNER_ANNOTATION, POD_NAME_LABEL, POD_NAMESPACE_LABEL, POD_UID_LABEL } from "../model/labels.ts";
 import { metrics } from "../model/metrics.ts";
-import type { RuntimeContainer, RuntimeContainerState, RuntimePod, RuntimeSandbox } from "../model/runtime-pod.ts";
 import { streamingImages, streamingRuntime } from "./list-streaming.ts";
 
 export interface Cri {

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { logger } from "../../platform/log.ts";
+import { POD_UID_LABEL } from "../../pod/labels.ts";
 import {
   ContainerEventResponseSchema,
   ContainerEventType,
@@ -8,7 +9,6 @@ import {
   PodSandboxState,
 } from "../../rpc/gen/cri/runtime_pb.ts";
 import { create } from "../../rpc/model/protobuf.ts";
-import { POD_UID_LABEL } from "../model/labels.ts";
 import type { Cri } from "./client.ts";
 import { Pleg } from "./pleg.ts";
 

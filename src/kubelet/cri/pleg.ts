@@ -4,11 +4,11 @@
 
 import type { Logger } from "../../platform/log.ts";
 import { retry } from "../../platform/time/wait.ts";
+import { POD_UID_LABEL } from "../../pod/labels.ts";
+import { emptyRuntimePod, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { ContainerEventType, PodSandboxState } from "../../rpc/gen/cri/runtime_pb.ts";
-import { POD_UID_LABEL } from "../model/labels.ts";
 import { metrics } from "../model/metrics.ts";
-import { emptyRuntimePod, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import { type Cri, containerStates, isRpcNotFound, isUnimplemented, podOf, rpcMessage, toContainer, toSandbox } from "./client.ts";
 import { terminationMessage } from "./termination-message.ts";
 

@@ -5,8 +5,8 @@ import { constants } from "node:fs";
 import { open } from "node:fs/promises";
 import { resolve } from "node:path";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
+import { containerInfo } from "../../pod/labels.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
-import { containerInfo } from "../model/labels.ts";
 import { openLog } from "./log-file.ts";
 import { parseLogLine } from "./log-format.ts";
 

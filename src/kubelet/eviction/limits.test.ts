@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { FeatureGates } from "../../api/features/gates.ts";
-import { makePod } from "../testing/pods.ts";
+import { makePod } from "../../pod/testing.ts";
 import { hasStorageLimits, storageExcess } from "./limits.ts";
 
 const MIB = 2 ** 20;

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { SYSTEM_CLUSTER_CRITICAL } from "../../api/rules/well-known.ts";
 import { logger } from "../../platform/log.ts";
+import type { Ended } from "../../pod/lifecycle.ts";
+import { makePod } from "../../pod/testing.ts";
 import type { Threshold } from "../model/thresholds.ts";
 import type { PodContext } from "../pod/context.ts";
-import type { Ended } from "../pod/lifecycle.ts";
-import { makePod } from "../testing/pods.ts";
 import { EvictionManager } from "./manager.ts";
 
 const rootDir = mkdtempSync(`${tmpdir()}/kubun-eviction-`);

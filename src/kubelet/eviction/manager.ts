@@ -2,11 +2,11 @@
 // pkg/kubelet/eviction).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
+import { isCritical } from "../../pod/labels.ts";
+import type { Ended } from "../../pod/lifecycle.ts";
 import { rpcMessage } from "../cri/client.ts";
-import { isCritical } from "../model/labels.ts";
 import { type Observations, Pressure, signals, type Threshold, type Verdict } from "../model/thresholds.ts";
 import { type PodContext, recorder } from "../pod/context.ts";
-import type { Ended } from "../pod/lifecycle.ts";
 import { hasStorageLimits, storageExcess } from "./limits.ts";
 import { imageFsPath, observe, storedBy, usesOf } from "./observe.ts";
 import { evictionMessage, ranked } from "./rank.ts";

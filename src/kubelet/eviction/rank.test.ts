@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { makePod } from "../testing/pods.ts";
+import { makePod } from "../../pod/testing.ts";
 import { evictionMessage, type PodUse, ranked } from "./rank.ts";
 
 const MIB = 2 ** 20;

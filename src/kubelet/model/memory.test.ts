@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { cgroupPageSize, hugePagesResource } from "./huge-pages.ts";
+import { cgroupPageSize, hugePagesResource } from "../../pod/huge-pages.ts";
 import { memoryControls, type NodeMemory, swapLimit } from "./memory.ts";
 
 const GIB = 2 ** 30;

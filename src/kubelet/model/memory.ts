@@ -1,9 +1,11 @@
 // Memory controls besides the limit: swap (KEP-2400), huge pages and group OOM kills. Pure.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toBytes } from "../../api/quantity.ts";
 import { podQos } from "../../api/rules/qos.ts";
-import { type HugePages, hugePageLimits } from "./huge-pages.ts";
-import { isCritical } from "./labels.ts";
+import { type HugePages, hugePageLimits } from "../../pod/huge-pages.ts";
+import { isCritical } from "../../pod/labels.ts";
+import { PAGE } from "../../pod/resources.ts";
 
 export interface NodeMemory {
   /** Bytes. */
@@ -24,9 +26,6 @@ export function swapLimit(pod: coreV1.Pod, { resources }: coreV1.Container, node
   const [request, limit] = [toBytes(resources?.requests?.memory ?? "0"), toBytes(resources?.limits?.memory ?? "0")];
   return request === limit || request > node.memory ? 0 : Math.floor((request / node.memory) * node.swap);
 }
-
-/** The kernel rounds memory limits down to whole pages. */
-export const PAGE = 4096;
 
 /** Bytes above which the kernel throttles a container; undefined for none. */
 function memoryHigh({ resources }: coreV1.Container, limit: number, { memoryThrottling }: NodeMemory): number | undefined {

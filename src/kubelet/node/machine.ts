@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, statfsSync } from "node:fs";
 import { availableParallelism, hostname, networkInterfaces, release, totalmem } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { DEFAULT_VERSION, type KubernetesVersion, releaseOf } from "../../api/version.ts";
-import { type HugePages, hugePagesResource } from "../model/huge-pages.ts";
+import { type HugePages, hugePagesResource } from "../../pod/huge-pages.ts";
 
 function read(path: string): string | undefined {
   try {

@@ -16,13 +16,13 @@ import {
 } from "../../client/resources.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { logger } from "../../platform/log.ts";
+import { makePod } from "../../pod/testing.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { TestCsiDriver } from "../../testing/csi-driver.ts";
 import { lacks } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { TokenManager } from "../config/tokens.ts";
 import { KubeletTestApi } from "../testing/api.ts";
-import { makePod } from "../testing/pods.ts";
 import { staged } from "../volumes/csi-data.ts";
 import { attachmentName } from "../volumes/csi-names.ts";
 import { VolumeManager } from "../volumes/manager.ts";

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
+import { container, makePod, runtimePod } from "../../pod/testing.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { DevicePlugin, Registration } from "../../rpc/gen/kubelet/deviceplugin_pb.ts";
 import { createRpcServer, type RpcListener, service } from "../../rpc/server.ts";
-import { container, makePod, runtimePod } from "../testing/pods.ts";
 import { Devices, devicesDir } from "./devices.ts";
 
 setDefaultTimeout(20_000);

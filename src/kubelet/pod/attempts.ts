@@ -1,9 +1,9 @@
 // Tracks attempts to start a pod's containers: their images, last failures and retry times.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
+import type { WaitReason } from "../../pod/container-status.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type ImageFound, WaitError } from "../images/manager.ts";
-import type { WaitReason } from "./container-status.ts";
 
 /** Backoff in milliseconds for failures that no event would retry. */
 const retryBackoff = { initial: 500, max: 10_000 };

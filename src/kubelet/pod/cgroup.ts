@@ -8,10 +8,10 @@ import { podRequests } from "../../api/rules/resources.ts";
 import { cgroupDir } from "../../platform/linux/cgroup.ts";
 import { type CgroupLimits, limitCgroup, raisedLimits, releaseCgroup } from "../../platform/linux/cgroup-limits.ts";
 import type { Logger } from "../../platform/log.ts";
+import { type HugePages, hugePageLimits } from "../../pod/huge-pages.ts";
+import { cpuQuota, cpuShares, DEFAULT_CPU_PERIOD, podTotals } from "../../pod/resources.ts";
 import { type CgroupLayout, podCgroup, podsCgroup, possibleCgroups, qosCgroup } from "../model/cgroup-names.ts";
-import { type HugePages, hugePageLimits } from "../model/huge-pages.ts";
 import { metrics } from "../model/metrics.ts";
-import { cpuQuota, cpuShares, DEFAULT_CPU_PERIOD, podTotals } from "../model/resources.ts";
 
 export interface PodLimits {
   /** The PID limit per pod; -1 for unlimited. */

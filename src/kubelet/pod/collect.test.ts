@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { container, exited, runtimePod, sandbox } from "../testing/pods.ts";
+import { container, exited, runtimePod, sandbox } from "../../pod/testing.ts";
 import { superfluous } from "./collect.ts";
 
 test("the two newest instances of each container are kept, with their sandboxes", () => {

@@ -1,5 +1,5 @@
+import { isLive, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { isRpcNotFound, rpcMessage } from "../cri/client.ts";
-import { isLive, type RuntimePod } from "../model/runtime-pod.ts";
 import type { PodContext } from "./context.ts";
 
 /** Of each name the newest container is kept, and the one before it for its log. */

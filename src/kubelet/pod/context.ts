@@ -6,13 +6,13 @@ import type { KubernetesVersion } from "../../api/version.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
+import type { Backoff } from "../../pod/backoff.ts";
+import type { Allocatable } from "../../pod/field-path.ts";
 import type { ClaimManager } from "../claims/manager.ts";
 import type { ObjectCache } from "../config/objects.ts";
 import type { Cri } from "../cri/client.ts";
 import type { Pleg } from "../cri/pleg.ts";
 import type { ImageManager, RecordEvent } from "../images/manager.ts";
-import type { Backoff } from "../model/backoff.ts";
-import type { Allocatable } from "../model/field-path.ts";
 import type { StartCounts } from "../model/start-counts.ts";
 import type { Devices } from "../plugins/devices.ts";
 import type { ProbeManager } from "../probes/manager.ts";
@@ -85,6 +85,3 @@ function fieldPath(pod: coreV1.Pod, name: string): string {
   if (pod.spec.initContainers?.some((c) => c.name === name)) return `spec.initContainers{${name}}`;
   return `spec.ephemeralContainers{${name}}`;
 }
-
-/** "name_namespace(uid)", as messages name a pod. */
-export const podTitle = (pod: coreV1.Pod) => `${pod.metadata.name}_${pod.metadata.namespace}(${pod.metadata.uid})`;

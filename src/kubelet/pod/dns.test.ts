@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { makePod } from "../testing/pods.ts";
+import { makePod } from "../../pod/testing.ts";
 import { inheritedDns, kernelHostname, parseResolvConf, podDns, withinDnsLimits } from "./dns.ts";
 import { hostsFile } from "./hosts-file.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
-import { restoredPod } from "../model/runtime-pod.ts";
-import { container, exited, makePod, runtimePod, sandbox } from "../testing/pods.ts";
+import { restoredPod } from "../../pod/runtime-pod.ts";
+import { container, exited, makePod, runtimePod, sandbox } from "../../pod/testing.ts";
 import { Grace } from "./grace.ts";
 import { gracePeriod, type KillContext, killContainer, killPod, resetContainers } from "./killer.ts";
 

@@ -3,8 +3,8 @@
 // pkg/kubelet/kuberuntime).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { sidecarsOf } from "../../api/rules/pods.ts";
+import { isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { ignoreNotFound, rpcMessage } from "../cri/client.ts";
-import { isLive, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import { type PodContext, recorder } from "./context.ts";
 import type { Grace } from "./grace.ts";
 import { HookError, runHook } from "./lifecycle-hooks.ts";

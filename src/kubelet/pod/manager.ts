@@ -3,15 +3,15 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { isSamePath } from "../../platform/real-path.ts";
+import { dependsOnNode, type Place, type Refusal, refusal } from "../../pod/admission.ts";
+import { Allocations, resizeMessage } from "../../pod/allocations.ts";
+import { isStaticPod } from "../../pod/labels.ts";
+import type { Ended } from "../../pod/lifecycle.ts";
+import { type RuntimePod, restoredPod } from "../../pod/runtime-pod.ts";
 import { rpcMessage } from "../cri/client.ts";
-import { isStaticPod } from "../model/labels.ts";
-import { type RuntimePod, restoredPod } from "../model/runtime-pod.ts";
-import { dependsOnNode, type Place, type Refusal, refusal } from "./admission.ts";
-import { Allocations, resizeMessage } from "./allocations.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { Grace } from "./grace.ts";
 import { gracePeriod, killPod, removePod } from "./killer.ts";
-import type { Ended } from "./lifecycle.ts";
 import { removeOrphaned } from "./removal.ts";
 import { PodWorker } from "./worker.ts";
 

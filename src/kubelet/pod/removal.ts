@@ -4,8 +4,9 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { pods } from "../../client/resources.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { podTitle } from "../../pod/title.ts";
 import { podLogDirectory } from "./config.ts";
-import { type PodContext, podTitle } from "./context.ts";
+import type { PodContext } from "./context.ts";
 import { removePod } from "./killer.ts";
 import { removeLogs } from "./log-directories.ts";
 

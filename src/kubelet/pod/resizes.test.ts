@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import type { RuntimeContainer, RuntimePod } from "../model/runtime-pod.ts";
-import type { PodActions } from "./actions.ts";
+import type { PodActions } from "../../pod/actions.ts";
+import type { RuntimeContainer, RuntimePod } from "../../pod/runtime-pod.ts";
 import { Resizes } from "./resizes.ts";
 
 const cpu = (limit: string): coreV1.ResourceRequirements => ({ limits: { cpu: limit }, requests: { cpu: limit } });

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { makePod } from "../../pod/testing.ts";
 import { NamespaceMode } from "../../rpc/gen/cri/runtime_pb.ts";
-import { makePod } from "../testing/pods.ts";
 import { containerSecurity, sandboxSecurity } from "./security.ts";
 
 const security = (securityContext?: coreV1.SecurityContext, spec: Partial<coreV1.PodSpec> = {}) =>

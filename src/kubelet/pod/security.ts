@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { allContainers } from "../../api/rules/pods.ts";
+import { ConfigError } from "../../pod/config-error.ts";
 import {
   type LinuxContainerSecurityContextSchema,
   type LinuxSandboxSecurityContextSchema,
@@ -12,7 +13,6 @@ import {
   SecurityProfile_ProfileType,
   SupplementalGroupsPolicy,
 } from "../../rpc/gen/cri/runtime_pb.ts";
-import { ConfigError } from "../model/config-error.ts";
 import type { ImageUser } from "../model/runtime-config.ts";
 import type { UserNamespace } from "./user-namespaces.ts";
 

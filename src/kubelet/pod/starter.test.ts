@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { makePod, runtimePod, sandbox } from "../testing/pods.ts";
+import { makePod, runtimePod, sandbox } from "../../pod/testing.ts";
 import type { PodContext } from "./context.ts";
 import { startContainer } from "./starter.ts";
 

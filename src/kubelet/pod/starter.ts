@@ -6,24 +6,23 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { withPathInside } from "../../platform/linux/secure-join.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
+import { ConfigError } from "../../pod/config-error.ts";
+import { environment } from "../../pod/env.ts";
+import { crashLoopWait, nextRestartCount } from "../../pod/restarts.ts";
+import { findContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
+import { utf8 } from "../../pod/utf8.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type DockerConfig, dockerConfig } from "../images/credentials.ts";
-import { goDuration, type ImageFound, WaitError } from "../images/manager.ts";
-import { ConfigError } from "../model/config-error.ts";
-import { containerHash } from "../model/labels.ts";
+import { type ImageFound, WaitError } from "../images/manager.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
-import { findContainer, type RuntimePod } from "../model/runtime-pod.ts";
-import { utf8 } from "../model/utf8.ts";
 import { containerMounts } from "../volumes/mount-list.ts";
 import { containerConfig, containerLogPath, podLogDirectory, sandboxConfig } from "./config.ts";
-import { type PodContext, podTitle, recorder } from "./context.ts";
+import { type PodContext, recorder } from "./context.ts";
 import { podDns, withinDnsLimits } from "./dns.ts";
-import { environment } from "./env.ts";
 import { Grace } from "./grace.ts";
 import { hostsFile } from "./hosts-file.ts";
 import { gracePeriod, killContainer } from "./killer.ts";
 import { HookError, runHook } from "./lifecycle-hooks.ts";
-import { removedForRestart } from "./restart-all.ts";
 import { serviceEnv } from "./service-env.ts";
 import { unenforced } from "./unenforced.ts";
 
@@ -32,9 +31,6 @@ export interface Sandbox {
   config: SandboxConfig;
   ips: string[];
 }
-
-export const backoffKey = (pod: coreV1.Pod, container: coreV1.Container) =>
-  `${podTitle(pod)}_${container.name}_${containerHash(container)}`;
 
 /** The handler of a pod's RuntimeClass; "" for the runtime's own. */
 export async function runtimeHandler(ctx: PodContext, pod: coreV1.Pod): Promise<string> {
@@ -119,16 +115,10 @@ export async function writeHosts(ctx: PodContext, pod: coreV1.Pod, ips: readonly
 
 /** Throws WaitError CrashLoopBackOff while a container must not be started again. */
 export function checkCrashLoop(ctx: PodContext, pod: coreV1.Pod, container: coreV1.Container, rt: RuntimePod, now: number): void {
-  const last = findContainer(rt, container.name);
-  if (last?.state !== "exited") return;
-  const key = backoffKey(pod, container);
-  const left = ctx.backoff.remaining(key, last.finishedAt, now);
-  if (left > 0) {
-    recorder(ctx, pod, container)("Warning", "BackOff", `Back-off restarting failed container ${container.name} in pod ${podTitle(pod)}`);
-    const message = `back-off ${goDuration(ctx.backoff.get(key))} restarting failed container=${container.name} pod=${podTitle(pod)}`;
-    throw new WaitError("CrashLoopBackOff", message, { retryAfter: left });
-  }
-  ctx.backoff.next(key, last.finishedAt, now);
+  const wait = crashLoopWait(ctx.backoff, pod, container, rt, now);
+  if (!wait) return;
+  recorder(ctx, pod, container)("Warning", "BackOff", wait.event);
+  throw new WaitError(wait.reason, wait.message, { retryAfter: wait.left });
 }
 
 /** The image of a container, pulled if need be. */
@@ -188,16 +178,6 @@ async function pullSecrets(ctx: PodContext, pod: coreV1.Pod): Promise<DockerConf
   return configs;
 }
 
-/** How often a container that the runtime has forgotten was restarted, going by the pod's last status. */
-function restartsBefore(pod: coreV1.Pod, name: string): number {
-  const all = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
-  const old = all.find((s) => s.name === name);
-  if (!old) return 0;
-  // Its removal has counted as the restart.
-  if (old.state?.waiting && !old.containerID && old.lastState?.terminated?.reason === removedForRestart.reason) return old.restartCount;
-  return old.containerID || old.lastState?.terminated ? old.restartCount + 1 : old.restartCount;
-}
-
 export interface StartInput {
   pod: coreV1.Pod;
   container: coreV1.Container;
@@ -212,8 +192,7 @@ export interface StartInput {
 export async function startContainer(ctx: PodContext, input: StartInput): Promise<void> {
   const { pod, container, sandbox, image, rt } = input;
   const record = recorder(ctx, pod, container);
-  const last = findContainer(rt, container.name);
-  const restartCount = last ? last.restartCount + 1 : restartsBefore(pod, container.name);
+  const restartCount = nextRestartCount(pod, rt, container.name);
   const target = (container as coreV1.EphemeralContainer).targetContainerName;
 
   const images = await mountedImages(ctx, input);

@@ -1,9 +1,9 @@
 // Starting a pod's containers, in a sandbox that may have to be made first.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
+import type { PodActions } from "../../pod/actions.ts";
+import type { RuntimePod } from "../../pod/runtime-pod.ts";
 import { WaitError } from "../images/manager.ts";
-import type { RuntimePod } from "../model/runtime-pod.ts";
-import type { PodActions } from "./actions.ts";
 import type { Attempts } from "./attempts.ts";
 import { type PodContext, recorder } from "./context.ts";
 import {

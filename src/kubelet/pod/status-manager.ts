@@ -1,15 +1,14 @@
 // Writes pod statuses to the API server. Each pod has at most one patch in flight, and the latest status is sent next.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { revived, statusLists } from "../../api/rules/restarts.ts";
 import { isConflict, isForbidden, isNotFound } from "../../api/status.ts";
 import { pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import { isStaticPod } from "../model/labels.ts";
-import { statusPatch } from "./status-patch.ts";
+import { isStaticPod } from "../../pod/labels.ts";
+import { statusPatch, withEndsKept } from "../../pod/status-patch.ts";
 
 interface Entry {
   /** The UID in the API. For a static pod, it is that of the mirror pod, if one exists. */
@@ -24,16 +23,6 @@ interface Entry {
   dropsEvaluation?: boolean;
   writing?: Promise<void>;
   gone: boolean;
-}
-
-/** A container that ended for good can run again, in a new sandbox or on a node that lost its containers. The apiserver would refuse the whole status. */
-function withEndsKept({ spec, sent }: Entry, wanted: coreV1.PodStatus): coreV1.PodStatus {
-  let status = wanted;
-  for (const list of statusLists) {
-    const ended = revived(spec, list, sent, wanted);
-    if (ended.length > 0) status = { ...status, [list]: wanted[list]!.map((now) => ended.find(({ name }) => name === now.name) ?? now) };
-  }
-  return status;
 }
 
 export class StatusManager {
@@ -119,7 +108,7 @@ export class StatusManager {
     try {
       while (entry.wanted && entry.uid && !entry.gone && !this.#stop.signal.aborted) {
         const wanted = entry.wanted;
-        const allowed = withEndsKept(entry, wanted);
+        const allowed = withEndsKept(entry.spec, entry.sent, wanted);
         const { dropsEvaluation } = entry;
         entry.dropsEvaluation = false;
         const patch = statusPatch(entry.sent, allowed, dropsEvaluation);

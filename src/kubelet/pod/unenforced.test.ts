@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { makePod } from "../testing/pods.ts";
+import { makePod } from "../../pod/testing.ts";
 import { linuxResources } from "./config.ts";
 import { type Enforcement, unenforced } from "./unenforced.ts";
 

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { makePod } from "../testing/pods.ts";
+import { makePod } from "../../pod/testing.ts";
 import { PodUsers } from "./user-namespaces.ts";
 
 test("each user-namespaced pod gets a unique ID range that survives a restart", () => {

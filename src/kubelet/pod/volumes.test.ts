@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { makePod } from "../testing/pods.ts";
+import { makePod } from "../../pod/testing.ts";
 import type { PodContext } from "./context.ts";
 import { PodVolumes } from "./volumes.ts";
 

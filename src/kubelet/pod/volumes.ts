@@ -2,24 +2,13 @@
 // that show API objects brought up to date when these change.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { allContainers } from "../../api/rules/pods.ts";
+import { usedVolumes } from "../../pod/volumes.ts";
 import { AttachLimitError, MissingSourceError } from "../volumes/plugin.ts";
 import { type PodContext, recorder } from "./context.ts";
 
 /** The volumes can't be set up yet; each failure has its event. */
 export class VolumesNotReady extends Error {
   override name = "VolumesNotReady";
-}
-
-/** Returns the volumes that containers refer to. An ephemeral container can add more. */
-function usedVolumes({ spec }: coreV1.Pod): coreV1.Volume[] {
-  const names = new Set(
-    allContainers(spec).flatMap(({ volumeMounts = [], volumeDevices = [], env = [] }) => [
-      ...[...volumeMounts, ...volumeDevices].map(({ name }) => name),
-      ...env.map(({ valueFrom }) => valueFrom?.fileKeyRef?.volumeName),
-    ]),
-  );
-  return (spec.volumes ?? []).filter(({ name }) => names.has(name));
 }
 
 export class PodVolumes {

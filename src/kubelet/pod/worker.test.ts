@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { defaultGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
-import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../testing/pods.ts";
+import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../../pod/testing.ts";
 import type { PodContext } from "./context.ts";
 import { PodWorker } from "./worker.ts";
 

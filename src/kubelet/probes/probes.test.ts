@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, setSystemTime, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { issue } from "../../platform/crypto/certificate.ts";
+import { container, makePod, runtimePod, sandbox } from "../../pod/testing.ts";
 import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/gen/grpc/health/v1/health_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import { createRpcServer } from "../../rpc/server.ts";
 import type { Cri } from "../cri/client.ts";
 import { eventually } from "../testing/node.ts";
-import { container, makePod, runtimePod, sandbox } from "../testing/pods.ts";
 import { runProbe } from "./actions.ts";
 import { ProbeCounter } from "./counter.ts";
 import { ProbeManager } from "./manager.ts";

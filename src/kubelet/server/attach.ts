@@ -1,10 +1,10 @@
 // Attach for stdinOnce containers. Output is read from the start of the log so that none is lost, and the runtime's
 // attach carries the input.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type { RuntimeContainer } from "../../pod/runtime-pod.ts";
 import type { ExecSession, RemoteCommand, Sink, Upgrade } from "../../rpc/remotecommand/mod.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { parseLogLines } from "../cri/log-format.ts";
-import type { RuntimeContainer } from "../model/runtime-pod.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { AttachedOutput } from "./attached-output.ts";

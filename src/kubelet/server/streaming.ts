@@ -3,11 +3,11 @@
 
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { findContainer, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
 import { execStreams } from "../../rpc/remotecommand/protocol.ts";
 import { rpcMessage } from "../cri/client.ts";
-import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { HttpError, type RequestHead } from "./http.ts";

@@ -7,8 +7,8 @@ import { readJson, writeAtomic } from "../../platform/files.ts";
 import { systemBus } from "../../platform/linux/dbus/bus.ts";
 import type { Logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import type { Refusal } from "../pod/admission.ts";
-import type { Ended } from "../pod/lifecycle.ts";
+import type { Refusal } from "../../pod/admission.ts";
+import type { Ended } from "../../pod/lifecycle.ts";
 import { inGroups, type ShutdownGroup } from "./groups.ts";
 import { Logind } from "./logind.ts";
 

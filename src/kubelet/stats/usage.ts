@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { cgroupUsage } from "../../platform/linux/cgroup.ts";
 import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
+import { POD_UID_LABEL } from "../../pod/labels.ts";
 import type { PsiData, PsiStats } from "../../rpc/gen/cri/runtime_pb.ts";
 import { isUnimplemented, millis } from "../cri/client.ts";
 import { podCgroup } from "../model/cgroup-names.ts";
-import { POD_UID_LABEL } from "../model/labels.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { Pressure, Stalls } from "./pressure.ts";
 

@@ -1,5 +1,5 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { fieldValue, resourceValue } from "../model/field-path.ts";
+import { fieldValue, resourceValue } from "../../pod/field-path.ts";
 import type { Payload } from "./atomic-writer.ts";
 import { type RenderInput, rendered } from "./rendered.ts";
 

@@ -3,8 +3,8 @@ import { chmodSync, chownSync, mkdtempSync, rmSync, statfsSync, statSync, writeF
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
+import { makePod } from "../../pod/testing.ts";
 import { lacks } from "../../testing/needs.ts";
-import { makePod } from "../testing/pods.ts";
 import { emptyDir, hugePageSize, memorySize } from "./empty-dir.ts";
 import { MemoryVolumes } from "./memory-volumes.ts";
 import type { VolumeHost } from "./plugin.ts";

@@ -6,8 +6,8 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toBytes } from "../../api/quantity.ts";
 import { Errno, SystemError } from "../../platform/ffi.ts";
 import { MountFlag, mount } from "../../platform/linux/mount.ts";
-import { hugePagesOf, pageSize } from "../model/huge-pages.ts";
-import { podTotals } from "../model/resources.ts";
+import { hugePagesOf, pageSize } from "../../pod/huge-pages.ts";
+import { podTotals } from "../../pod/resources.ts";
 import { type MountPlugin, VolumeError } from "./plugin.ts";
 
 /** Returns a tmpfs size in bytes: the smallest of sizeLimit, the pod's memory limit and allocatable memory. */

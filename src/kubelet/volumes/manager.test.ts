@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { makePod } from "../testing/pods.ts";
+import { makePod } from "../../pod/testing.ts";
 import { persistentVolumeClaim } from "./claim.ts";
 import { VolumeManager, type VolumeOptions } from "./manager.ts";
 import type { MountPlugin } from "./plugin.ts";

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { detachAllUnder, mount, mountsUnder } from "../../platform/linux/mount.ts";
+import { makePod } from "../../pod/testing.ts";
 import { lacks } from "../../testing/needs.ts";
-import { makePod } from "../testing/pods.ts";
 import { containerMounts } from "./mount-list.ts";
 
 const root = process.getuid?.() === 0;

@@ -2,11 +2,11 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
+import type { Allocatable, PodAddresses } from "../../pod/field-path.ts";
 import type { ObjectCache } from "../config/objects.ts";
 import type { PodCertificates } from "../config/pod-certificates.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";
-import type { Allocatable, PodAddresses } from "../model/field-path.ts";
 import type { NodePaths } from "../model/node-paths.ts";
 import type { VolumeUsage } from "./usage.ts";
 

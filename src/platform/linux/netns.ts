@@ -4,8 +4,9 @@ import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } f
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { dottedSysctl } from "../sysctl-name.ts";
 import { bindMount, detachMount } from "./mount.ts";
-import { checkSysctls, dottedSysctl, sysctlFile } from "./sysctl.ts";
+import { checkSysctls, sysctlFile } from "./sysctl.ts";
 
 const flags = { net: 0x40000000, ipc: 0x08000000, uts: 0x04000000 } as const;
 export type NamespaceKind = keyof typeof flags;

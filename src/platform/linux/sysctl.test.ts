@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { checkSysctls, dottedSysctl, sysctlFile, sysctlNamespace } from "./sysctl.ts";
+import { dottedSysctl } from "../sysctl-name.ts";
+import { checkSysctls, sysctlFile, sysctlNamespace } from "./sysctl.ts";
 
 test("a name means the same file with either separator", () => {
   expect(sysctlFile("net.ipv4.tcp_rmem")).toBe("/proc/sys/net/ipv4/tcp_rmem");

@@ -1,6 +1,7 @@
 // Kernel parameters of a sandbox: the pod's own, over the defaults of containerd 2.
-import { dottedSysctl } from "../../platform/linux/sysctl.ts";
+
 import type { IdRange } from "../../platform/linux/user-namespace.ts";
+import { dottedSysctl } from "../../platform/sysctl-name.ts";
 
 const PING_GROUPS = "net.ipv4.ping_group_range";
 const MAX_GID = 2 ** 31 - 1;

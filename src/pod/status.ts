@@ -1,20 +1,20 @@
 // The status of a pod from its containers: phase, conditions and addresses
 // (upstream's generateAPIPodStatus and getPhase).
-import type { FeatureGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { isSidecar, isTerminalPhase, lasting, sidecarsOf } from "../../api/rules/pods.ts";
-import { qosClass } from "../../api/rules/qos.ts";
-import { canRestartAll, restartsAfter } from "../../api/rules/restarts.ts";
-import { timestamp } from "../../api/rules/time.ts";
-import { isStaticPod } from "../model/labels.ts";
-import type { RuntimePod } from "../model/runtime-pod.ts";
-import type { Verdicts } from "../model/verdicts.ts";
+import type { FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { isSidecar, isTerminalPhase, lasting, sidecarsOf } from "../api/rules/pods.ts";
+import { qosClass } from "../api/rules/qos.ts";
+import { canRestartAll, restartsAfter } from "../api/rules/restarts.ts";
+import { timestamp } from "../api/rules/time.ts";
 import { hasInitialized, sandboxProblem } from "./actions.ts";
 import type { PendingResize } from "./allocations.ts";
 import { type ContainerView, containerStatuses, finalStatuses } from "./container-status.ts";
+import { isStaticPod } from "./labels.ts";
 import type { Ended } from "./lifecycle.ts";
 import { podResourcesStatus } from "./pod-resources-status.ts";
 import { containersToRemove, RESTARTING_CONDITION, removedForRestart } from "./restart-all.ts";
+import type { RuntimePod } from "./runtime-pod.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 export interface StatusInput extends ContainerView {
   verdicts: Verdicts;

@@ -1,17 +1,17 @@
 // Pod admission (upstream's pkg/kubelet/lifecycle predicate handler). It repeats scheduler checks, because static pods
 // and pods with a nodeName bypass the scheduler, and two schedulers can conflict.
 
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { featuresToRun, undeclared } from "../../api/rules/declared-features.ts";
-import { comesFromClaim } from "../../api/rules/extended-resources.ts";
-import { hostPorts, portsConflict } from "../../api/rules/host-ports.ts";
-import { matchesRequired } from "../../api/rules/node-affinity.ts";
-import { podQos } from "../../api/rules/qos.ts";
-import { amount, isNative, podRequests } from "../../api/rules/resources.ts";
-import { untolerated } from "../../api/rules/taints.ts";
-import { nodeTaints } from "../../api/rules/well-known.ts";
-import { hugePagesOf } from "../model/huge-pages.ts";
-import { isCritical, isStaticPod } from "../model/labels.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { featuresToRun, undeclared } from "../api/rules/declared-features.ts";
+import { comesFromClaim } from "../api/rules/extended-resources.ts";
+import { hostPorts, portsConflict } from "../api/rules/host-ports.ts";
+import { matchesRequired } from "../api/rules/node-affinity.ts";
+import { podQos } from "../api/rules/qos.ts";
+import { amount, isNative, podRequests } from "../api/rules/resources.ts";
+import { untolerated } from "../api/rules/taints.ts";
+import { nodeTaints } from "../api/rules/well-known.ts";
+import { hugePagesOf } from "./huge-pages.ts";
+import { isCritical, isStaticPod } from "./labels.ts";
 import type { SysctlAllowlist } from "./sysctls.ts";
 
 /** Node allocatable. */

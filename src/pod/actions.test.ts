@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { restartsAfter } from "../../api/rules/restarts.ts";
-import type { RuntimePod } from "../model/runtime-pod.ts";
-import type { Verdicts } from "../model/verdicts.ts";
-import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../testing/pods.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { restartsAfter } from "../api/rules/restarts.ts";
 import { computePodActions, type PodActions } from "./actions.ts";
+import type { RuntimePod } from "./runtime-pod.ts";
+import { container, exited, makePod, runtimePod, sandbox, verdicts } from "./testing.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 /** One line for what is to be done, so that a table of cases can be read. */
 function summary(a: PodActions): string {

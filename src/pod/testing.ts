@@ -1,11 +1,11 @@
 // Builders of pods and runtime states for unit tests.
 
-import { defaultGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { kindNamed } from "../../api/kinds/mod.ts";
-import { containerHash } from "../model/labels.ts";
-import type { RuntimeContainer, RuntimePod, RuntimeSandbox } from "../model/runtime-pod.ts";
-import type { Verdicts } from "../model/verdicts.ts";
+import { defaultGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { kindNamed } from "../api/kinds/mod.ts";
+import { containerHash } from "./labels.ts";
+import type { RuntimeContainer, RuntimePod, RuntimeSandbox } from "./runtime-pod.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 /** Returns a pod as the API server would serve it. */
 export function makePod(spec: Partial<coreV1.PodSpec> = {}, metadata: Partial<coreV1.Pod["metadata"]> = {}): coreV1.Pod {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { makePod } from "../testing/pods.ts";
 import { containerAnnotations, containerHash, isMadeFrom } from "./labels.ts";
+import { makePod } from "./testing.ts";
 
 test("a container's hash is upstream's, and that of earlier versions is known", () => {
   const container = { name: "c", image: "kubun.dev/bun" };

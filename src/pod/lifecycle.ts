@@ -1,7 +1,7 @@
 // The state machine of a pod worker. Pure: the worker executes the effects.
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { isTerminalPhase } from "../../api/rules/pods.ts";
-import { isStaticPod } from "../model/labels.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { isTerminalPhase } from "../api/rules/pods.ts";
+import { isStaticPod } from "./labels.ts";
 
 /**
  * - running: the runtime is synced with the spec.

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { FeatureGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { makePod } from "../testing/pods.ts";
+import { FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
 import { parseDefaultSysctls, podSysctls, SysctlAllowlist } from "./sysctls.ts";
+import { makePod } from "./testing.ts";
 
 const refusal = (name: string, more: Partial<coreV1.PodSpec> = {}, patterns: string[] = []) =>
   new SysctlAllowlist(patterns).refusal(makePod({ securityContext: { sysctls: [{ name, value: "1" }] }, ...more }).spec);

@@ -1,16 +1,19 @@
 // Converts requests and limits to cgroup values and OOM scores.
 
-import type { FeatureGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { toBytes, toMilli } from "../../api/quantity.ts";
-import { isSidecar } from "../../api/rules/pods.ts";
-import { podQos, qosClass } from "../../api/rules/qos.ts";
-import { type Amounts, amount, podLimits, podRequests } from "../../api/rules/resources.ts";
-import { SYSTEM_NODE_CRITICAL } from "../../api/rules/well-known.ts";
+import type { FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { toBytes, toMilli } from "../api/quantity.ts";
+import { isSidecar } from "../api/rules/pods.ts";
+import { podQos, qosClass } from "../api/rules/qos.ts";
+import { type Amounts, amount, podLimits, podRequests } from "../api/rules/resources.ts";
+import { SYSTEM_NODE_CRITICAL } from "../api/rules/well-known.ts";
 
 /** Zero where there is none. */
 const milliCpu = (text: string | undefined): number => (text === undefined ? 0 : toMilli(text));
 const bytes = (text: string | undefined): number => (text === undefined ? 0 : toBytes(text));
+
+/** The kernel rounds memory limits down to whole pages. */
+export const PAGE = 4096;
 
 /** Microseconds. */
 export const DEFAULT_CPU_PERIOD = 100_000;

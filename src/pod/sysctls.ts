@@ -1,9 +1,9 @@
 // Which kernel parameters pods may set on a node (Kubernetes documentation,
 // "Using sysctls in a Kubernetes Cluster"; upstream's pkg/kubelet/sysctl).
-import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { sysctlNamespace as ipcOrNet } from "../../api/rules/sysctls.ts";
-import { dottedSysctl } from "../../platform/linux/sysctl.ts";
+import { defaultGates, type FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { sysctlNamespace as ipcOrNet } from "../api/rules/sysctls.ts";
+import { dottedSysctl } from "../platform/sysctl-name.ts";
 
 /** Safe sysctls are namespaced and cannot affect other pods. */
 const safe = [

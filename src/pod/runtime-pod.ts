@@ -1,5 +1,5 @@
 // The runtime state of a pod (upstream's kubecontainer.PodStatus).
-import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { ContainerEnding, DeviceIds } from "./labels.ts";
 
 export type RuntimeContainerState = "created" | "running" | "exited" | "unknown";

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
-import { cpuWeight } from "../../platform/linux/cgroup-limits.ts";
-import { makePod } from "../testing/pods.ts";
-import { containerCgroup, podCgroup, rootCgroup } from "./cgroup-names.ts";
+import { containerCgroup, podCgroup, rootCgroup } from "../kubelet/model/cgroup-names.ts";
+import { cpuWeight } from "../platform/linux/cgroup-limits.ts";
 import { containerResources, cpuQuota, cpuShares, oomScoreAdj, podTotals } from "./resources.ts";
+import { makePod } from "./testing.ts";
 
 const GI = 2 ** 30;
 const pod = (requests?: Record<string, string>, limits?: Record<string, string>) =>

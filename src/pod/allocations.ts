@@ -1,16 +1,15 @@
 // Tracks the resources allocated to pods. A resized pod keeps its allocation until the new one fits (KEP-1287;
 // upstream's pkg/kubelet/allocation). Pure.
-import { deepEqual } from "../../api/equal.ts";
-import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { evaluationOf } from "../../api/rules/deferred-resize.ts";
-import { memoryVolumesOf, resizesMemoryVolume } from "../../api/rules/memory-volumes.ts";
-import { lasting } from "../../api/rules/pods.ts";
-import { podQos } from "../../api/rules/qos.ts";
-import { amount, podRequests } from "../../api/rules/resources.ts";
-import { isStaticPod } from "../model/labels.ts";
-import type { MemoryVolumes } from "../volumes/memory-volumes.ts";
+import { deepEqual } from "../api/equal.ts";
+import { defaultGates, type FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { evaluationOf } from "../api/rules/deferred-resize.ts";
+import { memoryVolumesOf, resizesMemoryVolume } from "../api/rules/memory-volumes.ts";
+import { lasting } from "../api/rules/pods.ts";
+import { podQos } from "../api/rules/qos.ts";
+import { amount, podRequests } from "../api/rules/resources.ts";
 import { type Place, refusal, SHORTAGE } from "./admission.ts";
+import { isStaticPod } from "./labels.ts";
 
 /** Resources by container name, with pod-level resources under POD_LEVEL. */
 type Given = ReadonlyMap<string, coreV1.ResourceRequirements>;
@@ -107,7 +106,7 @@ export class Allocations {
   readonly #sizeLimits = new Map<string, SizeLimits>();
 
   /** Adds a pod. If a resize was pending before a kubelet restart, the allocation is restored from the pod's status and mounts. */
-  take(pod: coreV1.Pod, volumes?: Pick<MemoryVolumes, "due">): Settled {
+  take(pod: coreV1.Pod, volumes?: { due(pod: coreV1.Pod): readonly { name: string; from: number }[] }): Settled {
     const condition = pod.status?.conditions?.find((c) => c.type === PENDING);
     const statuses = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
     const given = new Map(allocationOf(pod));

@@ -2,13 +2,13 @@
 // function of the pod, the runtime's state and the probes' verdicts (upstream's
 // computePodActions, pkg/kubelet/kuberuntime).
 
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { isSidecar } from "../../api/rules/pods.ts";
-import { restartsAfter } from "../../api/rules/restarts.ts";
-import { isMadeFrom } from "../model/labels.ts";
-import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
-import type { Verdicts } from "../model/verdicts.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { isSidecar } from "../api/rules/pods.ts";
+import { restartsAfter } from "../api/rules/restarts.ts";
+import { isMadeFrom } from "./labels.ts";
 import { containersToRemove } from "./restart-all.ts";
+import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from "./runtime-pod.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 export type KillReason = "LivenessProbe" | "StartupProbe" | "Changed" | "Unknown";
 

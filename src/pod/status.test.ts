@@ -1,12 +1,12 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { defaultGates, FeatureGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import type { RuntimePod } from "../model/runtime-pod.ts";
-import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../testing/pods.ts";
+import { defaultGates, FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { WaitReason } from "./container-status.ts";
 import { podResourcesStatus } from "./pod-resources-status.ts";
+import type { RuntimePod } from "./runtime-pod.ts";
 import { podStatus, type StatusInput } from "./status.ts";
+import { container, exited, makePod, runtimePod, sandbox, verdicts } from "./testing.ts";
 
 const now = Date.UTC(2026, 0, 2);
 const input = (overrides: Partial<StatusInput> = {}): StatusInput => ({

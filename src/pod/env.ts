@@ -1,12 +1,12 @@
 // The environment of a container (upstream's makeEnvironmentVariables).
 
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { isNotFound } from "../../api/status.ts";
-import { ConfigError } from "../model/config-error.ts";
-import { expand, TextBudget } from "../model/expand.ts";
-import { type Allocatable, fieldValue, type PodAddresses, resourceValue } from "../model/field-path.ts";
-import { escapedText } from "../model/utf8.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { isNotFound } from "../api/status.ts";
+import { ConfigError } from "./config-error.ts";
 import { envFileValue } from "./env-file.ts";
+import { expand, TextBudget } from "./expand.ts";
+import { type Allocatable, fieldValue, type PodAddresses, resourceValue } from "./field-path.ts";
+import { escapedText } from "./utf8.ts";
 
 export interface EnvSources {
   configMap(name: string): Promise<coreV1.ConfigMap>;

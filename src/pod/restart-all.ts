@@ -1,8 +1,8 @@
 // The restart rule RestartAllContainers (KEP-5532): all init and regular containers are killed and removed,
 // and the pod starts over in the same sandbox and with the same volumes. Pure.
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { canRestartAll, restartAction } from "../../api/rules/restarts.ts";
-import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { canRestartAll, restartAction } from "../api/rules/restarts.ts";
+import { findContainer, type RuntimeContainer, type RuntimePod } from "./runtime-pod.ts";
 
 export const RESTARTING_CONDITION = "AllContainersRestarting";
 

@@ -1,8 +1,10 @@
 // The difference of two pod statuses as a strategic merge patch, so that
 // conditions that others write in between are not lost.
-import { deepEqual } from "../../api/equal.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { evaluated } from "../../api/rules/deferred-resize.ts";
+
+import { deepEqual } from "../api/equal.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { evaluated } from "../api/rules/deferred-resize.ts";
+import { revived, statusLists } from "../api/rules/restarts.ts";
 import { isOwn } from "./status.ts";
 
 type Addresses = { ip: string }[];
@@ -44,6 +46,16 @@ export function statusPatch(
   ];
   if (changes.length > 0) patch.conditions = changes;
   return Object.keys(patch).length > 0 ? patch : undefined;
+}
+
+/** A container that ended for good can run again, in a new sandbox or on a node that lost its containers. The apiserver would refuse the whole status. */
+export function withEndsKept(spec: coreV1.PodSpec, sent: coreV1.PodStatus, wanted: coreV1.PodStatus): coreV1.PodStatus {
+  let status = wanted;
+  for (const list of statusLists) {
+    const ended = revived(spec, list, sent, wanted);
+    if (ended.length > 0) status = { ...status, [list]: wanted[list]!.map((now) => ended.find(({ name }) => name === now.name) ?? now) };
+  }
+  return status;
 }
 
 const kubeletFields: ReadonlySet<string> = new Set([

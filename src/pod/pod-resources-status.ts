@@ -1,10 +1,9 @@
 // status.resources and status.allocatedResources of a pod as a whole (KEP-5419).
-import type { FeatureGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { fromMilli, fromValue } from "../../api/quantity.ts";
-import { type Amounts, podRequests } from "../../api/rules/resources.ts";
-import { PAGE } from "../model/memory.ts";
-import { podTotals, reportedLimits } from "../model/resources.ts";
+import type { FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { fromMilli, fromValue } from "../api/quantity.ts";
+import { type Amounts, podRequests } from "../api/rules/resources.ts";
+import { PAGE, podTotals, reportedLimits } from "./resources.ts";
 
 /** Up to these milli-CPUs the kernel has its minimum, which says nothing of the pod. */
 const MIN_REQUEST = 2;

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { makePod } from "../testing/pods.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
 import { type Seen, type Stage, step, timeLeft } from "./lifecycle.ts";
+import { makePod } from "./testing.ts";
 
 const pod = makePod();
 const deleted: coreV1.Pod = { ...pod, metadata: { ...pod.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } };

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { applyStrategicMergePatch } from "../../api/patch/strategic.ts";
-import { messageSchema } from "../../api/schema.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { applyStrategicMergePatch } from "../api/patch/strategic.ts";
+import { messageSchema } from "../api/schema.ts";
 import { statusPatch } from "./status-patch.ts";
 
 const before: coreV1.PodStatus = {

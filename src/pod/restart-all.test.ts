@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { FeatureGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import type { RuntimeContainer } from "../model/runtime-pod.ts";
-import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../testing/pods.ts";
+import { FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
 import { computePodActions } from "./actions.ts";
+import type { RuntimeContainer } from "./runtime-pod.ts";
 import { podStatus } from "./status.ts";
+import { container, exited, makePod, runtimePod, sandbox, verdicts } from "./testing.ts";
 
 const restartPolicyRules: coreV1.ContainerRestartRule[] = [{ action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } }];
 const watched = makePod({

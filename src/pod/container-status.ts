@@ -2,13 +2,13 @@
 // convertToAPIContainerStatuses).
 
 import { resolve } from "node:path";
-import type { FeatureGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { isSidecar } from "../../api/rules/pods.ts";
-import { restartsAfter } from "../../api/rules/restarts.ts";
-import { timestamp } from "../../api/rules/time.ts";
-import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
+import type { FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { isSidecar } from "../api/rules/pods.ts";
+import { restartsAfter } from "../api/rules/restarts.ts";
+import { timestamp } from "../api/rules/time.ts";
 import { isRestartingAll, removedForRestart } from "./restart-all.ts";
+import { findContainer, type RuntimeContainer, type RuntimePod } from "./runtime-pod.ts";
 
 /** Why a container is not running, kept from the last try to start it. */
 export interface WaitReason {

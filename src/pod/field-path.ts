@@ -1,6 +1,6 @@
 // The downward API: fields and resources of a pod as text.
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { toNumber } from "../../api/quantity.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { toNumber } from "../api/quantity.ts";
 
 export interface PodAddresses {
   podIPs: string[];

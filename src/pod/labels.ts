@@ -1,10 +1,10 @@
 // The labels and annotations by which a kubelet finds its pods in a runtime
 // again, with upstream's names (pkg/kubelet/types/labels.go), so that one
 // kubelet can take over from another.
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { fnv32a } from "../../api/rules/hash.ts";
-import { isMirrorPod, sidecarsOf } from "../../api/rules/pods.ts";
-import { SYSTEM_CLUSTER_CRITICAL } from "../../api/rules/well-known.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { fnv32a } from "../api/rules/hash.ts";
+import { isMirrorPod, sidecarsOf } from "../api/rules/pods.ts";
+import { SYSTEM_CLUSTER_CRITICAL } from "../api/rules/well-known.ts";
 
 export const POD_NAME_LABEL = "io.kubernetes.pod.name";
 export const POD_NAMESPACE_LABEL = "io.kubernetes.pod.namespace";

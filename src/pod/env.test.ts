@@ -1,12 +1,12 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { notFound } from "../../api/status.ts";
-import { expand } from "../model/expand.ts";
-import { unescapedBytes } from "../model/utf8.ts";
-import { makePod } from "../testing/pods.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { notFound } from "../api/status.ts";
+import { serviceEnv } from "../kubelet/pod/service-env.ts";
 import { type EnvSources, environment } from "./env.ts";
-import { serviceEnv } from "./service-env.ts";
+import { expand } from "./expand.ts";
+import { makePod } from "./testing.ts";
+import { unescapedBytes } from "./utf8.ts";
 
 const sources = (services: Record<string, string> = {}): EnvSources => ({
   configMap: async (name) => {

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
-import { FeatureGates } from "../../api/features/gates.ts";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { evaluated } from "../../api/rules/deferred-resize.ts";
-import { makePod } from "../testing/pods.ts";
+import { FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { evaluated } from "../api/rules/deferred-resize.ts";
 import type { Place } from "./admission.ts";
 import { Allocations, resizeMessage } from "./allocations.ts";
 import { SysctlAllowlist } from "./sysctls.ts";
+import { makePod } from "./testing.ts";
 
 const place: Place = {
   room: { pods: 10, cpu: "2", memory: "1Gi", "ephemeral-storage": "10Gi" },

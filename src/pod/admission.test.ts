@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { CONFIG_SOURCE_ANNOTATION } from "../model/labels.ts";
-import { makePod as anyPod } from "../testing/pods.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
 import { type Place, refusal } from "./admission.ts";
+import { CONFIG_SOURCE_ANNOTATION } from "./labels.ts";
 import { SysctlAllowlist } from "./sysctls.ts";
+import { makePod as anyPod } from "./testing.ts";
 
 const place: Place = {
   room: { pods: 3, cpu: "2", memory: "1Gi", "ephemeral-storage": "10Gi" },

@@ -1,7 +1,7 @@
 // Huge pages, as resources such as "hugepages-2Mi" and as the kernel names them. Pure.
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { fromValue, toBytes } from "../../api/quantity.ts";
-import { isHugePages } from "../../api/validation/resource-names.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { fromValue, toBytes } from "../api/quantity.ts";
+import { isHugePages } from "../api/validation/resource-names.ts";
 
 /** Bytes in pages of each size, by the resource. */
 export type HugePages = Readonly<Record<string, number>>;

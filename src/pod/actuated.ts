@@ -1,0 +1,104 @@
+// The resources that running containers have, and what a resize (KEP-1287) still has to change.
+import { deepEqual } from "../api/equal.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import type { PodActions } from "./actions.ts";
+import { podTotals } from "./resources.ts";
+import { findContainer, type RuntimeContainer, type RuntimePod } from "./runtime-pod.ts";
+
+type Resources = coreV1.ResourceRequirements;
+
+export interface Resize {
+  container: RuntimeContainer;
+  spec: coreV1.Container;
+  before: Resources;
+  after: Resources;
+}
+
+/** Returns which of CPU and memory changed. */
+const changes = (before: Resources, after: Resources): string[] =>
+  ["cpu", "memory"].filter((name) => before.limits?.[name] !== after.limits?.[name] || before.requests?.[name] !== after.requests?.[name]);
+
+/** The resources applied to a container. */
+interface Given {
+  readonly own: Resources;
+  readonly podLimits: Resources["limits"];
+}
+
+const wantedBy = (pod: coreV1.Pod, container: coreV1.Container): Given => ({
+  own: container.resources ?? {},
+  podLimits: pod.spec.resources?.limits,
+});
+
+/** A container without a CPU or memory limit has that of its pod. */
+function effective({ own, podLimits = {} }: Given): Resources {
+  const inherited = Object.entries(podLimits).filter(([name]) => name === "cpu" || name === "memory");
+  return inherited.length === 0 ? own : { ...own, limits: { ...Object.fromEntries(inherited), ...own.limits } };
+}
+
+export class ActuatedResources {
+  /** By container ID. */
+  readonly #actuated = new Map<string, Given>();
+
+  /** The spec whose totals the pod's cgroup has; undefined until its worker has looked at it once. */
+  ofPod: coreV1.PodSpec | undefined;
+
+  /** By name, the last container that was stopped for a resize. */
+  readonly #restarting = new Map<string, string>();
+
+  /** Returns a running container's actual resources for its status, if known. */
+  has({ id, resources, podLimits, state }: RuntimeContainer): Resources | undefined {
+    if (state !== "running") return undefined;
+    const given = this.#actuated.get(id) ?? (resources && { own: resources, podLimits });
+    if (!given) return undefined;
+    // Upstream reads the cgroup's values only into the lists that the container has. Its CPU weight follows an inherited limit too.
+    const { limits } = effective(given);
+    const { requests } = given.own;
+    return { limits: given.own.limits && limits, requests: requests && limits?.cpu ? { cpu: limits.cpu, ...requests } : requests };
+  }
+
+  /** The running containers whose resources differ from the spec. */
+  due(pod: coreV1.Pod, rt: RuntimePod): Resize[] {
+    return [...(pod.spec.initContainers ?? []), ...pod.spec.containers].flatMap((spec) => {
+      const container = findContainer(rt, spec.name);
+      if (container?.state !== "running") return [];
+      const wanted = wantedBy(pod, spec);
+      // A container without the annotation was created by another kubelet. Assume that it matches the spec.
+      const given = this.#actuated.get(container.id) ?? {
+        own: container.resources ?? wanted.own,
+        podLimits: container.podLimits ?? wanted.podLimits,
+      };
+      if (!container.resources || (wanted.podLimits && !container.podLimits)) this.#actuated.set(container.id, given);
+      const [before, after] = [effective(given), effective(wanted)];
+      return deepEqual(before, after) && deepEqual(given.own, wanted.own) ? [] : [{ container, spec, before, after }];
+    });
+  }
+
+  /** Whether the pod's cgroup does not have the totals of the pod yet. */
+  isPodDue({ spec }: coreV1.Pod): boolean {
+    return this.ofPod !== undefined && this.ofPod !== spec && !deepEqual(podTotals(this.ofPod), podTotals(spec));
+  }
+
+  /** Adds the restarts that a resize requires to the pod's actions. */
+  addRestarts(actions: PodActions, pod: coreV1.Pod, rt: RuntimePod): void {
+    if (actions.killPod || actions.reset) return;
+    for (const { container, spec, before, after } of this.due(pod, rt)) {
+      const changed = changes(before, after);
+      const restarts = spec.resizePolicy?.some((p) => p.restartPolicy === "RestartContainer" && changed.includes(p.resourceName));
+      if (!restarts || actions.kill.some((k) => k.container === container)) continue;
+      this.#restarting.set(spec.name, container.id);
+      actions.kill.push({ container, spec, message: `Container ${spec.name} resize requires restart`, reason: "Changed" });
+      (pod.spec.containers.includes(spec) ? actions.containers : actions.initContainers).push(spec);
+    }
+  }
+
+  /** Records that a running container now has the resources of its spec. */
+  applied(pod: coreV1.Pod, container: RuntimeContainer, spec: coreV1.Container): void {
+    this.#actuated.set(container.id, wantedBy(pod, spec));
+  }
+
+  /** Whether a container does not yet have the resources that the pod was granted. */
+  isInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
+    const awaitsSuccessor = this.#restarting.entries().some(([name, id]) => findContainer(rt, name)?.id === id);
+    return awaitsSuccessor || this.due(pod, rt).length > 0 || (this.isPodDue(pod) && pod.spec.resources !== undefined);
+  }
+}

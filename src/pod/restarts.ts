@@ -1,0 +1,61 @@
+// When a container that has exited starts again, and how its restarts are counted.
+
+import { formatDuration } from "../api/codec/time.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import type { Backoff } from "./backoff.ts";
+import type { WaitReason } from "./container-status.ts";
+import { containerHash } from "./labels.ts";
+import { removedForRestart } from "./restart-all.ts";
+import { findContainer, type RuntimePod } from "./runtime-pod.ts";
+import { podTitle } from "./title.ts";
+
+/** The first and the longest delay of CrashLoopBackOff, in milliseconds. */
+export const crashLoop = { initial: 10_000, max: 300_000 } as const;
+
+export const backoffKey = (pod: coreV1.Pod, container: coreV1.Container): string =>
+  `${podTitle(pod)}_${container.name}_${containerHash(container)}`;
+
+export interface CrashLoopWait extends WaitReason {
+  /** The message of the BackOff event. */
+  event: string;
+  /** Milliseconds until the container may start. */
+  left: number;
+}
+
+/** Returns why a container must not start again yet. If it may, the restart is recorded in `backoff`. */
+export function crashLoopWait(
+  backoff: Pick<Backoff, "get" | "next" | "remaining">,
+  pod: coreV1.Pod,
+  container: coreV1.Container,
+  rt: RuntimePod,
+  now: number,
+): CrashLoopWait | undefined {
+  const last = findContainer(rt, container.name);
+  if (last?.state !== "exited") return undefined;
+  const key = backoffKey(pod, container);
+  const left = backoff.remaining(key, last.finishedAt, now);
+  if (left <= 0) return void backoff.next(key, last.finishedAt, now);
+  const delay = formatDuration(Math.trunc(backoff.get(key)) * 1e6);
+  return {
+    reason: "CrashLoopBackOff",
+    message: `back-off ${delay} restarting failed container=${container.name} pod=${podTitle(pod)}`,
+    event: `Back-off restarting failed container ${container.name} in pod ${podTitle(pod)}`,
+    left,
+  };
+}
+
+/** How often a container that the runtime has forgotten was restarted, going by the pod's last status. */
+function restartsBefore(pod: coreV1.Pod, name: string): number {
+  const all = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
+  const old = all.find((s) => s.name === name);
+  if (!old) return 0;
+  // Its removal has counted as the restart.
+  if (old.state?.waiting && !old.containerID && old.lastState?.terminated?.reason === removedForRestart.reason) return old.restartCount;
+  return old.containerID || old.lastState?.terminated ? old.restartCount + 1 : old.restartCount;
+}
+
+/** The restart count of the container's next run. */
+export function nextRestartCount(pod: coreV1.Pod, rt: RuntimePod, name: string): number {
+  const last = findContainer(rt, name);
+  return last ? last.restartCount + 1 : restartsBefore(pod, name);
+}
