@@ -1,4 +1,5 @@
 // `kubun clone`: an independent copy of a cluster.
+
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
@@ -10,11 +11,12 @@ import { preloadDetached } from "../cluster/main-process.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { isRoot, isRootless } from "../cluster/model/owner.ts";
-import { remedy, startRemedy } from "../cluster/model/remedy.ts";
+import { remedy, startRemedy, storedCluster } from "../cluster/model/remedy.ts";
 import { parseClusterName } from "../cluster/model/state-dir.ts";
 import { checkMayChange, needsRoot } from "../cluster/model/sudo.ts";
+import { clusterTitle, kubernetesOf } from "../cluster/model/title.ts";
 import { isLinux } from "../platform/system.ts";
-import { type ClusterChoice, clusterToStart, findCluster } from "./model/find-cluster.ts";
+import { type ClusterChoice, clusterNames, clusterToStart, findCluster } from "./model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
 import { runAsMappedRoot } from "./model/mapped-root.ts";
 import { timeFlag } from "./model/time.ts";
@@ -46,7 +48,7 @@ export async function cloneInto(
   if (!isRoot() && cluster.rootless) {
     const at = options.at === undefined ? [] : [`--at=${new Date(options.at).toISOString()}`];
     const code = await runAsMappedRoot(["clone", "--start=false", ...at, dir.path, options.name ?? target.path]);
-    if (code !== 0) throw new Error(`failed to clone the cluster in ${dir.path}`);
+    if (code !== 0) throw new Error(`failed to clone ${clusterTitle(dir)}`);
     return [];
   }
   if (!isRoot() && needsRootToRun(cluster)) throw needsRoot("a clone of this cluster needs root");
@@ -73,6 +75,7 @@ export default command({
     kubeconfig: optionalText("FILE", "where to write the clone's admin kubeconfig, instead of switching kubectl's context"),
   },
   maxArguments: 2,
+  words: (_, args) => (args.length === 0 ? clusterNames() : []),
   async run({ at, start, kubeconfig }, [source, target]) {
     if (!source || !target) throw new UsageError("clone needs a cluster and a name for its copy: kubun clone SOURCE NAME");
     if (kubeconfig !== undefined && !start) throw new UsageError("--kubeconfig can't be used with --start=false: pass it to 'kubun up'");
@@ -83,7 +86,7 @@ export default command({
     for (const line of await cloneInto(source, dir, { name, at })) process.stdout.write(`${line}\n`);
     // The user's own command goes on from here.
     if (isRootless()) return;
-    if (!start) return void process.stdout.write(`Start it with ${startRemedy(dir)}.\n`);
+    if (!start) return void process.stdout.write(`Start it with ${startRemedy(dir)}. It has ${kubernetesOf(storedCluster(dir))}.\n`);
     return await up(dir, {}, { detach: true, verbosity: 0, kubeconfig: kubeconfig && resolve(kubeconfig) }, reporter, preloaded).catch(
       (error: unknown) => {
         process.stderr.write(

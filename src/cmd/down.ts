@@ -6,6 +6,7 @@ import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
+import { clusterTitle } from "../cluster/model/title.ts";
 import { interactiveStop } from "../cluster/node/end-programs.ts";
 import { removeAsMappedRoot } from "../cluster/rootless/id-map.ts";
 import { takeDown } from "../cluster/take-down.ts";
@@ -30,7 +31,7 @@ export default command({
   summary: "Stops a cluster and undoes its changes to the machine",
   suggestions: { "-v": "--purge", "--volumes": "--purge", "--timeout": "--grace-period" },
   examples: [
-    ["kubun down", "Stop the cluster and keep its data for the next 'kubun up'"],
+    ["kubun down --name dev", "Stop the cluster dev and keep its data for the next 'kubun up'"],
     ["kubun down --name dev --purge --grace-period 0", "Kill all pods at once and delete the cluster dev"],
   ],
   flags: {
@@ -47,12 +48,12 @@ export default command({
     ),
   },
   async run(values) {
-    const located = await locateCluster(values, { stops: true });
+    const located = await locateCluster(values, { stops: true, deletes: values.purge });
     const { orphan, inferred } = located;
     const cluster = orphan ?? located.dir.read();
     if (!cluster) return void process.stdout.write(`${whyMissing(located)}\n`);
     if (values.purge && inferred)
-      throw new UsageError(`--purge deletes only a cluster that you name; to delete the one in ${located.dir.path}, add ${inferred}`);
+      throw new UsageError(`--purge deletes only a cluster that you name; to delete ${clusterTitle(located.dir)}, add ${inferred}`);
     checkMayChange(cluster);
     if (values.purge && !orphan) checkDeletion(await lossOf(located.dir, cluster), { peers: leaveFirst(located.dir) });
     process.stdout.write(`stopping ${describe(located.dir, cluster)}\n`);

@@ -1,7 +1,10 @@
 // `kubun envtest`: a directory for KUBEBUILDER_ASSETS.
+
 import { createHash } from "node:crypto";
 import { join, resolve } from "node:path";
 import { kubernetesVersion } from "../api/features/option.ts";
+import { releaseOf } from "../api/version.ts";
+import { environmentVersion } from "../cluster/model/default-version.ts";
 import { giveIfUsersDirectory, invokingHome, makeDirectories, sudoUser } from "../cluster/model/owner.ts";
 import { readText, writeAtomic } from "../platform/files.ts";
 import { launcher } from "../platform/program.ts";
@@ -25,6 +28,7 @@ function scriptsOf(version: string, mode: string): Record<string, string> {
 export default command({
   name: "envtest",
   summary: "Prints a directory for KUBEBUILDER_ASSETS, in which kubun is kube-apiserver and etcd",
+  description: "KUBUN_KUBERNETES_VERSION chooses the version, unless the flag does.",
   examples: [
     ["export KUBEBUILDER_ASSETS=$(kubun envtest)", "Run envtest suites on kubun"],
     ["export KUBEBUILDER_ASSETS=$(kubun envtest --mode gc)", "Also collect garbage and delete namespaces"],
@@ -35,16 +39,18 @@ export default command({
     mode: envtestMode,
     dir: optionalText("DIR", "directory to write the programs to (default: one in kubun's cache)"),
   },
-  async run({ "kubernetes-version": version, mode, dir: given }) {
+  async run({ "kubernetes-version": flag, mode, dir: chosenDir }, _args, given) {
+    const version = given.has("kubernetes-version") ? flag : (environmentVersion() ?? flag);
     const scripts = Object.entries(scriptsOf(version, mode));
     // Each copy of kubun has its own, so that projects do not change each other's.
     const copy = createHash("sha256").update(launcher()).digest("hex").slice(0, 8);
-    const dir = resolve(given ?? join(cacheDir(invokingHome()), "envtest", `${version}-${mode}-${copy}`));
+    const dir = resolve(chosenDir ?? join(cacheDir(invokingHome()), "envtest", `${version}-${mode}-${copy}`));
     const foreign = scripts.find(([name]) => readText(join(dir, name))?.startsWith(HEADER) === false);
     if (foreign) throw new UsageError(`${join(dir, foreign[0])} exists and was not written by kubun: choose another --dir`);
     makeDirectories(dir, sudoUser());
     for (const [name, text] of scripts)
       if (readText(join(dir, name)) !== text) writeAtomic(join(dir, name), text, 0o755, giveIfUsersDirectory(dir));
+    process.stderr.write(`kubun: these programs run Kubernetes ${releaseOf(version)}\n`);
     process.stdout.write(`${dir}\n`);
   },
 });

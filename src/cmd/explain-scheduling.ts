@@ -63,7 +63,7 @@ export default command({
     ["kubun explain-scheduling web -n shop", "Show why a pod is pending, or how each node scores"],
     ["kubun explain-scheduling -f deployment.yaml", "Check where a workload's pods would fit before applying it"],
   ],
-  usage: "[POD]",
+  usage: "[[NAMESPACE/]POD]",
   maxArguments: 1,
   flags: {
     ...clusterFlags,
@@ -77,11 +77,13 @@ export default command({
     plugin: pluginFlag,
     output,
   },
-  async run(o, [name]) {
+  async run(o, [word]) {
+    // As this command and `status` print it: "shop/web".
+    const [, ofPod, name = word] = /^([^/]+)\/([^/]+)$/.exec(word ?? "") ?? [];
     if (name === undefined && !o.filename) throw new UsageError("explain-scheduling needs a pod: kubun explain-scheduling web, or -f FILE");
     const config = await anyClusterConfig(o.kubeconfig, o);
     const api = new HttpTransport(config);
-    const namespace = o.namespace ?? (config.namespace || "default");
+    const namespace = ofPod ?? o.namespace ?? (config.namespace || "default");
     const pod = o.filename
       ? await fromFile(api, o.filename, name, namespace)
       : await api.get<coreV1.Pod>({ ...pods, namespace, name: name! }).catch((error: unknown) => {

@@ -83,7 +83,9 @@ export default command({
     output,
   },
   maxArguments: 1,
-  async run(o, [name = ""], given) {
+  async run(o, [word = ""], given) {
+    // As this command prints it: "shop/web".
+    const [, namespace = o.namespace, name = word] = /^([^/]+)\/([^/]+)$/.exec(word) ?? [];
     const narrowing = name
       ? "a name"
       : (["namespace", "port", "verdict", "follow"] as const).map((f) => given.has(f) && `--${f}`).find(Boolean);
@@ -92,7 +94,7 @@ export default command({
     const config = await userConfig(o.kubeconfig, o);
     using services = servicesOf(config);
     const since = BigInt(Math.max(0, o.since ?? 0));
-    const request = { namespace: o.suggest ?? o.namespace, name, port: o.port, verdict: filters[o.verdict], since };
+    const request = { namespace: o.suggest ?? namespace, name, port: o.port, verdict: filters[o.verdict], since };
     const ask: Ask = (cursors) =>
       services.flows.listFlows({ ...request, cursors }, { timeout: TIMEOUT }).catch((error: unknown) => {
         const isDown = error instanceof RpcError && error.code === Code.Unavailable;

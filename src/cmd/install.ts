@@ -1,15 +1,18 @@
 // `kubun install`: has a cluster or a component start with the machine, and
 // brings one that is installed to this version.
+
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { nearest } from "../api/options/nearest.ts";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
 import { displayName, shortName } from "../cluster/model/component-names.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
+import { environmentVersion } from "../cluster/model/default-version.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
 import { commandLine, remedy } from "../cluster/model/remedy.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
+import { clusterTitle, kubernetesOf } from "../cluster/model/title.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { inits, runningInit } from "../cluster/service/init.ts";
 import { checkUnit, install, linkProgram, type Unit } from "../cluster/service/install.ts";
@@ -63,7 +66,7 @@ const savedSettings = (root: string, name: string): string | undefined =>
   existsSync(at(root, settingsOf(name))) ? readTextFile(at(root, settingsOf(name))) : undefined;
 
 /** The text of the service's settings file with these flags. Throws a UsageError for flags that the command would not take. */
-async function newSettings(root: string, { service: { name, load }, argv }: Asked): Promise<string> {
+export async function newSettings(root: string, { service: { name, load }, argv }: Asked): Promise<string> {
   const found = withConfigFlag(await load());
   const written = await flagsIn(found, argv);
   const flags = new Map((await found.forService?.(written)) ?? written);
@@ -72,6 +75,10 @@ async function newSettings(root: string, { service: { name, load }, argv }: Aske
   const adopted = name === "up" && root === "" ? await adoptedCluster(flags) : undefined;
   if (adopted) flags.set("data-dir", [adopted.path]);
   if (adopted?.read()?.backupSchedule !== undefined) delete defaults["backup-schedule"];
+  // The service does not have this shell's environment. A cluster that exists keeps its version.
+  const createsCluster = name === "up" && !adopted && !existsSync(join(await installedDataDir(root), "cluster.json"));
+  const version = createsCluster && !flags.has("kubernetes-version") ? environmentVersion() : undefined;
+  if (version) defaults["kubernetes-version"] = version;
   return settingsText(name, savedSettings(root, name), defaults, flags);
 }
 
@@ -80,7 +87,7 @@ async function checkSameDirectory(name: string, dir: DataDir): Promise<void> {
   const current = new DataDir(await installedDataDir("", name));
   if (current.path === dir.path || !existsSync(settingsOf(name)) || !current.read()) return;
   throw new UsageError(
-    `${settingsOf(name)} has the flags of the cluster in ${current.path}, not of the one in ${dir.path}: stop that cluster with ${remedy("down", current)} and move that file away, or delete both with ${asRoot(`uninstall ${name}`)}`,
+    `${settingsOf(name)} has the flags of ${clusterTitle(current)}, not of the one in ${dir.path}: stop that cluster with ${remedy("down", current)} and move that file away, or delete both with ${asRoot(`uninstall ${name}`)}`,
   );
 }
 
@@ -103,7 +110,7 @@ async function planUnit(root: string, service: Service, settings: string | undef
 function printCluster(dir: DataDir | undefined, isNew: boolean): void {
   const cluster = dir?.read();
   if (cluster)
-    process.stdout.write(`The service runs the cluster ${cluster.name ?? `in ${dir!.path}`}, whose data 'kubun uninstall' deletes.\n`);
+    process.stdout.write(`The service runs ${clusterTitle(dir!)}, with ${kubernetesOf(cluster)}. 'kubun uninstall' deletes its data.\n`);
   const others = cluster && isNew ? knownClusters().flatMap(({ name, id }) => (name && id !== cluster.id ? name : [])) : [];
   if (others.length > 0)
     process.stdout.write(
@@ -117,9 +124,9 @@ export default command({
   summary: "Installs or upgrades a cluster or a component as a service that starts at boot",
   usage: "[COMMAND [FLAGS OF COMMAND]]",
   examples: [
-    ["kubun install", "Install the cluster that 'kubun up' starts; with a newer kubun, upgrade all installed services"],
-    ["kubun install up --nodes 3", "Install it with flags of 'up', which are saved in /etc/kubun/up.yaml"],
-    ["kubun install up --name dev", "Run the existing cluster dev as the service; its pods keep running"],
+    ["kubun install up --name dev", "Run the cluster dev as a service; if it exists, its pods keep running"],
+    ["kubun install up --name dev --nodes 3", "Install it with flags of 'up', which are saved in /etc/kubun/up.yaml"],
+    ["kubun install", "With a newer kubun, upgrade all installed services; without any, install a new cluster"],
     ["kubun install join https://192.0.2.10:6443 --token TOKEN", "Install this machine as a worker node of another's cluster"],
     ["kubun install etcd", "Install a single component"],
   ],
@@ -130,7 +137,7 @@ export default command({
   },
   maxArguments: Number.POSITIVE_INFINITY,
   passesOn: true,
-  words: () => services.map(({ name }) => name).filter((name) => !name.includes(" ")),
+  words: () => services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
   async run({ root, init: wanted, start }, words) {
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
     // Other users have to reach the program, and the owner the kubeconfig.

@@ -7,8 +7,9 @@ import { currentContext, userKubeconfigs } from "../cluster/kubeconfig/user-conf
 import { giveIfUsersDirectory, makeDirectories } from "../cluster/model/owner.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { writeAtomic } from "../platform/files.ts";
-import { cacheDir, findKubectl } from "./kubectl/find.ts";
-import { clusterFlags, findCluster, locateCluster } from "./model/find-cluster.ts";
+import { kubectlCandidates } from "./kubectl/complete.ts";
+import { cacheDir, findKubectl, installedKubectl } from "./kubectl/find.ts";
+import { type ClusterChoice, clusterFlags, findCluster, locateCluster } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 
 /** The value of KUBECONFIG that selects the cluster. Unlike --context, it also reaches kubectl's plugins. */
@@ -43,6 +44,19 @@ async function isAboutUserConfig([verb, action = ""]: readonly string[]): Promis
   return cluster === undefined || (cluster.name !== undefined && !process.env.KUBUN_CLUSTER);
 }
 
+/** The cluster that a call is about, and the environment that leads kubectl to it. */
+async function select(choice: ClusterChoice, args: readonly string[]): Promise<{ version: string; env: NodeJS.ProcessEnv }> {
+  const isImplicit = (choice.name ?? choice["data-dir"]) === undefined;
+  const editsContexts = isImplicit && (await isAboutUserConfig(args));
+  const found = editsContexts || (isImplicit && needsNoCluster(args)) ? undefined : await findCluster(choice);
+  const follows = editsContexts || (isImplicit && found && (await isCurrentCluster(found.dir, found.cluster)));
+  // Under sudo, kubectl alone would read root's file.
+  const selection = follows
+    ? { KUBECONFIG: userKubeconfigs().join(":") || process.env.KUBECONFIG }
+    : found && { KUBECONFIG: await kubeconfigList(found) };
+  return { version: releaseOf(versionOf(found?.cluster)), env: { ...process.env, ...selection } };
+}
+
 export default command({
   name: "kubectl",
   summary: "Runs a kubectl that fits the cluster, and downloads one if the machine has none",
@@ -55,17 +69,15 @@ export default command({
   flags: clusterFlags,
   maxArguments: Number.POSITIVE_INFINITY,
   passesOn: "flags too",
-  async run(values, args, given) {
-    const isImplicit = given.size === 0;
-    const editsContexts = isImplicit && (await isAboutUserConfig(args));
-    const found = editsContexts || (isImplicit && needsNoCluster(args)) ? undefined : await findCluster(values);
-    const follows = editsContexts || (isImplicit && found && (await isCurrentCluster(found.dir, found.cluster)));
-    // Under sudo, kubectl alone would read root's file.
-    const selection = follows
-      ? { KUBECONFIG: userKubeconfigs().join(":") || process.env.KUBECONFIG }
-      : found && { KUBECONFIG: await kubeconfigList(found) };
-    const kubectl = await findKubectl(releaseOf(versionOf(found?.cluster)), (line) => process.stderr.write(`${line}\n`));
+  async complete(values, args) {
+    const { version, env } = await select(values, args.slice(0, -1));
+    const kubectl = await installedKubectl(version);
+    return kubectl ? kubectlCandidates(kubectl.path, args, env) : { list: [] };
+  },
+  async run(values, args) {
+    const { version, env } = await select(values, args);
+    const kubectl = await findKubectl(version, (line) => process.stderr.write(`${line}\n`));
     // The terminal, signals and the exit code are then kubectl's own.
-    process.execve!(kubectl, ["kubectl", ...args], { ...process.env, ...selection });
+    process.execve!(kubectl, ["kubectl", ...args], env);
   },
 });

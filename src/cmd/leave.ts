@@ -19,6 +19,7 @@ import { inits } from "../cluster/service/init.ts";
 import { installed, workingDirOf } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { shellWord } from "../platform/shell-word.ts";
+import { chosenCluster, clusterName } from "./model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
 
 /** The default directory of `join`. Data is never deleted on a guess, so another one is only suggested. */
@@ -71,6 +72,7 @@ export default command({
     ["kubun leave --force --purge", "The same if the cluster is gone, and even if the node holds volumes"],
   ],
   flags: {
+    name: clusterName("name or ID that 'kubun list' shows, instead of --data-dir"),
     "data-dir": optionalText("DIR", "data directory of the node (default: /var/lib/kubun/join)"),
     purge: bool(false, "leave even if the node holds PersistentVolumes, and delete their data"),
     "keep-volumes": bool(false, "leave even if the node holds PersistentVolumes, and keep their data for a later join"),
@@ -79,7 +81,7 @@ export default command({
   async run(values) {
     const keepsVolumes = values["keep-volumes"];
     if (keepsVolumes && values.purge) throw new UsageError("--purge deletes the volumes that --keep-volumes keeps: choose one");
-    const dir = values["data-dir"] === undefined ? defaultDir() : new DataDir(values["data-dir"]);
+    const dir = (values.name ?? values["data-dir"]) === undefined ? defaultDir() : chosenCluster(values).dir;
     setSubject(dir);
     const cluster = dir.read();
     if (!cluster) return void process.stdout.write(`no node in ${dir.path}: this machine has not joined a cluster\n`);

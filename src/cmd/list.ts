@@ -1,8 +1,10 @@
 // `kubun list`: every cluster of this machine.
+
 import { type KnownCluster, knownClusters } from "../cluster/catalog/catalog.ts";
 import { byContext } from "../cluster/catalog/select.ts";
 import { contextName } from "../cluster/kubeconfig/kubeconfig.ts";
 import { currentContext } from "../cluster/kubeconfig/user-config.ts";
+import { versionOf } from "../cluster/model/upgrade.ts";
 import { columns } from "../platform/text-table.ts";
 import { command } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
@@ -15,6 +17,8 @@ const describe = ({ name, id, state, path, cluster }: KnownCluster, isCurrent: b
   context: contextName(path, name),
   server: cluster?.server ?? "",
   nodes: cluster && (cluster.runtime === "none" ? 0 : cluster.nodes),
+  simulatedNodes: cluster && (cluster.simulatedNodes ?? 0),
+  kubernetesVersion: cluster && versionOf(cluster),
   controlPlanes: cluster && (cluster.worker ? 0 : (cluster.controlPlanes ?? 1)),
   dataDir: path,
   kubeconfig: cluster?.kubeconfig ?? "",
@@ -36,9 +40,17 @@ export default command({
     if (values.output === "json") return void process.stdout.write(`${JSON.stringify(clusters, null, 2)}\n`);
     if (clusters.length === 0) return void process.stderr.write("no clusters: 'kubun up --name NAME' creates one\n");
     const rows = clusters.map((c) => [
-      ...[c.name, c.id, c.status, String(c.nodes ?? ""), c.server, c.dataDir].map((cell) => cell || "-"),
+      ...[
+        c.name,
+        c.id,
+        c.status,
+        c.kubernetesVersion,
+        c.nodes === undefined ? "" : String(c.nodes + (c.simulatedNodes ?? 0)),
+        c.server,
+        c.dataDir,
+      ].map((cell) => cell || "-"),
       c.current ? "*" : "",
     ]);
-    process.stdout.write(`${columns([["NAME", "ID", "STATUS", "NODES", "SERVER", "DATA DIRECTORY", "CURRENT"], ...rows])}\n`);
+    process.stdout.write(`${columns([["NAME", "ID", "STATUS", "VERSION", "NODES", "SERVER", "DATA DIRECTORY", "CURRENT"], ...rows])}\n`);
   },
 });

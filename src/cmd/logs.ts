@@ -1,8 +1,10 @@
 // `kubun logs`: what a cluster's components logged, with kubectl's flags.
+
 import { createReadStream, readdirSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import { nearest } from "../api/options/nearest.ts";
+import { rowTitle } from "../cluster/model/component-names.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { printAll } from "../platform/output.ts";
 import { alsoCalled, components } from "./logs/components.ts";
@@ -15,7 +17,7 @@ import { exitWithReader } from "./model/reader.ts";
 /** A component's logger names, or undefined for all. Throws UsageError for an unknown component. */
 function loggersOf(name: string | undefined): readonly string[] | undefined {
   if (name === undefined) return undefined;
-  const parts = components[alsoCalled[name] ?? name];
+  const parts = components[alsoCalled[rowTitle(name)] ?? name];
   if (parts) return parts;
   const meant = nearest(name, [...Object.keys(components), ...Object.keys(alsoCalled)]);
   throw new UsageError(
@@ -44,10 +46,11 @@ export default command({
     tail: integer("N", -1, "number of most recent lines to print; -1 prints all", [-1, Number.MAX_SAFE_INTEGER]),
     since: duration(0, "print only lines newer than this duration, such as 5s, 2m or 3h"),
   },
-  maxArguments: 1,
+  // Some rows of `status` have several words.
+  maxArguments: 3,
   words: () => Object.keys(components),
-  async run(o, [name]) {
-    const parts = loggersOf(name);
+  async run(o, words) {
+    const parts = loggersOf(words.join(" ") || undefined);
     const files = logFiles((await findCluster(o)).dir);
     const now = new Date();
     const since = o.since > 0 ? now.getTime() - o.since : 0;

@@ -1,7 +1,6 @@
 // Runs one command from its words to its exit code.
 
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
-import { displayName } from "../cluster/model/component-names.ts";
 import { checkSystem } from "../cluster/model/needs-linux.ts";
 import { SpecError } from "../cluster/model/spec-error.ts";
 import { recordTypedWords } from "../cluster/model/typed-words.ts";
@@ -10,31 +9,17 @@ import { compileSoon } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { extendPath } from "../platform/runtime/which.ts";
-import { candidates } from "./completion/candidates.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";
 import { parseFlags, UsageError } from "./model/flags.ts";
-import { commandLines, helpText, section } from "./model/help.ts";
+import { helpText, terminalWidth } from "./model/help.ts";
 import { whileWorking } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
+import { fullOverview, shortOverview } from "./overview.ts";
 import { endWithStarter } from "./starter.ts";
 import { tellSuddenEnd } from "./sudden-end.ts";
 import { unknownCommand } from "./suggest.ts";
 import { commands, groups } from "./table.ts";
 import version from "./version.ts";
-
-const START = `kubun: Kubernetes on Bun
-
-  kubun up --detach    Start a cluster and print how to use it with kubectl
-  kubun status         Show the health of its components and nodes
-  kubun down           Stop it and undo its changes to the machine; --purge also deletes its data
-
-`;
-
-function overview(shown = groups, start = START): string {
-  const all = shown.flatMap(({ rows }) => rows);
-  const lists = shown.map(({ title, rows }) => section(title, commandLines(rows, all)));
-  return `${start}Usage:\n  kubun <command> [flags]\n${lists.join("")}\nRun 'kubun <command> --help' for a command's flags and examples.\n`;
-}
 
 const below = (group: readonly string[]) => commands.filter((c) => c.name.startsWith(`${group.join(" ")} `));
 
@@ -48,7 +33,7 @@ function groupOf([first = "", ...rest]: readonly string[]): string[] {
 function overviewOf(group: readonly string[], rest: readonly string[]): number {
   const asked = group.length > 0 && (rest[0] === "--help" || rest[0] === "-h");
   if (rest.length > 0 && !asked) throw unknownCommand(group, rest);
-  process.stdout.write(overview([{ title: "Commands", rows: below(group) }], ""));
+  process.stdout.write(fullOverview(terminalWidth(), [{ title: "Commands", rows: below(group) }]));
   return asked ? 0 : 2;
 }
 
@@ -58,8 +43,11 @@ async function printVersions(): Promise<number> {
 
 /** For shells, which ask what may come next (completion/scripts.ts). */
 async function complete(words: readonly string[]): Promise<number> {
-  const renamed = commands.flatMap((row) => (displayName(row.name) === row.name ? [] : { ...row, name: displayName(row.name) }));
-  const { list, paths = "" } = await candidates([...commands, ...renamed], words);
+  const { candidates } = await import("./completion/candidates.ts");
+  const { list, paths = "" } = await candidates(
+    groups.flatMap(({ label, rows }) => (label === undefined ? [] : rows)),
+    words,
+  );
   process.stdout.write([...list.map(({ text, help }) => `${text}\t${help}\n`), `:${paths}\n`].join(""));
   return 0;
 }
@@ -68,7 +56,7 @@ async function run(words: readonly string[]): Promise<number> {
   if (words[0] === "__complete") return complete(words.slice(1));
   const name = words[0];
   if (name === undefined || name === "help" || name === "--help" || name === "-h") {
-    process.stdout.write(overview());
+    process.stdout.write((words.includes("--all") ? fullOverview : shortOverview)(terminalWidth()));
     return name === undefined ? 2 : 0;
   }
   const row = commandOf(words);
@@ -86,7 +74,7 @@ async function run(words: readonly string[]): Promise<number> {
   if (rest.length === 1 && rest[0] === "--version" && !found.flags.version) return printVersions();
   const parsed = await withFile(found, parseFlags(found, rest));
   if (parsed.help) {
-    process.stdout.write(helpText(found, commands));
+    process.stdout.write(helpText(found, terminalWidth(), commands));
     return 0;
   }
   checkSystem(row.name);

@@ -39,7 +39,7 @@ function subcommandFirst(words: string[]): string[] {
 
 /** "kubun help up" is "kubun up --help", and "kubun --version" is "kubun version", as with kubectl and kind. */
 function spelledOut([first, ...rest]: readonly string[]): string[] {
-  if (first === "help" && rest.length > 0) return [...rest, "--help"];
+  if (first === "help" && rest.length > 0 && !rest[0]!.startsWith("-")) return [...rest, "--help"];
   return first === undefined ? [] : [first === "--version" ? "version" : first, ...rest];
 }
 

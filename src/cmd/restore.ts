@@ -1,4 +1,5 @@
 // `kubun restore`: makes a cluster out of a backup.
+
 import { statSync } from "node:fs";
 import { decodeArchive } from "../cluster/backup/archive.ts";
 import { isSnapshot, stateOfSnapshot } from "../cluster/backup/from-snapshot.ts";
@@ -10,8 +11,9 @@ import { isS3, s3Config } from "../cluster/model/backup-settings.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import { readPair } from "../cluster/model/dual-stack.ts";
 import { isRoot } from "../cluster/model/owner.ts";
-import { startRemedy } from "../cluster/model/remedy.ts";
+import { startRemedy, storedCluster } from "../cluster/model/remedy.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
+import { kubernetesOf } from "../cluster/model/title.ts";
 import { standardInput } from "../platform/runtime/stdin.ts";
 import { clusterName, clusterToStart } from "./model/find-cluster.ts";
 import { command, type Flag, optionalText, UsageError } from "./model/flags.ts";
@@ -82,7 +84,7 @@ export default command({
       `Restored ${summary.describe()} to ${dir.path}`,
       ...notes,
       ...summary.restoreNotes(),
-      `Start the cluster with ${startRemedy(dir)}.`,
+      `Start the cluster with ${startRemedy(dir)}. It has ${kubernetesOf(storedCluster(dir))}.`,
     ];
     process.stdout.write(`${lines.join("\n")}\n`);
   },

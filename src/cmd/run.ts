@@ -1,17 +1,20 @@
 // `kubun run`: a command with a cluster of its own.
+
 import { constants } from "node:os";
 import { resolve } from "node:path";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
+import { storedCluster } from "../cluster/model/remedy.ts";
 import { encodeValues } from "../cluster/model/spec-values.ts";
 import { becomeUser, userEnvironment } from "../cluster/model/sudo-user.ts";
+import { kubernetesOf } from "../cluster/model/title.ts";
 import { findProgram, forwardedSignals, runForwardingSignals } from "../cluster/processes/foreground.ts";
 import { resolveSpec } from "../cluster/spec/resolve.ts";
 import { keep } from "../cluster/temporary/keeper.ts";
 import { Keeper } from "../cluster/temporary/keeper-client.ts";
 import { command, UsageError } from "./model/flags.ts";
 import { runFlags, withRunDefaults } from "./run/flags.ts";
-import { withRequest } from "./up/request.ts";
+import { withEnvironmentVersion, withRequest } from "./up/request.ts";
 
 export default command({
   name: "run",
@@ -47,7 +50,8 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
       // A file from `kubun config` has the port of a cluster that may be running.
       const all = withRunDefaults(given.has("port") ? asked : { ...asked, port: 0 }, hasShape);
       // Here, an error can name the line of the file.
-      if (values.from === undefined) resolveSpec(undefined, all, { path: "", state: "stopped", nodeName: nodeNameOf() });
+      if (values.from === undefined)
+        resolveSpec(undefined, withEnvironmentVersion(all), { path: "", state: "stopped", nodeName: nodeNameOf() });
       return encodeValues(all);
     });
     const options = { detach: true, verbosity: values.v, owner: values.owner };
@@ -56,6 +60,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     for (const signal of forwardedSignals) process.on(signal, () => interrupted.resolve(128 + constants.signals[signal]));
     const started = await Promise.race([keeper.started, interrupted.promise]);
     if (typeof started === "number") return keeper.finish("interrupted").then(() => started);
+    process.stderr.write(`kubun: the temporary cluster runs ${kubernetesOf(storedCluster({ path: started.dataDir }))}\n`);
     const env = { ...inherited, KUBECONFIG: started.kubeconfig, KUBUN_CLUSTER: started.dataDir };
     const code = await runForwardingSignals(path, file, rest, env, (pid) => keeper.runs(pid));
     const isClean = await keeper.finish(code === 0 ? "passed" : "failed");

@@ -8,7 +8,7 @@ import { commands } from "./table.ts";
 
 /** Commands of kind, k3d, minikube, k3s and docker, by the command line that does the same here. */
 const equivalents: Readonly<Record<string, readonly string[]>> = {
-  "kubun up": ["start", "create", "init", "run", "server", "cluster create", "cluster start", "compose up"],
+  "kubun up --name NAME": ["start", "create", "init", "run", "server", "cluster create", "cluster start", "compose up"],
   "kubun up --nodes N": ["node add", "node create"],
   "kubun down": ["stop", "kill", "cluster stop", "compose down"],
   "kubun down --purge": ["delete", "destroy", "reset", "rm", "cluster delete"],
@@ -20,7 +20,8 @@ const equivalents: Readonly<Record<string, readonly string[]>> = {
   "kubun doctor": ["check", "check-config", "preflight"],
   "kubun hosts exec": ["ssh", "exec"],
   "kubun image build": ["build"],
-  "kubun image import": ["load", "import", "image load", "cache add"],
+  "kubun image import": ["import", "load image-archive"],
+  "kubun image load": ["load", "cache add"],
   "kubun image list": ["images"],
   "kubun image rm": ["rmi", "image remove", "image delete"],
   "kubun etcd snapshot save": ["snapshot", "etcd-snapshot"],
@@ -46,6 +47,6 @@ export function unknownCommand(group: readonly string[], rest: readonly string[]
   const near = nearest(rest[0]!, group.length > 0 ? names : [...names, ...Object.keys(aliases)]);
   const meant = equivalentOf([...group, ...rest]) ?? (near && displayName(prefix + near));
   const hint = meant ? `did you mean '${meant}'? ` : "";
-  const list = `'kubun ${`help ${displayName(prefix)}`.trim()}' lists the commands`;
+  const list = `'kubun help ${displayName(prefix).trim() || "--all"}' lists the commands`;
   return new UsageError(`unknown command ${JSON.stringify(displayName(prefix) + rest[0])}; ${hint}${list}`);
 }

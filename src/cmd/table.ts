@@ -1,4 +1,4 @@
-// Every command of kubun, in the order in which help tells them. Each is loaded
+// Every command of kubun, in the order in which help lists them. Each is loaded
 // when it is called, so that none pays for the others at start.
 import type { Row } from "./model/row.ts";
 import { services } from "./services.ts";
@@ -6,9 +6,17 @@ import { services } from "./services.ts";
 const isJoin = ({ name }: Row) => name === "join";
 const isUp = ({ name }: Row) => name === "up";
 
-export const groups: readonly { readonly title: string; readonly rows: readonly Row[] }[] = [
+interface Group {
+  readonly title: string;
+  /** The title in the short help. A group without one is internal, and is not completed either. */
+  readonly label?: string;
+  readonly rows: readonly Row[];
+}
+
+export const groups: readonly Group[] = [
   {
     title: "Clusters on this machine",
+    label: "Clusters",
     rows: [
       ...services.filter(isUp),
       {
@@ -29,7 +37,7 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
       {
         name: "kubectl",
         needsBun: true,
-        summary: "Runs a kubectl that fits the cluster, and downloads one if the machine has none",
+        summary: "Runs a kubectl that fits the cluster",
         load: async () => (await import("./kubectl.ts")).default,
       },
       {
@@ -54,103 +62,9 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./logs.ts")).default,
       },
       {
-        name: "backup",
-        needsBun: true,
-        summary: "Saves a running or stopped cluster's objects, keys and settings in one file",
-        load: async () => (await import("./backup.ts")).default,
-      },
-      {
-        name: "restore",
-        needsBun: true,
-        summary: "Creates a cluster from a backup, on this machine or another",
-        load: async () => (await import("./restore.ts")).default,
-      },
-      {
-        name: "rotate",
-        needsBun: true,
-        summary: "Replaces a cluster's CAs, service account key and encryption key on all its machines",
-        load: async () => (await import("./rotate.ts")).default,
-      },
-      {
-        name: "clone",
-        needsBun: true,
-        summary: "Starts an independent copy of a running or stopped cluster, with its images and volumes",
-        load: async () => (await import("./clone.ts")).default,
-      },
-      {
-        name: "history",
-        needsBun: true,
-        summary: "Shows how objects changed, when, and who changed them",
-        load: async () => (await import("./history.ts")).default,
-      },
-      {
-        name: "history forget",
-        needsBun: true,
-        summary: "Erases the history of an object or a namespace from disk",
-        load: async () => (await import("./history/forget.ts")).default,
-      },
-      {
-        name: "doctor",
-        summary: "Checks whether this machine can run a cluster, and shows how to fix problems",
-        load: async () => (await import("./doctor.ts")).default,
-      },
-      {
-        name: "install",
-        needsBun: true,
-        summary: "Installs or upgrades a cluster or a component as a service that starts at boot",
-        load: async () => (await import("./install.ts")).default,
-      },
-      {
-        name: "uninstall",
-        summary: "Stops and removes what 'kubun install' installed, with its data",
-        load: async () => (await import("./uninstall.ts")).default,
-      },
-      {
-        name: "machines list",
-        aliases: ["ls"],
-        summary: "Lists the machines of a cluster with their roles",
-        load: async () => (await import("./machines/list.ts")).default,
-      },
-      {
-        name: "machines remove",
-        aliases: ["rm"],
-        summary: "Removes a machine that can no longer run 'kubun leave' from the cluster",
-        load: async () => (await import("./machines/remove.ts")).default,
-      },
-      {
-        name: "machines recover",
-        summary: "Makes this machine the only control plane machine, after etcd has lost its quorum for good",
-        load: async () => (await import("./machines/recover.ts")).default,
-      },
-      {
-        name: "hosts list",
-        summary: "Lists the hosts of a multi-node or high-availability cluster",
-        load: async () => (await import("./hosts/list.ts")).default,
-      },
-      {
-        name: "hosts exec",
-        summary: "Runs a command in the network namespace of a host",
-        load: async () => (await import("./hosts/exec.ts")).default,
-      },
-      {
-        name: "hosts partition",
-        summary: "Partitions the network between hosts",
-        load: async () => (await import("./hosts/partition.ts")).default,
-      },
-      {
-        name: "hosts netem",
-        summary: "Adds latency, packet loss or a rate limit to hosts",
-        load: async () => (await import("./hosts/netem.ts")).default,
-      },
-      {
-        name: "hosts heal",
-        summary: "Removes all partitions and injected network faults",
-        load: async () => (await import("./hosts/heal.ts")).default,
-      },
-      {
         name: "image build",
         needsBun: true,
-        summary: "Builds an image from a directory and imports it into every node",
+        summary: "Builds an image and imports it into every node",
         load: async () => (await import("./image/build.ts")).default,
       },
       {
@@ -196,10 +110,63 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         summary: "Copies the first node's imported images to the nodes that lack them",
         load: async () => (await import("./image/sync.ts")).default,
       },
+      {
+        name: "backup",
+        needsBun: true,
+        summary: "Saves a running or stopped cluster's objects, keys and settings in one file",
+        load: async () => (await import("./backup.ts")).default,
+      },
+      {
+        name: "restore",
+        needsBun: true,
+        summary: "Creates a cluster from a backup, on this machine or another",
+        load: async () => (await import("./restore.ts")).default,
+      },
+      {
+        name: "rotate",
+        needsBun: true,
+        summary: "Replaces a cluster's CAs, service account key and encryption key on all its machines",
+        load: async () => (await import("./rotate.ts")).default,
+      },
+      {
+        name: "clone",
+        needsBun: true,
+        summary: "Starts an independent copy of a cluster, with its volumes",
+        load: async () => (await import("./clone.ts")).default,
+      },
+      {
+        name: "history",
+        needsBun: true,
+        summary: "Shows how objects changed, when, and who changed them",
+        load: async () => (await import("./history.ts")).default,
+      },
+      {
+        name: "history forget",
+        needsBun: true,
+        summary: "Erases the history of an object or a namespace from disk",
+        load: async () => (await import("./history/forget.ts")).default,
+      },
+      {
+        name: "doctor",
+        summary: "Checks this machine, and shows how to fix problems",
+        load: async () => (await import("./doctor.ts")).default,
+      },
+      {
+        name: "install",
+        needsBun: true,
+        summary: "Installs or upgrades a cluster or a component as a service that starts at boot",
+        load: async () => (await import("./install.ts")).default,
+      },
+      {
+        name: "uninstall",
+        summary: "Stops and removes what 'kubun install' installed, with its data",
+        load: async () => (await import("./uninstall.ts")).default,
+      },
     ],
   },
   {
     title: "Clusters of several machines",
+    label: "Machines",
     rows: [
       {
         name: "token create",
@@ -225,10 +192,28 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         summary: "Takes this machine out of the cluster that it joined, and deletes its node's data",
         load: async () => (await import("./leave.ts")).default,
       },
+      {
+        name: "machines list",
+        aliases: ["ls"],
+        summary: "Lists the machines of a cluster with their roles",
+        load: async () => (await import("./machines/list.ts")).default,
+      },
+      {
+        name: "machines remove",
+        aliases: ["rm"],
+        summary: "Removes a machine that can no longer run 'kubun leave' from the cluster",
+        load: async () => (await import("./machines/remove.ts")).default,
+      },
+      {
+        name: "machines recover",
+        summary: "Makes this machine the only control plane machine, after etcd has lost its quorum for good",
+        load: async () => (await import("./machines/recover.ts")).default,
+      },
     ],
   },
   {
     title: "Clusters for tests",
+    label: "Tests",
     rows: [
       {
         name: "run",
@@ -267,10 +252,36 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         summary: "Removes faults from a test cluster",
         load: async () => (await import("./fault/remove.ts")).default,
       },
+      {
+        name: "hosts list",
+        summary: "Lists the hosts of a multi-node or high-availability cluster",
+        load: async () => (await import("./hosts/list.ts")).default,
+      },
+      {
+        name: "hosts exec",
+        summary: "Runs a command in the network namespace of a host",
+        load: async () => (await import("./hosts/exec.ts")).default,
+      },
+      {
+        name: "hosts partition",
+        summary: "Partitions the network between hosts",
+        load: async () => (await import("./hosts/partition.ts")).default,
+      },
+      {
+        name: "hosts netem",
+        summary: "Adds latency, packet loss or a rate limit to hosts",
+        load: async () => (await import("./hosts/netem.ts")).default,
+      },
+      {
+        name: "hosts heal",
+        summary: "Removes all partitions and injected network faults",
+        load: async () => (await import("./hosts/heal.ts")).default,
+      },
     ],
   },
   {
     title: "Any cluster",
+    label: "Any cluster",
     rows: [
       {
         name: "explain-scheduling",
@@ -379,7 +390,11 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
       },
     ],
   },
-  { title: "Standalone components, with upstream's flags", rows: services.filter((row) => !isUp(row) && !isJoin(row)) },
+  {
+    title: "Standalone components, with upstream's flags",
+    label: "Components",
+    rows: services.filter((row) => !isUp(row) && !isJoin(row)),
+  },
   {
     title: "Internal commands",
     rows: [

@@ -9,11 +9,12 @@ import { clusterToStart } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 import { flags } from "./up/flags.ts";
 import { reporter } from "./up/report.ts";
-import { withName, withRequest } from "./up/request.ts";
+import { withEnvironmentVersion, withName, withRequest } from "./up/request.ts";
 
 export default command({
   name: "up",
   summary: "Starts a cluster on this machine",
+  description: "KUBUN_KUBERNETES_VERSION chooses the version of a new cluster, unless a flag or a ClusterSpec does.",
   suggestions: {
     "-d": "--detach",
     "--wait": "--detach",
@@ -37,10 +38,13 @@ export default command({
   },
   examples: [
     ["kubun up --name dev --detach", "Start the cluster dev with one node in the background"],
-    ["kubun up --detach --nodes 3 --network calico", "Start three nodes with Calico"],
+    ["kubun up --name dev --detach --nodes 3 --network calico", "Start three nodes with Calico"],
     ["kubun up --name dev --detach --kubernetes-version 1.36", "Create the cluster dev with Kubernetes 1.36, or upgrade it from 1.35"],
-    ["kubun up --detach --config cluster.yaml", "Start the cluster that a ClusterSpec describes; 'kubun config' prints one"],
-    ["kubun up --control-plane-only", "Run only the control plane, in the foreground and without root"],
+    ["kubun up --name dev --detach --config cluster.yaml", "Start the cluster that a ClusterSpec describes; 'kubun config' prints one"],
+    [
+      "kubun up --name sim --control-plane-only --simulated-nodes 100",
+      "Run only the control plane and simulated nodes, in the foreground and without root",
+    ],
   ],
   flags,
   settings: specSettings,
@@ -50,7 +54,8 @@ export default command({
     return withRequest({ values, given }, (request) => {
       const { dir, name } = clusterToStart({ name: request.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
       const kubeconfig = given.has("kubeconfig") ? resolve(values.kubeconfig || dir.file("admin.kubeconfig")) : undefined;
-      return up(dir, withName(request, name), { detach: values.detach, verbosity: values.v, owner: values.owner, kubeconfig }, reporter);
+      const named = withName(dir.read() ? request : withEnvironmentVersion(request), name);
+      return up(dir, named, { detach: values.detach, verbosity: values.v, owner: values.owner, kubeconfig }, reporter);
     });
   },
   forService: async (texts) => (await import("./up/service.ts")).flagsForService(texts),

@@ -3,6 +3,7 @@
 import { gatesOf } from "../api/features/gates.ts";
 import { DEFAULT_VERSION, parseKubernetesVersion } from "../api/version.ts";
 import { checkPair } from "../cluster/model/cidr.ts";
+import { environmentVersion } from "../cluster/model/default-version.ts";
 import { isIPv6Only, readPair } from "../cluster/model/dual-stack.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 import { specFrom } from "../cluster/model/spec-values.ts";
@@ -14,7 +15,7 @@ export interface SpecOptions {
   podCidr?: string;
   /** Like `--service-cidr`. Default "10.96.0.0/16". */
   serviceCidr?: string;
-  /** Like `--kubernetes-version`: "1.36", "v1.36.2" or "latest". Default "1.35". */
+  /** Like `--kubernetes-version`: "1.36", "v1.36.2" or "latest". Default $KUBUN_KUBERNETES_VERSION, or else "1.35". */
   kubernetesVersion?: string;
   /** For all components: `{ MutatingAdmissionPolicy: true }`. */
   featureGates?: Readonly<Record<string, boolean>>;
@@ -36,7 +37,7 @@ export function specOf({ podCidr = "10.244.0.0/16", serviceCidr = "10.96.0.0/16"
   if (isIPv6Only({ podCidr: pods.primary }))
     throw new RangeError("podCidr must begin with an IPv4 CIDR: simulated pods have IPv4 addresses");
   checkPair(pods.primary, services.primary);
-  const kubernetesVersion = parseKubernetesVersion(rest.kubernetesVersion ?? DEFAULT_VERSION);
+  const kubernetesVersion = parseKubernetesVersion(rest.kubernetesVersion ?? environmentVersion() ?? DEFAULT_VERSION);
   gatesOf({ ...rest, kubernetesVersion });
   const unknown = rest.disable?.find((name) => !addons.includes(name));
   if (unknown !== undefined) throw new RangeError(`disable must be among ${addons.join(", ")}: got ${unknown}`);

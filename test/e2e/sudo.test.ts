@@ -90,7 +90,7 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv"))("a user with sudo", () 
     expect(await clusters()).toEqual({ a: "stopped", unnamed: "running" });
 
     const copy = await user(await remedyOf("kubun run --from a -- id -un"));
-    expect(copy).toBe("jo\n");
+    expect(copy).toMatch(/^kubun: the temporary cluster runs Kubernetes v1\.37\.\d+\njo\n$/);
     await user("sudo kubun etcd snapshot save a.db --data-dir /var/lib/kubun/clusters/a/etcd; test -O a.db");
 
     await user(await remedyOf("sudo kubun up --name a --service-cidr 10.77.0.0/16"));
@@ -122,7 +122,7 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv"))("a user with sudo", () 
       /^jo users\n\/var\/lib\/jo mine a b\nnode\/laptop\n.*\nexit 7\n$/m,
     );
     expect(await user("test -s keep/e2e/*/logs/kubun.log; find ~ ! -user jo")).toBe("");
-    expect(await user("sudo kubun run -- id -un")).toBe("root\n");
+    expect(await user("sudo kubun run -- id -un")).toMatch(/^kubun: the temporary cluster runs .*\nroot\n$/);
     expect(await clusters()).toEqual({ api: "stopped", unnamed: "running" });
   });
 });

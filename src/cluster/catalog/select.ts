@@ -19,6 +19,10 @@ export function byName(known: readonly KnownCluster[], name: string): KnownClust
   return named.find((c) => c.state !== "orphaned") ?? named[0] ?? known.find((c) => c.id === name);
 }
 
+/** By the name of its context in kubeconfigs, such as "kubun-dev". */
+export const byContextName = (known: readonly KnownCluster[], context: string): KnownCluster | undefined =>
+  known.find((c) => c.state !== "orphaned" && contextName(c.path, c.name) === context);
+
 /** By the name that `up` wrote, or else by the address of a running cluster. */
 export function byContext(known: readonly KnownCluster[], context: CurrentContext | undefined): KnownCluster | undefined {
   if (!context) return undefined;

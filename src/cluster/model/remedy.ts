@@ -1,5 +1,6 @@
 // The kubun commands that messages tell a user to run. Each works as printed, from any directory and
 // with any kubectl context: it names its cluster, and has sudo and the program's path where they are needed.
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { launcher, selfCommand } from "../../platform/program.ts";
@@ -9,6 +10,7 @@ import { which } from "../../platform/runtime/which.ts";
 import { shellWord } from "../../platform/shell-word.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { roleOf } from "./cluster-file.ts";
+import { VERSION_VARIABLE } from "./default-version.ts";
 import { namedDir, readableJson, stateDirs } from "./state-dir.ts";
 import { isMachineRoot, sudoUser } from "./user.ts";
 
@@ -61,9 +63,11 @@ function program(withSudo: boolean): string[] {
 /** A shell line that runs this copy of kubun. */
 export function commandLine(args: readonly string[], withSudo: boolean): string {
   const hasDirectory = args.some((arg) => arg.startsWith("--data-dir"));
-  const variables = [...(hasDirectory ? [] : ["KUBUN_HOME"]), ...(args[0] === "join" ? ["KUBUN_TOKEN"] : [])].filter(
-    (name) => process.env[name],
-  );
+  const variables = [
+    ...(hasDirectory ? [] : ["KUBUN_HOME"]),
+    ...(args[0] === "join" ? ["KUBUN_TOKEN"] : []),
+    ...(["up", "run", "install"].includes(args[0] ?? "") ? [VERSION_VARIABLE] : []),
+  ].filter((name) => process.env[name]);
   const sudo = withSudo ? ["sudo", ...variables.map((name) => `--preserve-env=${name}`)] : [];
   return [...sudo, ...program(withSudo), ...args].map(shellWord).join(" ");
 }

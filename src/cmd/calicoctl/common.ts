@@ -4,21 +4,20 @@ import { CRD_V1, objectIn, V3_GROUP } from "../../api/rules/calico-groups.ts";
 import { type CalicoKind, calicoKinds } from "../../calico/ctl/kinds.ts";
 import { datastoreTransport } from "../../calico/model/datastore-transport.ts";
 import { HttpTransport } from "../../client/http.ts";
-import { defaultConfig } from "../../client/kubeconfig.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
 import { readTextFile } from "../../platform/text-file.ts";
+import { type ApiChoice, apiFlags, selectedConfig } from "../model/api-config.ts";
 import { text, UsageError } from "../model/flags.ts";
-import { clusterConfig } from "../model/shared-flags.ts";
 
 export const clusterFlags = {
-  kubeconfig: clusterConfig,
+  ...apiFlags,
   namespace: { ...text("NAME", "default", "namespace of namespaced policies and network sets"), short: "n" },
 };
 
 export const filename = { ...text("FILE", "", "YAML or JSON file with Calico resources; - for standard input"), short: "f" };
 
-export const openCluster = async (o: { kubeconfig: string }): Promise<ApiTransport> =>
-  datastoreTransport(new HttpTransport(await defaultConfig(o.kubeconfig || undefined), { userAgent: "calicoctl" }));
+export const openCluster = async (choice: ApiChoice): Promise<ApiTransport> =>
+  datastoreTransport(new HttpTransport(await selectedConfig(choice), { userAgent: "calicoctl" }));
 
 export interface Named {
   kind: CalicoKind;

@@ -2,14 +2,15 @@
 import { ipamBlocks, ipamHandles, ipPools } from "../../calico/ipam/model/resources.ts";
 import { checkAddresses } from "../../calico/ipam/report.ts";
 import { pods, resource } from "../../client/resources.ts";
+import { apiFlags } from "../model/api-config.ts";
 import { command } from "../model/flags.ts";
-import { clusterFlags, openCluster } from "./common.ts";
+import { openCluster } from "./common.ts";
 
 export default command({
   name: "calicoctl ipam check",
   summary: "Checks Calico IPAM for leaked addresses and for pod addresses without an allocation",
   examples: [["kubun calicoctl ipam check", "Compare allocations with the addresses of pods"]],
-  flags: { kubeconfig: clusterFlags.kubeconfig },
+  flags: apiFlags,
   async run(o) {
     const api = await openCluster(o);
     const [blocks, handles, pools, all] = await Promise.all([

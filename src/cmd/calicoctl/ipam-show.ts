@@ -5,8 +5,9 @@ import { type IpamBlock, ipamBlocks, ipPools, ipReservations } from "../../calic
 import { type Use, utilization } from "../../calico/ipam/report.ts";
 import { resource } from "../../client/resources.ts";
 import { boxed } from "../../platform/text-table.ts";
+import { apiFlags } from "../model/api-config.ts";
 import { bool, command, text, UsageError } from "../model/flags.ts";
-import { clusterFlags, openCluster } from "./common.ts";
+import { openCluster } from "./common.ts";
 
 const share = (part: bigint, { total }: Use) => `${part} (${Math.round((100 * Number(part)) / Number(total))}%)`;
 
@@ -36,7 +37,7 @@ export default command({
     ["kubun calicoctl ipam show --ip 10.244.0.5", "Show which pod has an address"],
   ],
   flags: {
-    kubeconfig: clusterFlags.kubeconfig,
+    ...apiFlags,
     ip: text("ADDRESS", "", "show the allocation of this IP address"),
     "show-blocks": bool(false, "also show each block of the pools"),
   },

@@ -1,6 +1,7 @@
 // `kubun clock advance`
+
+import { apiFlags } from "../model/api-config.ts";
 import { command, duration, UsageError } from "../model/flags.ts";
-import { clusterConfig } from "../model/shared-flags.ts";
 import { withTestServices } from "../model/test-services.ts";
 
 function millisecondsOf(text = ""): bigint {
@@ -17,10 +18,10 @@ export default command({
   usage: "DURATION",
   maxArguments: 1,
   examples: [["kubun clock advance 1h", "Let an hour pass for CronJobs, TTLs and leases, and print the new time"]],
-  flags: { kubeconfig: clusterConfig },
-  async run({ kubeconfig }, [step]) {
+  flags: apiFlags,
+  async run(values, [step]) {
     const request = { milliseconds: millisecondsOf(step) };
-    const { milliseconds } = await withTestServices(kubeconfig, ({ clock }) => clock.advance(request));
+    const { milliseconds } = await withTestServices(values, ({ clock }) => clock.advance(request));
     process.stdout.write(`${new Date(Number(milliseconds)).toISOString()}\n`);
   },
 });

@@ -1,19 +1,11 @@
 // Computes shell completions from the command and flag tables.
 
+import { displayName } from "../../cluster/model/component-names.ts";
+import { parseClusterName } from "../../cluster/model/state-dir.ts";
+import { clusterFlags, clusterNames } from "../model/find-cluster.ts";
 import { withConfigFlag } from "../model/flag-file.ts";
-import { type AnyCommand, UsageError } from "../model/flags.ts";
-import type { Row } from "../model/row.ts";
-
-export interface Candidate {
-  readonly text: string;
-  readonly help: string;
-}
-
-export interface Candidates {
-  readonly list: readonly Candidate[];
-  /** Whether the shell should also complete files or directories. */
-  readonly paths?: "files" | "folders";
-}
+import { type AnyCommand, type Candidate, type Candidates, type Flag, type Parsed, parseFlags } from "../model/flags.ts";
+import { namesOf, type Row } from "../model/row.ts";
 
 const none: Candidates = { list: [] };
 const plain = (texts: readonly string[]): Candidate[] => texts.map((text) => ({ text, help: "" }));
@@ -22,12 +14,16 @@ const plain = (texts: readonly string[]): Candidate[] => texts.map((text) => ({ 
 export async function candidates(commands: readonly Row[], words: readonly string[]): Promise<Candidates> {
   const typed = words.at(-1) ?? "";
   const before = words.slice(0, -1);
-  const found = commands
-    .filter(({ name }) => name.split(" ").every((word, i) => word === before[i]))
+  // Short names such as "store" are accepted, but only the names that help shows are proposed.
+  const displayed = commands.map((row) => ({ ...row, name: displayName(row.name) }));
+  if (before.length === 0 || before[0] === "help") return { list: nextWords(displayed, before.slice(1)) };
+  const accepted = [...commands, ...displayed];
+  const found = accepted
+    .filter((row) => namesOf(row).some((name) => name.split(" ").every((word, i) => word === before[i])))
     .reduce<Row | undefined>((longest, row) => (longest && longest.name.length > row.name.length ? longest : row), undefined);
   const length = found?.name.split(" ").length ?? 0;
   // "store" is both a command and the prefix of others.
-  const next = nextWords(commands, before);
+  const next = nextWords(accepted, before);
   if (!found || (next.length > 0 && before.length > length)) return { list: next };
   const own = await ofCommand(commands, withConfigFlag(await found.load()), before.slice(length), typed);
   return { ...own, list: [...(typed.startsWith("-") ? [] : next), ...own.list] };
@@ -47,34 +43,44 @@ function nextWords(commands: readonly Row[], before: readonly string[]): Candida
 }
 
 async function ofCommand(commands: readonly Row[], c: AnyCommand, before: readonly string[], typed: string): Promise<Candidates> {
-  const first = before.findIndex((word, i) => !word.startsWith("-") && !takesValue(c, before[i - 1]));
-  // The arguments of such a command are another command with its flags.
-  if (c.passesOn && first >= 0) return candidates(commands, [...before.slice(first), typed]);
+  const previous = before.at(-1);
+  const parsed = parseSoFar(c, before);
+  if (c.passesOn && parsed?.args.length) {
+    const args = [...parsed.args, typed];
+    if (c.complete) return quietly(() => c.complete!(parsed.values, args));
+    // The arguments of `install` are a command of kubun, and those of `run` another program's.
+    return c.words ? candidates(commands, args) : { list: [], paths: "files" };
+  }
   const assigned = /^(--[\w-]+=)/.exec(typed)?.[1];
   if (assigned) {
     const { list, paths } = values(c, assigned.slice(2, -1));
     return { list: list.map(({ text, help }) => ({ text: assigned + text, help })), paths };
   }
-  const previous = before.at(-1);
   if (takesValue(c, previous)) return values(c, nameOf(c, previous!)!);
   const flags = Object.entries(c.flags)
     .filter(([name, flag]) => !flag.hidden && name.length > 1)
     .map(([name, flag]) => ({ text: `--${name}`, help: flag.help }));
   if (typed.startsWith("-")) return { list: flags };
-  const words = await proposed(c);
-  if (words.length > 0) return { list: plain(words) };
+  if (!parsed) return none;
+  if (c.complete) return quietly(() => c.complete!(parsed.values, [typed]));
+  if (c.words) return quietly(async () => ({ list: plain(await c.words!(parsed.values, parsed.args)) }));
   return (c.maxArguments ?? 0) > 0 ? { list: [], paths: "files" } : { list: typed === "" ? flags : [] };
 }
 
-/** A command's argument completions. Empty without a cluster to query. */
-async function proposed(c: AnyCommand): Promise<readonly string[]> {
+/** Undefined for a line that is not valid yet, as when its last flag lacks a value. */
+function parseSoFar(c: AnyCommand, words: readonly string[]): Parsed | undefined {
   try {
-    return (await c.words?.()) ?? [];
-  } catch (error) {
-    if (error instanceof UsageError) return [];
-    throw error;
+    return parseFlags({ ...c, maxArguments: Number.POSITIVE_INFINITY }, words);
+  } catch {
+    return undefined;
   }
 }
+
+/** A shell has no place for errors. A cluster that is missing, stopped or another user's has nothing to propose. */
+const quietly = (find: () => Promise<Candidates>): Promise<Candidates> => find().catch(() => none);
+
+const namesCluster = ({ parse, placeholder }: Flag<unknown>): boolean =>
+  parse === parseClusterName || parse === clusterFlags.name.parse || placeholder === "SOURCE";
 
 /** The flag that a word names, as "--name" or "-n". */
 function nameOf(c: AnyCommand, word: string): string | undefined {
@@ -90,6 +96,7 @@ function takesValue(c: AnyCommand, word: string | undefined): boolean {
 function values(c: AnyCommand, name: string): Candidates {
   const flag = c.flags[name];
   if (!flag) return none;
+  if (namesCluster(flag)) return { list: plain(clusterNames()) };
   if (flag.choices) return { list: plain(flag.choices) };
   if (flag.boolean) return { list: plain(["true", "false"]) };
   if (flag.placeholder === "DIR") return { list: [], paths: "folders" };

@@ -17,6 +17,8 @@ const shells: Record<string, (line: string) => [program: string, script: string]
 
 const rows: [line: string, includes: string[], excludes?: string[]][] = [
   ["kubun sta", ["status"], ["store", "up"]],
+  ["kubun ", ["up", "etcd", "image"], ["store", "balancer", "forward-ports"]],
+  ["kubun help ima", ["image"]],
   ["kubun store ", ["snapshot"]],
   ["kubun store snapshot ", ["save", "status", "restore"], ["snapshot"]],
   ["kubun up --no", ["--nodes"], ["--port", "--detached-child"]],

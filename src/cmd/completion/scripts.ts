@@ -1,7 +1,7 @@
 // The scripts get their completions from kubun, so they never go stale. `kubun __complete WORD...` prints a candidate,
 // a tab and its help on each line, then ":", ":files" or ":folders".
 
-/** Bash splits words at "=", so the "--flag=" prefix is stripped from the candidates. */
+/** Bash splits words at "=" and ":", so the "--flag=" or "image:" prefix is stripped from the candidates. */
 const BASH = `_kubun() {
   local typed line last words
   read -ra words <<<"\${COMP_LINE:0:COMP_POINT}"
@@ -15,6 +15,8 @@ const BASH = `_kubun() {
     esac
   done < <("\${words[0]}" __complete "\${words[@]:1}" 2>/dev/null)
   [[ $typed == --*=* ]] && COMPREPLY=("\${COMPREPLY[@]#*=}") && typed=\${typed#*=}
+  [[ $typed == *:* && $COMP_WORDBREAKS == *:* ]] && COMPREPLY=("\${COMPREPLY[@]#"\${typed%:*}:"}")
+  [[ \${COMPREPLY[0]} == */ ]] && compopt -o nospace
   case $last in
     :files) compopt -o filenames; mapfile -t COMPREPLY < <(compgen -f -- "$typed") ;;
     :folders) compopt -o filenames; mapfile -t COMPREPLY < <(compgen -d -- "$typed") ;;

@@ -14,7 +14,8 @@ export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHos
 }
 
 /** For shell completion. */
-export const hostNames = async (): Promise<string[]> => (await findHosts({})).hosts.map(({ name }) => name);
+export const hostNames = async (choice: ClusterChoice): Promise<string[]> =>
+  openHosts(await findCluster(choice)).hosts.map(({ name }) => name);
 
 export async function findHosts(choice: ClusterChoice): Promise<ReturnType<typeof openHosts>> {
   const found = await findCluster(choice);

@@ -1,8 +1,8 @@
 // `kubun image rm`
 
-import { clusterFlags } from "../model/find-cluster.ts";
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { openTarget } from "./targets.ts";
+import { openFirstNode, openTarget } from "./targets.ts";
 
 export default command({
   name: "image rm",
@@ -12,6 +12,13 @@ export default command({
   examples: [["kubun image rm app:1 3f57d9401f8d", "Remove one image by name and one by ID"]],
   maxArguments: Number.POSITIVE_INFINITY,
   flags: clusterFlags,
+  async words(values) {
+    const { dir, cluster } = await findCluster(values);
+    await using node = await openFirstNode(dir, cluster);
+    const names = (await node.list()).flatMap((image) => image.names);
+    // People type "app:1" for "docker.io/library/app:1".
+    return [...new Set(names.flatMap((name) => [name.replace(/^docker\.io\/(library\/)?/, ""), name]))];
+  },
   async run(values, args) {
     if (args.length === 0) throw new UsageError("expected the names or IDs of the images to remove");
     await using target = await openTarget(values);

@@ -10,6 +10,7 @@ import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { type NodeHome, nodeHome, nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
 import { startRemedy } from "../../cluster/model/remedy.ts";
+import { clusterTitle } from "../../cluster/model/title.ts";
 import { embeddedPaths, runtimeSocket } from "../../cluster/node/runtime.ts";
 import { shareNewFiles } from "../../platform/files.ts";
 import type { ImageTarget, NodeImages } from "../../runtime/targets/target.ts";
@@ -32,14 +33,14 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
   const isStoreClosed =
     home.runtimeDir !== home.dir || cluster.rootless !== undefined || (cluster.owner !== undefined && process.getuid?.() !== 0);
   if (isStoreClosed || (cluster.runtime !== undefined && cluster.runtime !== "embedded")) {
-    throw new UsageError(`the cluster in ${dir.path} is not running; start it with ${startRemedy(dir)}`);
+    throw new UsageError(`${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`);
   }
   shareNewFiles();
   return await localTarget(embeddedPaths(home).root);
 }
 
 export function openFirstNode(dir: DataDir, cluster: ClusterFile): Promise<ImageTarget> {
-  if (cluster.runtime === "none") throw new UsageError(`the cluster in ${dir.path} has no node, so it has no images`);
+  if (cluster.runtime === "none") throw new UsageError(`${clusterTitle(dir)} has no node, so it has no images`);
   return openNode(dir, cluster, nodeHome(dir, cluster, 0));
 }
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { PROGRAM } from "../../cluster/service/service.ts";
 import { openrcScript, systemdUnit } from "../../cluster/service/units.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { newSettings } from "../install.ts";
 import { withConfigFlag } from "../model/flag-file.ts";
 import { services } from "../services.ts";
 import up from "../up.ts";
@@ -23,6 +24,22 @@ const files = () =>
   readdirSync(root, { recursive: true, encoding: "utf8" })
     .filter((name) => !statSync(join(root, name), { throwIfNoEntry: false })?.isDirectory())
     .sort();
+
+test("KUBUN_KUBERNETES_VERSION is saved for a service, which does not have the shell's environment", async () => {
+  const other = mkdtempSync(join(tmpdir(), "kubun-root-"));
+  process.env.KUBUN_KUBERNETES_VERSION = "v1.36.1";
+  try {
+    const settings = (...argv: string[]) => newSettings(other, { service: services[0]!, argv });
+    expect(await settings()).toContain("\nkubernetes-version: 1.36\n");
+    expect((await settings("--kubernetes-version=1.37")).match(/kubernetes-version.*/g)).toEqual(["kubernetes-version: 1.37"]);
+    mkdirSync(join(other, "var/lib/kubun/cluster"), { recursive: true });
+    writeFileSync(join(other, "var/lib/kubun/cluster/cluster.json"), "{}");
+    expect(await settings()).not.toContain("kubernetes-version");
+  } finally {
+    delete process.env.KUBUN_KUBERNETES_VERSION;
+    rmSync(other, { recursive: true });
+  }
+});
 
 test("what is installed into a file system is gone after its end, and what the user has there is not", () => {
   mkdirSync(join(root, "etc/kubun"), { recursive: true });

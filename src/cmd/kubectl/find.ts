@@ -80,6 +80,24 @@ async function download(url: string, file: string): Promise<void> {
   });
 }
 
+const cachedKubectl = (version: string): string => join(cacheDir(), `kubectl-${version}`);
+
+const fits = (kubectl: string, cluster: string): boolean => Math.abs(minorOf(kubectl) - minorOf(cluster)) <= 1;
+
+/** The best kubectl that needs no download. Its version may be too far from the cluster's. */
+export async function installedKubectl(version: string): Promise<{ path: string; version: string } | undefined> {
+  if (process.env[PROBING]) throw new Error("this kubectl is kubun itself");
+  if (existsSync(cachedKubectl(version))) return { path: cachedKubectl(version), version };
+  const dirs = (process.env.PATH ?? "").split(":").filter((dir) => isAbsolute(dir));
+  let fallback: { path: string; version: string } | undefined;
+  for (const path of new Set(dirs.map((dir) => join(dir, "kubectl")).filter(isProgram))) {
+    const found = await versionOf(path);
+    if (found && fits(found, version)) return { path, version: found };
+    if (found) fallback ??= { path, version: found };
+  }
+  return fallback;
+}
+
 /**
  * The path of a kubectl: an earlier download, one on PATH within one minor version, or a new download.
  * If that fails, any kubectl on PATH is better than none.
@@ -88,16 +106,9 @@ async function download(url: string, file: string): Promise<void> {
  * @param note gets lines for the user
  */
 export async function findKubectl(version: string, note: (line: string) => void): Promise<string> {
-  if (process.env[PROBING]) throw new Error("this kubectl is kubun itself");
-  const cached = join(cacheDir(), `kubectl-${version}`);
-  if (existsSync(cached)) return cached;
-  const dirs = (process.env.PATH ?? "").split(":").filter((dir) => isAbsolute(dir));
-  let fallback: { path: string; version: string } | undefined;
-  for (const path of new Set(dirs.map((dir) => join(dir, "kubectl")).filter(isProgram))) {
-    const found = await versionOf(path);
-    if (found && Math.abs(minorOf(found) - minorOf(version)) <= 1) return path;
-    if (found) fallback ??= { path, version: found };
-  }
+  const fallback = await installedKubectl(version);
+  if (fallback && fits(fallback.version, version)) return fallback.path;
+  const cached = cachedKubectl(version);
   const mirror = (process.env.KUBUN_KUBECTL_MIRROR || RELEASES).replace(/\/+$/, "");
   note(`Downloading kubectl ${version} from ${withoutPassword(mirror)}`);
   try {

@@ -18,16 +18,29 @@ export const components: Readonly<Record<string, readonly string[]>> = {
   "calico-kube-controllers": ["calico-kube-controllers"],
   simulate: ["simulation"],
   balancer: ["balancer"],
+  registry: ["registry"],
+  manifests: ["manifests"],
+  "image-sync": ["image-sync"],
+  "machine-network": ["machine-network"],
+  "api-tunnel": ["api-tunnel"],
+  kubun: ["kubun", "systemd", "informer", "leaderelection", "failover", "network-watcher"],
 };
 
-/** Other names that are accepted for them. */
+/** Rows of `status` for the parts of kubun's own processes, which have no logger of their own. */
+const ownParts = [
+  ...["API server list", "backups", "certificates", "control plane machine", "control planes", "fence", "join listener"],
+  ...["kernel settings", "node object", "port forwarding", "rotation", "store socket", "worker nodes"],
+];
+
+/** Other names that are accepted: upstream's, the rows of `status`, and the loggers' own. */
 export const alsoCalled: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(Object.entries(components).flatMap(([name, loggers]) => loggers.map((logger) => [logger, name]))),
+  ...Object.fromEntries(ownParts.map((part) => [part, "kubun"])),
   ...componentNames,
   coredns: "kube-dns",
-  runtime: "cri-runtime",
-  containerd: "cri-runtime",
   flanneld: "flannel",
   "calico-node": "calico",
-  felix: "calico",
-  firewall: "kube-proxy",
+  "calico-bgp": "calico",
+  "flow-logs": "calico",
+  "simulated nodes": "simulate",
 };

@@ -5,6 +5,7 @@ import { readMembership } from "../../cluster/control-plane/machines/membership.
 import { BEFORE_RECOVERY, recoverStore } from "../../cluster/control-plane/machines/recover.ts";
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
+import { clusterTitle } from "../../cluster/model/title.ts";
 import { endGroup } from "../../cluster/processes/process-group.ts";
 import { endMainProcess } from "../../cluster/processes/supervisor.ts";
 import { clusterFlags, findCluster } from "../model/find-cluster.ts";
@@ -23,7 +24,7 @@ export default command({
     const { dir, cluster } = await findCluster(values);
     checkMayChange(cluster);
     if (cluster.etcd) throw new UsageError("this cluster uses an external etcd: restore its quorum with etcd's own tools");
-    if (!readMembership(dir)?.ports) throw new UsageError(`the cluster in ${dir.path} does not have several control plane machines`);
+    if (!readMembership(dir)?.ports) throw new UsageError(`${clusterTitle(dir)} does not have several control plane machines`);
     if (await hasQuorum(dir, cluster))
       throw new UsageError(
         `etcd has a quorum, so there is nothing to recover: remove dead machines with ${remedy("machines remove MACHINE")}`,

@@ -35,6 +35,10 @@ export default command({
   usage: "MACHINE",
   examples: [["kubun machines remove node-2", "Remove a dead machine; run it on a control plane machine"]],
   maxArguments: 1,
+  async words(values) {
+    const { nodes, members = [] } = (await runningControlPlane(values)).status;
+    return [...new Set([...members, ...nodes].map(({ name }) => name))];
+  },
   flags: clusterFlags,
   async run(values, [name]) {
     if (name === undefined) throw new UsageError(`expected the name of the machine, as ${remedy("machines list")} shows it`);

@@ -1,12 +1,15 @@
 // How a command that is a client of the API finds its cluster and its credentials.
+
 import type { RestConfig } from "../../client/http.ts";
-import { loadKubeconfig } from "../../client/kubeconfig.ts";
+import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
 import { isCurrentCluster, readableKubeconfig } from "../../cluster/kubeconfig/admin.ts";
 import { currentContext, kubectlConfig } from "../../cluster/kubeconfig/user-config.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { startRemedy } from "../../cluster/model/remedy.ts";
-import { type ClusterChoice, chosenCluster, locateCluster } from "./find-cluster.ts";
+import { clusterTitle } from "../../cluster/model/title.ts";
+import { type ClusterChoice, chosenCluster, clusterFlags, locateCluster, whyMissing } from "./find-cluster.ts";
 import { text, UsageError } from "./flags.ts";
+import { clusterConfig } from "./shared-flags.ts";
 
 /** A flag decides. Without one it is the cluster that `kubun status` shows if that runs, and otherwise kubectl's. */
 export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
@@ -14,21 +17,36 @@ export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Prom
   if (kubeconfig && isDirGiven) throw new UsageError(`--kubeconfig and --${choice.name ? "name" : "data-dir"} cannot be used together`);
   if (kubeconfig) return loadKubeconfig(kubeconfig);
   // Among several running clusters, kubectl's context may still be one that is none of them.
-  const { dir } = await locateCluster(choice).catch(() => chosenCluster(choice));
+  const located = await locateCluster(choice).catch(() => chosenCluster(choice));
+  const { dir } = located;
   const cluster = dir.read();
   if (isRunning(cluster)) {
     if (!isDirGiven && (await isCurrentCluster(dir, cluster))) return kubectlConfig();
     const { file, context } = await readableKubeconfig(dir, cluster);
     return loadKubeconfig(file, { context });
   }
-  const notRunning = `no cluster is running in ${dir.path}`;
+  if (isDirGiven && !cluster) throw new Error(whyMissing(located));
+  const notRunning = cluster ? `${clusterTitle(dir)} is not running` : `no cluster is running in ${dir.path}`;
   if (isDirGiven) throw new Error(`${notRunning}; start it with ${startRemedy()}`);
   return kubectlConfig().catch((error: Error) => {
     throw new Error(
-      `${notRunning}, and ${error.message}; start a cluster with ${startRemedy()}, or choose one with --data-dir or --kubeconfig`,
+      `${notRunning}, and ${error.message}; start a cluster with ${startRemedy()}, or choose one with --name or --kubeconfig`,
     );
   });
 }
+
+/** For commands that follow kubectl unless a flag names a cluster. */
+export const apiFlags = {
+  ...clusterFlags,
+  name: { ...clusterFlags.name, help: "name, ID or context of a cluster on this machine, instead of --kubeconfig" },
+  kubeconfig: clusterConfig,
+};
+
+export type ApiChoice = ClusterChoice & { kubeconfig: string };
+
+/** The configuration that `apiFlags` select. */
+export const selectedConfig = (choice: ApiChoice): Promise<RestConfig> =>
+  (choice.name ?? choice["data-dir"]) === undefined ? defaultConfig(choice.kubeconfig || undefined) : apiConfig(choice.kubeconfig, choice);
 
 export const userKubeconfig = text(
   "FILE",

@@ -1,7 +1,7 @@
 // How every command finds its cluster.
 import { existsSync } from "node:fs";
 import { INSTALLED_CLUSTER, type KnownCluster, knownClusters } from "../../cluster/catalog/catalog.ts";
-import { byName, flagFor, infer, inferToStop, noClusterMessage } from "../../cluster/catalog/select.ts";
+import { byContextName, byName, flagFor, infer, inferToStop, noClusterMessage } from "../../cluster/catalog/select.ts";
 import { currentContext } from "../../cluster/kubeconfig/user-config.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
@@ -15,9 +15,20 @@ import { dataDir } from "./shared-flags.ts";
 
 export const clusterName = (help: string): Flag<string | undefined> => ({ ...optionalText("NAME", help), parse: parseClusterName });
 
+/** The context of a cluster without a name is made from its directory's, so it can have more characters than a name. */
+const CONTEXT_NAME = /^kubun-[\p{L}\p{N}._-]+$/u;
+
+/** For shell completion. A cluster without a name is listed by its ID. */
+export const clusterNames = (): string[] => knownClusters().flatMap(({ name, id }) => name ?? id ?? []);
+
 /** Of commands that work on an existing cluster. */
 export const clusterFlags = {
-  name: clusterName("name or ID of the cluster (default: $KUBUN_CLUSTER, ./.kubun, kubectl's current context, or the only one running)"),
+  name: {
+    ...clusterName(
+      "name, ID or context of the cluster (default: $KUBUN_CLUSTER, ./.kubun, kubectl's current context, or the only one running)",
+    ),
+    parse: (text: string): string | undefined => (CONTEXT_NAME.test(text) ? text : parseClusterName(text)),
+  },
   "data-dir": optionalText("DIR", "data directory of the cluster, instead of --name"),
 };
 
@@ -90,13 +101,18 @@ export function chosenCluster(choice: ClusterChoice): Located {
  * In this order: the flags, KUBUN_CLUSTER, ./.kubun, kubectl's current context, the installed cluster, the only one running.
  *
  * @param stops the command stops the cluster, so it guesses less
+ * @param deletes the command deletes the cluster, so "kubun-dev" does not stand for "dev": a script may use it as a name
  * @throws UsageError if that leaves several
  */
-export async function locateCluster(choice: ClusterChoice, { stops = false } = {}): Promise<Located> {
+export async function locateCluster(choice: ClusterChoice, { stops = false, deletes = false } = {}): Promise<Located> {
   const { name, "data-dir": path } = withEnvironment(choice);
   const chosen = chosenCluster(choice);
-  if (name !== undefined || path !== undefined || chosen.orphan || chosen.dir.read()) return chosen;
+  if (path !== undefined || chosen.orphan || chosen.dir.read()) return chosen;
   const known = knownClusters();
+  if (name !== undefined) {
+    const ofContext = deletes ? undefined : byContextName(known, name);
+    return ofContext ? selected(locatedAt(ofContext), name !== choice.name) : chosen;
+  }
   if (known.length === 0) return chosen;
   const found = (stops ? inferToStop : infer)(known, await currentContext(), realPath(INSTALLED_CLUSTER));
   return found ? selected({ ...locatedAt(found), inferred: flagFor(found) }, true) : chosen;

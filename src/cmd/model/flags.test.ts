@@ -90,7 +90,7 @@ test("help tells defaults as upstream prints them, and none that say nothing", (
     port: integer("N", 6443, "port"),
     none: integer("N", 0, "none"),
   };
-  const help = helpText(command({ name: "demo", summary: "", flags, run: async () => {} }));
+  const help = helpText(command({ name: "demo", summary: "", flags, run: async () => {} }), 80);
   const told = Object.keys(flags).map((name) =>
     / {2}(\S.*)$/
       .exec(

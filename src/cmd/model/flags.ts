@@ -26,6 +26,18 @@ export const verbosity: Flag<number> = {
   alone: { text: "1", value: /^\d+$/ },
 };
 
+export interface Candidate {
+  readonly text: string;
+  readonly help: string;
+}
+
+/** What a shell proposes for a word. */
+export interface Candidates {
+  readonly list: readonly Candidate[];
+  /** Whether the shell should also complete files or directories. */
+  readonly paths?: "files" | "folders" | undefined;
+}
+
 export interface Command<F extends FlagTable> {
   readonly name: string;
   readonly summary: string;
@@ -39,11 +51,13 @@ export interface Command<F extends FlagTable> {
   readonly passesOn?: true | "flags too";
   /** The progress message: "stopping the cluster". */
   readonly working?: string;
-  /** Shell completions for its arguments. */
-  words?(): readonly string[] | Promise<readonly string[]>;
+  /** Shell completions for the argument after `args`, given the flags that were typed so far. */
+  words?(values: FlagValues<F>, args: readonly string[]): readonly string[] | Promise<readonly string[]>;
+  /** Shell completions from the program that gets its arguments. The last of `args` is being typed. */
+  complete?(values: FlagValues<F>, args: readonly string[]): Promise<Candidates>;
   /** Paragraphs that help prints below the summary, with their line breaks. */
   readonly description?: string;
-  /** The common ways to call it, with what each does: ["kubun logs kubelet -f", "Follow the kubelet's log"]. */
+  /** The common ways to call it, with what each does: ["kubun logs kubelet -f", "Follow the kubelet's log"]. Help lists their flags first. */
   readonly examples?: readonly (readonly [call: string, what: string])[];
   /** Flags of other tools, with the flag to suggest for each: { "--agents": "--nodes" }. They are not accepted. */
   readonly suggestions?: Readonly<Record<string, string>>;
@@ -134,7 +148,9 @@ export function parseFlags(
     given.add(name);
   }
   if (!help && args.length > (c.maxArguments ?? 0)) {
-    throw new UsageError(`unexpected argument ${JSON.stringify(args[c.maxArguments ?? 0])} (${seeHelp(c.name)})`);
+    const extra = args[c.maxArguments ?? 0]!;
+    const isName = c.flags.name && !c.maxArguments && !given.has("name") && /^[a-z0-9][-a-z0-9.]*$/.test(extra);
+    throw new UsageError(`unexpected argument ${JSON.stringify(extra)} (${isName ? `did you mean --name ${extra}?` : seeHelp(c.name)})`);
   }
   return { values, args, given, help };
 }

@@ -4,7 +4,45 @@ import type { AnyCommand, Flag } from "./flags.ts";
 import { namesOf, type Row } from "./row.ts";
 
 /** A longer flag has its text on the next line, so that it does not push all others to the right. */
-const MAX_FLAG_WIDTH = 44;
+const MAX_FLAG_WIDTH = 32;
+/** A command with more flags lists the common ones apart. */
+const MAX_UNSORTED_FLAGS = 12;
+const MIN_WIDTH = 40;
+const INDENT = 2;
+
+/** The columns of the terminal, or 80 in a pipe. */
+export const terminalWidth = (): number => Math.max(MIN_WIDTH, process.stdout.columns || Number(process.env.COLUMNS) || 80);
+
+/** Fills lines of `width` with as many of the pieces as fit. A longer piece gets a line of its own. */
+function fill(pieces: readonly string[], width: number): string[] {
+  const lines: string[] = [];
+  for (const piece of pieces) {
+    const last = lines.at(-1);
+    if (last !== undefined && last.length + 1 + piece.length <= width) lines[lines.length - 1] = `${last} ${piece}`;
+    else lines.push(piece);
+  }
+  return lines;
+}
+
+/** Wraps `text` to the right of `left`. */
+function beside(left: string, text: string, width: number): string[] {
+  return fill(text.split(" "), width - left.length).map((line, i) => (i === 0 ? left : " ".repeat(left.length)) + line);
+}
+
+/** Wraps each line. One that looks like a row of a table continues in its second column. */
+export const paragraph = (text: string, width: number): string =>
+  text
+    .split("\n")
+    .flatMap((line) => {
+      const left = /^ +(\S+ {2,})?/.exec(line)?.[0] ?? "";
+      return beside(left, line.slice(left.length), width);
+    })
+    .map((line) => `${line}\n`)
+    .join("");
+
+/** Breaks a command line before a flag, so that a shell still reads it as one. */
+const shellLines = (call: string, width: number): string[] =>
+  fill(call.split(/ (?=-)/), width - 4).map((line, i, all) => `${i > 0 ? "  " : ""}${line}${i < all.length - 1 ? " \\" : ""}`);
 
 /** The default as help shows it; empty for none, false and 0. */
 export function shownDefault(flag: Flag<unknown>): string {
@@ -17,44 +55,62 @@ export function shownDefault(flag: Flag<unknown>): string {
 
 /** A titled block with an empty line before it; nothing if it has no lines. */
 export const section = (title: string, lines: readonly string[]): string =>
-  lines.length === 0 ? "" : `\n${title}:\n${lines.map((line) => `  ${line}\n`).join("")}`;
+  lines.length === 0 ? "" : `\n${title}:\n${lines.map((line) => `${" ".repeat(INDENT)}${line}\n`).join("")}`;
 
-/** Commands with their summaries, aligned as if all of `among` were listed. */
-export function commandLines(rows: readonly Row[], among: readonly Row[] = rows): string[] {
-  const width = Math.max(...among.map(({ name }) => displayName(name).length));
-  return rows.map(({ name, summary }) => `${displayName(name).padEnd(width)}  ${summary}`);
+/** Commands with their summaries for a `section`, aligned as if all of `among` were listed. */
+export function commandLines(rows: readonly Row[], width: number, among: readonly Row[] = rows): string[] {
+  const left = Math.max(...among.map(({ name }) => displayName(name).length));
+  return rows.flatMap(({ name, summary }) => beside(`${displayName(name).padEnd(left)}  `, summary, width - INDENT));
 }
 
-function flagLines({ flags }: AnyCommand): string[] {
-  const rows = Object.entries(flags)
-    .filter(([, f]) => !f.hidden)
-    .map(([name, f]) => {
-      const left = `${f.short && f.short !== name ? `-${f.short}, ` : "    "}${name.length === 1 ? "-" : "--"}${name}${f.placeholder ? ` ${f.placeholder}` : ""}`;
-      const shown = shownDefault(f);
-      return [left, `${f.help}${shown === "" ? "" : ` (default ${shown})`}`] as const;
-    });
-  const width = Math.max(0, ...rows.map(([left]) => Math.min(left.length, MAX_FLAG_WIDTH)));
-  return rows.flatMap(([left, text]) => (left.length > width ? [left, `${" ".repeat(width)}  ${text}`] : `${left.padEnd(width)}  ${text}`));
+type NamedFlag = readonly [name: string, flag: Flag<unknown>];
+
+function flagLines(flags: readonly NamedFlag[], width: number): string[] {
+  const rows = flags.map(([name, f]) => {
+    const left = `${f.short && f.short !== name ? `-${f.short}, ` : "    "}${name.length === 1 ? "-" : "--"}${name}${f.placeholder ? ` ${f.placeholder}` : ""}`;
+    const shown = shownDefault(f);
+    return [left, `${f.help}${shown === "" ? "" : ` (default ${shown})`}`] as const;
+  });
+  const column = Math.min(Math.max(0, ...rows.map(([left]) => left.length)), MAX_FLAG_WIDTH, Math.floor(width * 0.35));
+  return rows.flatMap(([left, text]) => {
+    const isLong = left.length > column;
+    return [...(isLong ? [left] : []), ...beside(`${(isLong ? "" : left).padEnd(column)}  `, text, width - INDENT)];
+  });
+}
+
+/** The common flags are those that the examples use, in their order. */
+function flagSections({ flags, examples = [] }: AnyCommand, width: number): string {
+  const all = Object.entries(flags).filter(([, flag]) => !flag.hidden);
+  const used = examples.flatMap(([call]) => [...call.matchAll(/ --?([\w-]+)/g)].map(([, written]) => written));
+  const common = new Set(used.flatMap((written) => all.filter(([name, { short }]) => name === written || short === written)));
+  if (all.length <= MAX_UNSORTED_FLAGS || common.size === 0) return section("Flags", flagLines(all, width));
+  const others = all.filter((entry) => !common.has(entry));
+  return section("Common flags", flagLines([...common], width)) + section("Other flags", flagLines(others, width));
 }
 
 /** @param commands the command table, for aliases and subcommands */
-export function helpText(c: AnyCommand, commands: readonly Row[] = []): string {
+export function helpText(c: AnyCommand, width: number, commands: readonly Row[] = []): string {
   const name = displayName(c.name);
   // Flags come first where the arguments are another command line.
   const usage = ["kubun", name, ...(c.passesOn || c.usage?.includes(" -- ") ? ["[flags]", c.usage] : [c.usage, "[flags]"])].filter(
     (word) => word !== undefined,
   );
   const aliases = commands.flatMap((row) => (row.name === c.name ? namesOf(row) : [])).filter((alias) => alias !== name);
+  const examples = (c.examples ?? []).flatMap(([call, what]) => [
+    ...fill(what.split(" "), width - INDENT - 2).map((line) => `# ${line}`),
+    ...shellLines(call, width - INDENT),
+  ]);
+  const subcommands = commands.filter((row) => row.name.startsWith(`${c.name} `));
   return [
-    `${c.summary}\n`,
-    c.description ? `\n${c.description}\n` : "",
-    section("Examples", c.examples?.flatMap(([call, what]) => [`# ${what}`, call]) ?? []),
+    paragraph(c.summary, width),
+    c.description ? `\n${paragraph(c.description, width)}` : "",
+    section("Examples", examples),
     section("Usage", [usage.join(" ")]),
     section(
       "Aliases",
       aliases.map((alias) => `kubun ${alias}`),
     ),
-    section("Subcommands", commandLines(commands.filter((row) => row.name.startsWith(`${c.name} `)))),
-    section("Flags", flagLines(c)),
+    section("Subcommands", commandLines(subcommands, width)),
+    flagSections(c, width),
   ].join("");
 }

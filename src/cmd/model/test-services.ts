@@ -1,10 +1,12 @@
 // How `kubun clock` and `kubun fault` call proto/kubun/test.
-import { Code, connectServices, RpcError, type Services } from "../../client/services.ts";
+
+import { Code, RpcError, type Services, servicesOf } from "../../client/services.ts";
+import { type ApiChoice, selectedConfig } from "./api-config.ts";
 import { UsageError } from "./flags.ts";
 
-/** @param kubeconfig empty for kubectl's default */
-export async function withTestServices<T>(kubeconfig: string, call: (services: Services) => Promise<T>): Promise<T> {
-  using services = await connectServices({ kubeconfig: kubeconfig || undefined });
+/** @param choice the values of `apiFlags`, or only that of --kubeconfig */
+export async function withTestServices<T>(choice: ApiChoice | string, call: (services: Services) => Promise<T>): Promise<T> {
+  using services = servicesOf(await selectedConfig(typeof choice === "string" ? { kubeconfig: choice } : choice));
   try {
     return await call(services);
   } catch (error) {

@@ -4,6 +4,7 @@ import { adminKubeconfig } from "../../cluster/kubeconfig/admin.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { startRemedy } from "../../cluster/model/remedy.ts";
+import { clusterTitle } from "../../cluster/model/title.ts";
 import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
 
@@ -18,7 +19,7 @@ export interface AdminSession {
 export async function openAdmin(choice: ClusterChoice): Promise<AdminSession> {
   const { dir, cluster } = await findCluster(choice);
   if (cluster.worker) throw new UsageError("this machine is a worker node: tokens are managed on the control plane's machine");
-  if (!isRunning(cluster)) throw new UsageError(`the cluster in ${dir.path} is not running: start it with ${startRemedy()}`);
+  if (!isRunning(cluster)) throw new UsageError(`${clusterTitle(dir)} is not running: start it with ${startRemedy()}`);
   const config = await parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path);
   return { dir, cluster, config, api: new HttpTransport(config) };
 }

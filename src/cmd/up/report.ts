@@ -5,6 +5,7 @@ import type { Reporter } from "../../cluster/lifecycle/up.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { rangesOf } from "../../cluster/model/dual-stack.ts";
 import { SpecError } from "../../cluster/model/spec-error.ts";
+import { kubernetesOf } from "../../cluster/model/title.ts";
 import { versionOf } from "../../cluster/model/upgrade.ts";
 import { connectKubectl } from "../model/connect-kubectl.ts";
 import { consoleLine } from "../model/console-line.ts";
@@ -13,17 +14,17 @@ import { withFlags } from "./request.ts";
 const noNetwork = (cluster: ClusterFile): string =>
   `Nodes are NotReady until you install a CNI plugin, for the pod CIDR ${rangesOf(cluster, "podCidr").join()}, with kubectl or --manifests.\n\n`;
 
-/** For a cluster whose version nobody chose. */
-const versionHint = (cluster: ClusterFile): string =>
-  !cluster.kubernetesVersion && minorOf(versionOf(cluster)) < minorOf(LATEST_VERSION)
-    ? `This is Kubernetes ${versionOf(cluster)}; --kubernetes-version selects a newer one.\n`
-    : "";
+function versionLine(cluster: ClusterFile): string {
+  const isOldByDefault = !cluster.kubernetesVersion && minorOf(versionOf(cluster)) < minorOf(LATEST_VERSION);
+  const hint = isOldByDefault ? "; --kubernetes-version selects a newer one" : "";
+  return `The cluster ${cluster.name ? `${cluster.name} ` : ""}runs ${kubernetesOf(cluster)}${hint}.\n`;
+}
 
 export const reporter: Reporter = {
   warn: (template) => void process.stderr.write(`${withFlags(new SpecError(template))}\n`),
   async ready(dir, kubeconfig) {
     const cluster = dir.read()!;
     const next = cluster.network?.name === "none" && cluster.runtime !== "none" ? noNetwork(cluster) : "";
-    process.stdout.write(`\n${next}${versionHint(cluster)}${consoleLine(cluster)}${await connectKubectl(dir, kubeconfig)}`);
+    process.stdout.write(`\n${next}${versionLine(cluster)}${consoleLine(cluster)}${await connectKubectl(dir, kubeconfig)}`);
   },
 };

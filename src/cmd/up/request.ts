@@ -2,6 +2,7 @@
 
 import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { environmentVersion } from "../../cluster/model/default-version.ts";
 import type { SpecValues } from "../../cluster/model/spec.ts";
 import { fieldOf, settingRows } from "../../cluster/model/spec.ts";
 import { SpecError } from "../../cluster/model/spec-error.ts";
@@ -23,6 +24,12 @@ export function requestOf({ values, given }: FlagSource, cwd = "."): Promise<Spe
 /** --name can also be an ID, and KUBUN_CLUSTER a name. */
 export const withName = ({ name: _, ...request }: SpecValues, name: string | undefined): SpecValues =>
   name ? { ...request, name } : request;
+
+/** For a new cluster only: a variable in a shell's profile must not upgrade an existing one. */
+export function withEnvironmentVersion(request: SpecValues): SpecValues {
+  const kubernetesVersion = request.kubernetesVersion ?? environmentVersion();
+  return kubernetesVersion ? { ...request, kubernetesVersion } : request;
+}
 
 /** Runs `work` with the flags over the fields of --config. An error that begins with one of the file's fields names its line. */
 export async function withRequest<T>(line: FlagSource, work: (request: SpecValues) => Promise<T>, cwd = "."): Promise<T> {

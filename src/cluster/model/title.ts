@@ -1,0 +1,12 @@
+// What messages call a cluster and its version.
+import { releaseOf } from "../../api/version.ts";
+import type { ClusterFile } from "./cluster-file.ts";
+import { type Subject, storedCluster } from "./remedy.ts";
+import { versionOf } from "./upgrade.ts";
+
+/** "the cluster dev", or "the cluster in /srv/.kubun" for one without a name. */
+export const clusterTitle = (subject: Subject): string =>
+  `the cluster ${subject.name ?? storedCluster(subject)?.name ?? `in ${subject.path}`}`;
+
+/** "Kubernetes v1.37.3" */
+export const kubernetesOf = (cluster: ClusterFile | undefined): string => `Kubernetes ${releaseOf(versionOf(cluster))}`;

@@ -1,0 +1,29 @@
+import { expect, test } from "bun:test";
+import { withConfigFlag } from "./model/flag-file.ts";
+import { helpText } from "./model/help.ts";
+import { fullOverview, shortOverview } from "./overview.ts";
+import { commands } from "./table.ts";
+import up from "./up.ts";
+
+/** The lines that are too long, although they could be broken. Examples are broken only before a flag. */
+const tooLong = (text: string, width: number): string[] =>
+  text.split("\n").filter((line) => line.length > width && / \S+ \S/.test(line.trim()) && !/^ +(\S*kubun|-|export|source)/.test(line));
+
+test("the short help fits a terminal of 80 by 24, with the prompt below it", () => {
+  const lines = shortOverview(80).trimEnd().split("\n");
+  expect(lines.length).toBeLessThan(24);
+  expect(lines.filter((line) => line.length > 80)).toEqual([]);
+});
+
+test("all help is wrapped to the terminal", async () => {
+  for (const width of [60, 80, 120]) {
+    expect(tooLong(fullOverview(width), width)).toEqual([]);
+    for (const row of commands) expect(tooLong(helpText(withConfigFlag(await row.load()), width, commands), width), row.name).toEqual([]);
+  }
+});
+
+test("the flags of the examples come first, and a long example stays one shell command", () => {
+  const help = helpText(up, 50);
+  expect(help).toMatch(/Common flags:\n +--name NAME .*--detach .*\nOther flags:\n.*--pod-cidr/s);
+  expect(help).toContain("  kubun up --name dev --detach --nodes 3 \\\n    --network calico\n");
+});

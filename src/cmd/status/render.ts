@@ -1,0 +1,96 @@
+// The text of `kubun status`. Its length does not grow with the cluster: the JSON output has every row.
+import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import { rowTitle } from "../../cluster/model/component-names.ts";
+import { isError, type Problem } from "../../cluster/model/problems.ts";
+import { kubernetesOf } from "../../cluster/model/title.ts";
+import type { ClusterStatus, ComponentStatus, MemberStatus, NodeStatus } from "../../cluster/processes/status-socket.ts";
+import { columns } from "../../platform/text-table.ts";
+import { consoleLine } from "../model/console-line.ts";
+
+/** More problems of one code, or instances of one component, are counted instead of listed. */
+const MAX_ALIKE = 3;
+const MAX_NODE_ROWS = 5;
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
+
+/** Errors come first. */
+export function renderProblems(problems: readonly Problem[]): string {
+  const sorted = problems.toSorted((a, b) => Number(isError(b)) - Number(isError(a)));
+  const render = ({ severity, code, message, remedy }: Problem) => `${severity} ${code}: ${message}\n  → ${remedy}\n`;
+  // Components fail for unrelated reasons, so only the same component on other nodes is alike.
+  const kindOf = ({ code, message }: Problem) => (code === "ComponentUnhealthy" ? message.split(/ on | is /)[0] : code);
+  return [...Map.groupBy(sorted, kindOf).values()]
+    .map((alike) =>
+      alike.length > MAX_ALIKE
+        ? `${render(alike[0]!)}  and ${alike.length - 1} more like it; -o json lists them\n`
+        : alike.map(render).join(""),
+    )
+    .join("");
+}
+
+/** MiB of each process, on the first of its rows. Processes share most of Bun's pages, so this is PSS where the kernel reports it. */
+function memoryByRow(components: readonly ComponentStatus[]): Map<ComponentStatus, number> {
+  const processes = Map.groupBy(
+    components.filter(({ pid }) => pid > 0),
+    ({ pid }) => pid,
+  );
+  return new Map(processes.values().map(([first]) => [first!, Math.round((first!.proportionalMemory ?? first!.memory) / 2 ** 20)]));
+}
+
+/** @param own kubun's version, which is not that of the component that a row stands for */
+function componentTable(components: readonly ComponentStatus[], memory: Map<ComponentStatus, number>, own: string | undefined): string {
+  const kindOf = ({ name, healthy }: ComponentStatus) => `${name} ${healthy}`;
+  const alike = Map.groupBy(components, kindOf);
+  const rows = components.flatMap((c) => {
+    const group = alike.get(kindOf(c))!;
+    const isMerged = group.length > MAX_ALIKE;
+    if (isMerged && c !== group[0]) return [];
+    const sizes = (isMerged ? group : [c]).flatMap((each) => memory.get(each) ?? []);
+    const [node, address, pid] = isMerged ? [`${group.length} nodes`] : [c.node, c.address, c.pid ? String(c.pid) : ""];
+    const title = [rowTitle(c.name), c.version === own ? "" : c.version].join(" ").trim();
+    return [[title, node || "-", c.healthy ? "ok" : c.message, address || "-", pid || "-", sizes.length > 0 ? `${sum(sizes)} MiB` : ""]];
+  });
+  return columns([["COMPONENT", "NODE", "HEALTH", "ADDRESS", "PID", "MEMORY"], ...rows]);
+}
+
+const memberTable = (members: readonly MemberStatus[]): string =>
+  columns([
+    ["CONTROL PLANE", "HEALTH", "API SERVER", "ETCD ROLE", "ETCD"],
+    ...members.map((m) => [m.name, m.healthy ? "ok" : "unreachable", m.server || "-", m.etcd, m.etcdUrl || "-"]),
+  ]);
+
+/** Of a long list, it shows the nodes that are not ready, and those that run containers. The others are summed up. */
+function nodeTable(nodes: readonly NodeStatus[]): string {
+  const rank = ({ ready, name }: NodeStatus) => (!ready ? 0 : /^simulated-\d+$/.test(name) ? 2 : 1);
+  const sorted = nodes.toSorted((a, b) => rank(a) - rank(b));
+  const count = nodes.length > MAX_NODE_ROWS ? MAX_NODE_ROWS - 2 : nodes.length;
+  const statusOf = ({ ready }: NodeStatus) => (ready ? "Ready" : "NotReady");
+  return columns([
+    ["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME", "PODS"],
+    ...sorted.slice(0, count).map((n) => [n.name, statusOf(n), n.address, n.version, n.runtime, String(n.pods)]),
+    ...[...Map.groupBy(sorted.slice(count), statusOf)].map(([status, rest]) => [
+      ...[`${rest.length} more`, status, "", "", ""],
+      String(sum(rest.map(({ pods }) => pods))),
+    ]),
+  ]);
+}
+
+export function renderStatus(s: ClusterStatus, cluster: ClusterFile): string {
+  const memory = memoryByRow(s.components);
+  const own = s.components.find(({ pid }) => pid > 0)?.version;
+  const title = `cluster ${cluster.name ? `${cluster.name} (${s.id})` : s.id}${s.server ? ` at ${s.server}` : ""}`;
+  const state = s.starting ? "starting" : s.ready ? "ready" : "not ready";
+  const usage = `${sum([...memory.values()])} MiB in ${memory.size} process${memory.size === 1 ? "" : "es"}`;
+  const tables = [
+    componentTable(s.components, memory, own),
+    ...(s.members ? [memberTable(s.members)] : []),
+    ...(s.nodes.length > 0 ? [nodeTable(s.nodes)] : []),
+  ];
+  return [
+    `${title}: ${state}\n`,
+    renderProblems(s.problems ?? []),
+    `${kubernetesOf(cluster)}${own ? ` on kubun ${own}` : ""}, ${usage}\n`,
+    consoleLine(cluster, s.server),
+    ...tables.map((table) => `\n${table}\n`),
+  ].join("");
+}
