@@ -64,6 +64,12 @@ test.skipIf(lacks("root"))("routes of both families are added, changed and remov
   expect(await have(1, "fd01::/64", ["fd77::3"])).toBe("");
   await ip("route", "add", "10.2.0.0/16", "via", "10.0.0.9", "metric", "1024", "protocol", "static");
   expect(await have(0, "10.2.0.0/16", ["10.0.0.2"])).toBe("errno 17 10.2.0.0/16 via 10.0.0.9 dev v0 static");
+
+  // The next resync retries a rejected route, although no peer has sent an update.
+  await ip("route", "delete", "10.2.0.0/16");
+  kernel.resync(speaker.fibs[0], speaker.ribs[0].prefixes);
+  expect(kernel.apply(speaker.fibs[0], speaker.ribs[0].prefixes)).toEqual([]);
+  expect(await ip("route", "show", "10.2.0.0/16")).toContain("via 10.0.0.2 dev v0 proto 108");
 });
 
 test.skipIf(lacks("root"))("other programs' changes are reported, and the speaker's own are not", async () => {

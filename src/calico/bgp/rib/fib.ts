@@ -36,6 +36,8 @@ export class Fib {
   readonly #attributes: SharedAttributes;
   readonly #settings: FibSettings;
   readonly #dirty = new DirtySet();
+  /** The prefixes whose routes the kernel has rejected since the last resync. */
+  readonly #rejected = new Set<number>();
   /** The installed target ID for each prefix, or 0. */
   #installed = new Uint32Array(1024);
   readonly #targets: (Target | undefined)[] = [undefined];
@@ -90,6 +92,7 @@ export class Fib {
   /** Records that the kernel rejected a route. The next resync retries it. */
   failed({ prefix, after }: RouteChange): void {
     if (after && this.#installed[prefix] === this.#targetId(after)) this.#set(prefix, 0);
+    this.#rejected.add(prefix);
   }
 
   /** Replaces the installed state with a dump of this speaker's kernel routes. Returns the deletions of duplicates. */
@@ -109,6 +112,8 @@ export class Fib {
       if ((this.#installed[prefix] ?? 0) !== target) this.#set(prefix, target);
       this.#dirty.add(prefix);
     }
+    for (const prefix of this.#rejected) this.#dirty.add(prefix);
+    this.#rejected.clear();
     return surplus;
   }
 
