@@ -1,9 +1,9 @@
 // Starts a cluster as one step: only one process at a time does, and a failed start is undone.
 
-import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync } from "node:fs";
+import { accessSync, constants, existsSync, mkdirSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
 import { bridgeName } from "../network/bridge.ts";
-import { tryLock } from "../platform/ffi.ts";
+import { type FileLock, tryLockDirectory } from "../platform/file-lock.ts";
 import { logger, watchProblems } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
 import { realClock } from "../platform/time/clock.ts";
@@ -31,12 +31,12 @@ const log = logger("kubun");
 const hasSurvivors = ({ id, pid, controlPlanes = 1 }: ClusterFile): boolean =>
   pid !== undefined && (controlPlanes > 1 || existsSync(procFile(`net/ipv4/conf/${bridgeName(id)}`)));
 
-function openRunDir(dir: DataDir, cluster: ClusterFile): number {
+function tryLockRunDir(dir: DataDir, cluster: ClusterFile): FileLock | undefined {
   try {
     accessSync(dir.path, constants.W_OK);
     mkdirSync(cluster.runDir, { recursive: true, mode: 0o700 });
     dir.shareWith(cluster);
-    return openSync(cluster.runDir, "r");
+    return tryLockDirectory(cluster.runDir);
   } catch (e) {
     throw new UsageError(`--data-dir ${dir.path} can't be used: ${(e as Error).message}`);
   }
@@ -44,10 +44,10 @@ function openRunDir(dir: DataDir, cluster: ClusterFile): number {
 
 /** Throws UsageError if another process is starting the cluster, or has started it meanwhile. */
 function lockStart(dir: DataDir, cluster: ClusterFile): Disposable {
-  const fd = openRunDir(dir, cluster);
-  const isOthers = (now: ClusterFile | undefined) => isRunning(now) && now.pid !== process.pid;
-  if (tryLock(fd) && !isOthers(dir.read())) return { [Symbol.dispose]: () => closeSync(fd) };
-  closeSync(fd);
+  const lock = tryLockRunDir(dir, cluster);
+  const runsElsewhere = (now: ClusterFile | undefined) => isRunning(now) && now.pid !== process.pid;
+  if (lock && !runsElsewhere(dir.read())) return lock;
+  lock?.[Symbol.dispose]();
   throw alreadyStarting(dir);
 }
 

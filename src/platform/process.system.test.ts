@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
 import { alive, identify, notices, run } from "./process.ts";
@@ -27,6 +29,18 @@ test("a process is alive until its last thread exits, and then gone even if it i
   await child.exited;
   expect(identify(child.pid)).toBeUndefined();
 }, 60_000);
+
+test("an abort kills the program, and rejects with the reason", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "kubun-process-"));
+  using _removed = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };
+  const stop = new AbortController();
+  const running = run(["sh", "-c", "echo $$ > next; mv next pid; exec sleep 600"], { cwd: dir, signal: stop.signal });
+  await until("the program to start", () => existsSync(join(dir, "pid")));
+  const id = identify(Number(readFileSync(join(dir, "pid"), "utf8")))!;
+  stop.abort(new Error("stopped"));
+  await expect(running).rejects.toThrow("stopped");
+  await until("the program to exit", () => !alive(id));
+});
 
 test.skipIf(lacks("root"))("PID 1 of a namespace notices only signals that it handles or explicitly ignores", async () => {
   const inside = async (script: string) => {

@@ -5,7 +5,7 @@ import { processInfo } from "./darwin/processes.ts";
 import { procStat } from "./process-table.ts";
 import { runtime } from "./runtime/runtime.ts";
 import { isLinux } from "./system.ts";
-import { pollUntil } from "./time/wait.ts";
+import { pollUntil, unlessAborted } from "./time/wait.ts";
 
 /** A process by pid and start time, which together are unique until the machine boots again. */
 export interface ProcessId {
@@ -99,6 +99,8 @@ export interface RunOptions {
   cwd?: string;
   /** Milliseconds after which the program is killed. */
   timeout?: number;
+  /** Kills the program when it aborts. `run` then rejects at once, with the signal's reason. */
+  signal?: AbortSignal;
 }
 
 /** Writes a program's input. EPIPE is ignored, because a program that exits early reports its own error. */
@@ -114,9 +116,10 @@ async function writeInput(stdin: Bun.FileSink, input: string | Uint8Array): Prom
 /** Milliseconds for which the output of a killed program is still read. */
 const PIPE_GRACE = 500;
 
-/** Runs a program to completion. Rejects only if it cannot be started. */
+/** Runs a program to completion. Rejects only if it cannot be started, or on an abort. */
 export async function run(argv: readonly string[], options: RunOptions = {}): Promise<RunResult> {
-  const { input, env = process.env, cwd, timeout } = options;
+  const { input, env = process.env, cwd, timeout, signal } = options;
+  signal?.throwIfAborted();
   const child = runtime.spawn([...argv], {
     // Passing a large input to spawn directly takes three times the CPU.
     stdin: input === undefined ? "ignore" : "pipe",
@@ -125,12 +128,15 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
     env,
     ...(cwd === undefined ? {} : { cwd }),
   });
-  const finished = Promise.all([
+  const kill = (): void => void child.kill("SIGKILL");
+  signal?.addEventListener("abort", kill);
+  const exited = Promise.all([
     new Response(child.stdout).text(),
     new Response(child.stderr).text(),
     child.exited,
     input === undefined || !child.stdin ? undefined : writeInput(child.stdin, input),
   ]).then(([stdout, stderr, code]) => ({ code, stdout, stderr }));
+  const finished = unlessAborted(exited, signal).finally(() => signal?.removeEventListener("abort", kill));
   if (!timeout) return finished;
   const killed = Promise.withResolvers<RunResult>();
   const timer = setTimeout(async () => {
@@ -143,8 +149,8 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
 }
 
 /** Runs a program synchronously. Throws only if it cannot be started. */
-export function runSync(argv: readonly string[]): RunResult {
-  const { exitCode, stdout, stderr } = runtime.spawnSync([...argv], { stdin: "ignore", stdout: "pipe", stderr: "pipe", env: process.env });
+export function runSync(argv: readonly string[], { env = process.env }: Pick<RunOptions, "env"> = {}): RunResult {
+  const { exitCode, stdout, stderr } = runtime.spawnSync([...argv], { stdin: "ignore", stdout: "pipe", stderr: "pipe", env });
   return { code: exitCode, stdout: stdout.toString(), stderr: stderr.toString() };
 }
 

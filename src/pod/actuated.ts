@@ -1,6 +1,7 @@
 // The resources that running containers have, and what a resize (KEP-1287) still has to change.
 import { deepEqual } from "../api/equal.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { initAndRegularContainers } from "../api/rules/pods.ts";
 import type { PodActions } from "./actions.ts";
 import { podTotals } from "./resources.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "./runtime-pod.ts";
@@ -58,7 +59,7 @@ export class ActuatedResources {
 
   /** The running containers whose resources differ from the spec. */
   due(pod: coreV1.Pod, rt: RuntimePod): Resize[] {
-    return [...(pod.spec.initContainers ?? []), ...pod.spec.containers].flatMap((spec) => {
+    return initAndRegularContainers(pod.spec).flatMap((spec) => {
       const container = findContainer(rt, spec.name);
       if (container?.state !== "running") return [];
       const wanted = wantedBy(pod, spec);

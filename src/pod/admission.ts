@@ -6,6 +6,7 @@ import { featuresToRun, undeclared } from "../api/rules/declared-features.ts";
 import { comesFromClaim } from "../api/rules/extended-resources.ts";
 import { hostPorts, portsConflict } from "../api/rules/host-ports.ts";
 import { matchesRequired } from "../api/rules/node-affinity.ts";
+import { allContainers } from "../api/rules/pods.ts";
 import { podQos } from "../api/rules/qos.ts";
 import { amount, isNative, podRequests } from "../api/rules/resources.ts";
 import { untolerated } from "../api/rules/taints.ts";
@@ -67,7 +68,7 @@ const failed = (predicate: string, text: string): Refusal => ({ reason: predicat
 const OS_LABEL = "kubernetes.io/os";
 
 const wantsAppArmor = (spec: coreV1.PodSpec): boolean =>
-  [spec, ...spec.containers, ...(spec.initContainers ?? []), ...(spec.ephemeralContainers ?? [])].some(
+  [spec, ...allContainers(spec)].some(
     ({ securityContext: context }) => context?.appArmorProfile && context.appArmorProfile.type !== "Unconfined",
   );
 

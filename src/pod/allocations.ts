@@ -5,7 +5,7 @@ import { defaultGates, type FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { evaluationOf } from "../api/rules/deferred-resize.ts";
 import { memoryVolumesOf, resizesMemoryVolume } from "../api/rules/memory-volumes.ts";
-import { lasting } from "../api/rules/pods.ts";
+import { initAndRegularContainers, lasting } from "../api/rules/pods.ts";
 import { podQos } from "../api/rules/qos.ts";
 import { amount, podRequests } from "../api/rules/resources.ts";
 import { type Place, refusal, SHORTAGE } from "./admission.ts";
@@ -24,17 +24,15 @@ export interface PendingResize {
 
 const PENDING = "PodResizePending";
 
-const containersOf = (spec: coreV1.PodSpec) => [...(spec.initContainers ?? []), ...spec.containers];
-
 const allocationOf = ({ spec }: coreV1.Pod): Given =>
-  new Map([[POD_LEVEL, spec.resources ?? {}], ...containersOf(spec).map((c) => [c.name, c.resources ?? {}] as const)]);
+  new Map([[POD_LEVEL, spec.resources ?? {}], ...initAndRegularContainers(spec).map((c) => [c.name, c.resources ?? {}] as const)]);
 
 /** Returns the pod with its allocated resources in the spec, or the same object if they match. */
 export function withAllocation(pod: coreV1.Pod, given: Given): coreV1.Pod {
   const differs = (c: Pick<coreV1.Container, "name" | "resources">) =>
     given.has(c.name) && !deepEqual(given.get(c.name), c.resources ?? {});
   const differsAsWhole = differs({ name: POD_LEVEL, resources: pod.spec.resources });
-  if (!differsAsWhole && !containersOf(pod.spec).some(differs)) return pod;
+  if (!differsAsWhole && !initAndRegularContainers(pod.spec).some(differs)) return pod;
   const held = (c: coreV1.Container) => (differs(c) ? { ...c, resources: given.get(c.name)! } : c);
   const { initContainers } = pod.spec;
   const spec = {

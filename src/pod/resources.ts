@@ -3,7 +3,7 @@
 import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { toBytes, toMilli } from "../api/quantity.ts";
-import { isSidecar } from "../api/rules/pods.ts";
+import { initAndRegularContainers, isSidecar } from "../api/rules/pods.ts";
 import { podQos, qosClass } from "../api/rules/qos.ts";
 import { type Amounts, amount, podLimits, podRequests } from "../api/rules/resources.ts";
 import { SYSTEM_NODE_CRITICAL } from "../api/rules/well-known.ts";
@@ -89,7 +89,7 @@ export interface PodTotals {
 /** A pod's CPU or memory is limited if it says so as a whole, or if that of each of its containers is. */
 function completeLimits(spec: coreV1.PodSpec): Amounts {
   const limits = podLimits(spec);
-  const all = [...(spec.initContainers ?? []), ...spec.containers];
+  const all = initAndRegularContainers(spec);
   for (const name of ["cpu", "memory"]) {
     const isLimited = ({ resources }: Pick<coreV1.Container, "resources">) => amount(name, resources?.limits?.[name] ?? 0) !== 0;
     if (!isLimited(spec) && !all.every(isLimited)) limits.delete(name);

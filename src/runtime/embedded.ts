@@ -1,11 +1,11 @@
 // The embedded runtime: the CRI on a unix socket, over an OCI runtime, conmon
 // and CNI plugins. Stopping it leaves containers running; the next adopts them.
 
-import { chmodSync, closeSync, mkdirSync, openSync, rmSync } from "node:fs";
+import { chmodSync, mkdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import type { CniPrograms } from "../network/cni.ts";
 import type { Component } from "../platform/component.ts";
-import { tryLock } from "../platform/ffi.ts";
+import { type FileLock, tryLockFile } from "../platform/file-lock.ts";
 import { writeAtomic } from "../platform/files.ts";
 import { adoptOrphans } from "../platform/linux/orphans.ts";
 import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
@@ -54,7 +54,7 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
 const SYNC_TIMEOUT = 5000;
 
 interface Running {
-  lock: number;
+  lock: FileLock;
   images: ImageStore;
   containers: Containers;
   streaming: StreamingServer;
@@ -96,9 +96,9 @@ export class EmbeddedRuntime implements Component {
     mkdirSync(o.root, { recursive: true, mode: 0o711 });
     mkdirSync(o.runDir, { recursive: true, mode: 0o711 });
     mkdirSync(dirname(o.socketPath), { recursive: true, mode: 0o711 });
-    const lock = openSync(layout.lockFile(o), "a", 0o600);
+    const lock = tryLockFile(layout.lockFile(o));
+    if (!lock) throw new Error(`${o.root} is in use by another runtime`);
     try {
-      if (!tryLock(lock)) throw new Error(`${o.root} is in use by another runtime`);
       for (const dir of layout.privateDirs(o)) makePrivateDirectory(dir);
       // An interrupted OCI runtime leaves orphans in the container, which cannot exit until they are reaped.
       adoptOrphans();
@@ -114,12 +114,12 @@ export class EmbeddedRuntime implements Component {
       writeAtomic(layout.settingsFile(o), JSON.stringify(settings, undefined, 1));
       return await this.#serve(oci, lock);
     } catch (error) {
-      closeSync(lock);
+      lock[Symbol.dispose]();
       throw error;
     }
   }
 
-  async #serve(oci: OciRuntime, lock: number): Promise<Running> {
+  async #serve(oci: OciRuntime, lock: FileLock): Promise<Running> {
     const o = this.#options;
     const log = logger("cri-runtime");
     const events = new EventStream();
@@ -180,6 +180,6 @@ export class EmbeddedRuntime implements Component {
     await Promise.all([running.listener.close(), running.streaming.stop(), running.stopRepairs()]);
     await waitAtMost(running.images.settled(), SYNC_TIMEOUT);
     rmSync(this.#options.socketPath, { force: true });
-    closeSync(running.lock);
+    running.lock[Symbol.dispose]();
   }
 }

@@ -1,11 +1,11 @@
 // Takes backups on a schedule. Each is a `kubun backup` process, so that it costs the cluster's own no memory.
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { withDefaults } from "../../api/options/settings.ts";
 import { parseSchedule, type Schedule } from "../../api/validation/cron.ts";
 import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import { run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import { BACKUP_RECORD, type BackupRecord, readBackupRecord } from "../health/backups.ts";
@@ -96,14 +96,10 @@ export class BackupSchedule implements Component {
   }
 }
 
-function runBackup(args: readonly string[], signal: AbortSignal): Promise<void> {
-  const [program, ...rest] = selfCommand("backup", ...args);
-  return new Promise((resolve, reject) => {
-    execFile(program!, rest, { signal, timeout: TIMEOUT, killSignal: "SIGKILL", cwd: "/" }, (error, stdout, stderr) => {
-      if (!error) return resolve(log.info("Took a scheduled backup", { result: stdout.trim() }));
-      reject(new Error(/^kubun: (.*)/m.exec(stderr)?.[1] ?? (error.signal ? `the process was ended by ${error.signal}` : error.message)));
-    });
-  });
+async function runBackup(args: readonly string[], signal: AbortSignal): Promise<void> {
+  const { code, stdout, stderr } = await run(selfCommand("backup", ...args), { signal, timeout: TIMEOUT, cwd: "/" });
+  if (code !== 0) throw new Error(/^kubun: (.*)/m.exec(stderr)?.[1] ?? `the process exited with code ${code}`);
+  log.info("Took a scheduled backup", { result: stdout.trim() });
 }
 
 /** Outside the data directory, so that backups outlive `down --purge`. */

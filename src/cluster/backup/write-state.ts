@@ -1,9 +1,10 @@
 // Makes a stopped cluster out of a state, in a directory that holds nothing yet.
 
-import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { check, libc, tryLock } from "../../platform/ffi.ts";
+import { check, libc } from "../../platform/ffi.ts";
+import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { clusterOfOne, createStore } from "../../store/backup/create.ts";
 import { planeDir } from "../control-plane/several.ts";
@@ -120,15 +121,14 @@ export async function createCluster(dir: DataDir, prepare: () => Promise<Draft>)
   checkEmpty(dir);
   makeDirectories(dirname(dir.path));
   const isNew = mkdirSync(dir.path, { recursive: true, mode: 0o700 }) !== undefined;
-  const fd = openSync(dir.path, "r");
-  using _closed = { [Symbol.dispose]: () => closeSync(fd) };
-  if (!tryLock(fd)) throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
+  using lock = tryLockDirectory(dir.path);
+  if (!lock) throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
   checkEmpty(dir);
   await removeUnfinished(dir);
   mkdirSync(dir.file(UNFINISHED));
   try {
     const draft = await prepare();
-    if (draft.hasUnsyncedFiles) check(libc().syncfs(fd), `syncfs ${dir.path}`);
+    if (draft.hasUnsyncedFiles) check(libc().syncfs(lock.fd), `syncfs ${dir.path}`);
     const cluster = await complete(dir, draft);
     rmdirSync(dir.file(UNFINISHED));
     return cluster;

@@ -1,9 +1,9 @@
 // A cluster's objects as they were at an earlier time: today's, with the later changes of the history undone.
-import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type Block, isErased } from "../../apiserver/history/format.ts";
 import { newestBlock, readBlocks } from "../../apiserver/history/segments.ts";
 import { hasHistory } from "../../apiserver/storage/author.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { pathOf, type StoredObject } from "../backup/state.ts";
 import { remedy } from "../model/remedy.ts";
 import { SpecError } from "../model/spec-error.ts";
@@ -62,9 +62,9 @@ export async function rewind(snapshot: Snapshot, time: number, dirs: readonly st
     throw new SpecError("the cluster has no history: it is recorded from the next start on, unless {apiServer.historySize} is 0");
   // A delete leaves no object, but the key with its author has that revision.
   const last = snapshot.objects.reduce((max, o) => (hasHistory(pathOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max), 0);
-  const deadline = performance.now() + (isRunning ? CATCH_UP : 0);
   let refusal: unknown;
-  for (const waiting = new Set(dirs); waiting.size > 0; await delay(POLL_INTERVAL)) {
+  const waiting = new Set(dirs);
+  const tryCaughtUp = async () => {
     for (const dir of waiting) {
       if (((await newestBlock(dir))?.through ?? 0) < last) continue;
       waiting.delete(dir);
@@ -74,8 +74,11 @@ export async function rewind(snapshot: Snapshot, time: number, dirs: readonly st
         refusal = error;
       }
     }
-    if (performance.now() >= deadline) break;
-  }
+    // null ends the polling: every history has refused.
+    return waiting.size === 0 ? null : undefined;
+  };
+  const rewound = await pollUntil(tryCaughtUp, { interval: POLL_INTERVAL, timeout: isRunning ? CATCH_UP : 0 });
+  if (rewound) return rewound;
   const advice = isRunning ? `${remedy("logs")} shows why` : "start the cluster, which records them, and try again";
   throw refusal ?? new UsageError(`the history lacks the cluster's last changes: ${advice}`);
 }

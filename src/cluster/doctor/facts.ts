@@ -1,9 +1,9 @@
 // Gathers the facts about a machine that `kubun doctor` checks.
 
-import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { closedChains } from "../../network/firewall/firewall.ts";
+import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { chooseNetworks, type Networks } from "../machine/choose-networks.ts";
 import { machineClaims, nameServers } from "../machine/claims.ts";
@@ -62,9 +62,9 @@ function networksOf(dir: DataDir): Facts["networks"] {
 
 const DEFAULT_PORT = 6443;
 
-function kubectlVersion(): number | undefined {
-  const { stdout } = spawnSync("kubectl", ["version", "--client", "--output=json"], { encoding: "utf8", timeout: 10_000 });
-  const minor = /"minor":\s*"(\d+)/.exec(stdout ?? "")?.[1];
+async function kubectlVersion(): Promise<number | undefined> {
+  const result = await run(["kubectl", "version", "--client", "--output=json"], { timeout: 10_000 }).catch(() => undefined);
+  const minor = /"minor":\s*"(\d+)/.exec(result?.stdout ?? "")?.[1];
   return minor === undefined ? undefined : Number(minor);
 }
 
@@ -92,7 +92,7 @@ export async function gather(dir: DataDir): Promise<Facts> {
     nameServers: existsSync("/etc/resolv.conf") ? nameServers(readFileSync("/etc/resolv.conf", "utf8")) : [],
     proxies: Object.fromEntries(Object.entries(process.env).flatMap(([k, v]) => (/^(https?|no|all)_proxy$/i.test(k) && v ? [[k, v]] : []))),
     ...(clock ? { clockError: clock } : {}),
-    kubectl: kubectlVersion(),
+    kubectl: await kubectlVersion(),
     kubernetesVersion: stored && versionOf(stored),
     limits: {
       openFiles: openFiles ? Number(openFiles) : Number.POSITIVE_INFINITY,

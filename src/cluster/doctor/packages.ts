@@ -1,9 +1,9 @@
 // The system's programs that kubun runs, and how those that are missing are installed.
-import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { cgroups } from "../../platform/linux/cgroup.ts";
+import { runSync } from "../../platform/process.ts";
 import { systemDirectories, which } from "../../platform/runtime/which.ts";
 import { ctrNames, runtimeOptions } from "../../runtime/settings.ts";
 import { findPackageManager, type ManagerName, type PackageManager } from "./package-managers.ts";
@@ -111,13 +111,12 @@ export const installCommand = (manager: PackageManager, packages: readonly Syste
 function failureOf(program: string, args: readonly string[]): string | undefined {
   // needrestart would restart the machine's services after an unattended install.
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive", NEEDRESTART_SUSPEND: "1" };
-  const { status, stdout, stderr, error } = spawnSync(program, args, {
-    env,
-    maxBuffer: Number.POSITIVE_INFINITY,
-    encoding: "utf8",
-    stdio: ["ignore", "pipe", "pipe"],
-  });
-  return status === 0 ? undefined : (error?.message ?? `${stdout}${stderr}`.trim());
+  try {
+    const { code, stdout, stderr } = runSync([program, ...args], { env });
+    return code === 0 ? undefined : `${stdout}${stderr}`.trim();
+  } catch (error) {
+    return (error as Error).message;
+  }
 }
 
 /** Installs those that are missing, and leaves none of their services enabled. Throws UsageError without root or a package manager. */

@@ -1,6 +1,4 @@
 // Gives the imported images to each node that becomes Ready: one that was added, joined, or down during an import.
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { Informer } from "../../client/informer.ts";
@@ -8,6 +6,7 @@ import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { mustRun } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
 import { REAL_NODES } from "./real-nodes.ts";
@@ -68,13 +67,12 @@ export class ImageSync implements Component {
       clearTimeout(this.#retry);
       try {
         // In a process of its own, because it packs and reads whole images.
-        const [program, ...args] = selfCommand("image", "sync", `--data-dir=${this.#dataDir}`);
-        const { stdout } = await promisify(execFile)(program!, args, { signal, maxBuffer: Number.POSITIVE_INFINITY });
+        const stdout = await mustRun(selfCommand("image", "sync", `--data-dir=${this.#dataDir}`), { signal });
         for (const line of stdout.split("\n").filter(Boolean)) log.info("Copied an image", { copy: line });
         this.#backoff.reset();
       } catch (error) {
         if (signal.aborted) return;
-        log.warn("Failed to copy imported images to a node; will retry", { err: (error as { stderr?: string }).stderr?.trim() || error });
+        log.warn("Failed to copy imported images to a node; will retry", { err: error });
         this.#retry = setTimeout(() => this.#request(), this.#backoff.next());
       }
     }

@@ -1,6 +1,6 @@
 // `kubun up` for an ordinary user: creates the namespaces in which that user is root, and continues in them.
-import { closeSync, existsSync, openSync } from "node:fs";
-import { tryLock } from "../../platform/ffi.ts";
+import { existsSync } from "node:fs";
+import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { renderChecks } from "../doctor/finding.ts";
 import { packagesByRuntime } from "../doctor/packages.ts";
 import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
@@ -45,9 +45,9 @@ async function prepare(dir: DataDir, stored: ClusterFile | undefined, spec: Reso
 
 /** Throws UsageError if another `up` is doing this, or has just done it. */
 function lockCreation(dir: DataDir): Disposable {
-  const fd = openSync(dir.path, "r");
-  if (tryLock(fd) && !hasNamespaces(dir.read()!)) return { [Symbol.dispose]: () => closeSync(fd) };
-  closeSync(fd);
+  const lock = tryLockDirectory(dir.path);
+  if (lock && !hasNamespaces(dir.read()!)) return lock;
+  lock?.[Symbol.dispose]();
   throw alreadyStarting(dir);
 }
 

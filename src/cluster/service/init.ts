@@ -1,10 +1,10 @@
 // The init systems that services are installed for.
-import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { readText } from "../../platform/files.ts";
-import { identify } from "../../platform/process.ts";
+import { identify, runSync } from "../../platform/process.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import type { Service } from "./service.ts";
 import { openrcScript, systemdUnit } from "./units.ts";
 
@@ -29,8 +29,8 @@ export interface Init {
 }
 
 function call(program: string, ...args: string[]): string {
-  const { status, stdout, stderr, error } = spawnSync(program, args, { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
-  if (status !== 0) throw new Error(`'${[program, ...args].join(" ")}' failed: ${error?.message ?? (stderr || stdout).trim()}`);
+  const { code, stdout, stderr } = runSync([program, ...args]);
+  if (code !== 0) throw new Error(`'${[program, ...args].join(" ")}' failed: ${(stderr || stdout).trim()}`);
   return stdout;
 }
 
@@ -59,15 +59,16 @@ const systemd: Init = {
   reload: () => void call("systemctl", "daemon-reload"),
   async restart(unit) {
     // Resets the start rate limit.
-    spawnSync("systemctl", ["reset-failed", unit], { stdio: "ignore" });
+    runSync(["systemctl", "reset-failed", unit]);
     call("systemctl", "restart", "--no-block", unit);
-    const deadline = performance.now() + START_TIMEOUT;
-    while (performance.now() < deadline) {
-      await delay(POLL_INTERVAL);
+    const isActive = (): boolean => {
       const state = call("systemctl", "show", "--property=ActiveState,SubState,NRestarts,Job", unit);
-      if (/^ActiveState=active$/m.test(state) && !/^Job=[1-9]/m.test(state)) return;
+      if (/^ActiveState=active$/m.test(state) && !/^Job=[1-9]/m.test(state)) return true;
       if (/^ActiveState=failed$/m.test(state) || /^NRestarts=[1-9]/m.test(state)) throw new Error(systemd.why(unit));
-    }
+      return false;
+    };
+    await delay(POLL_INTERVAL);
+    await pollUntil(isActive, { interval: POLL_INTERVAL, timeout: START_TIMEOUT });
   },
   stop: (unit) => void call("systemctl", "stop", unit),
   // A unit that waits for the network or a control plane counts as running.

@@ -1,8 +1,8 @@
 // The temporary directories of `kubun run`. A keeper locks its own, so one without a lock was left by a keeper that was killed.
-import { closeSync, existsSync, lstatSync, mkdtempSync, openSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, lstatSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { tryLock } from "../../platform/ffi.ts";
+import { type FileLock, tryLockDirectory } from "../../platform/file-lock.ts";
 import { run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { Access, shareOpenFile, sudoUser } from "../model/owner.ts";
@@ -12,22 +12,22 @@ const PREFIX = "kubun-run-";
 export class Scratch {
   readonly path: string;
   readonly dataDir: string;
-  readonly #fd: number;
+  readonly #lock: FileLock;
 
-  private constructor(path: string) {
+  private constructor(path: string, lock: FileLock) {
     this.path = path;
     this.dataDir = join(path, "cluster");
-    this.#fd = openSync(path, "r");
+    this.#lock = lock;
   }
 
   static create(): Scratch {
-    const scratch = new Scratch(mkdtempSync(join(tmpdir(), PREFIX)));
-    tryLock(scratch.#fd);
-    shareOpenFile(scratch.#fd, sudoUser(), Access.search);
-    return scratch;
+    const path = mkdtempSync(join(tmpdir(), PREFIX));
+    const lock = tryLockDirectory(path)!;
+    shareOpenFile(lock.fd, sudoUser(), Access.search);
+    return new Scratch(path, lock);
   }
 
-  /** Those of this user that no keeper holds, now locked by this process. */
+  /** Locks and returns this user's directories that no keeper holds. */
   static abandoned(): Scratch[] {
     const paths = readdirSync(tmpdir())
       .filter((name) => name.startsWith(PREFIX))
@@ -36,14 +36,12 @@ export class Scratch {
       const stats = lstatSync(path, { throwIfNoEntry: false });
       // A new one is not locked yet, but has no cluster either.
       if (!stats?.isDirectory() || stats.uid !== process.getuid?.() || !existsSync(join(path, "cluster/cluster.json"))) return [];
-      const scratch = new Scratch(path);
-      if (tryLock(scratch.#fd)) return [scratch];
-      closeSync(scratch.#fd);
-      return [];
+      const lock = tryLockDirectory(path);
+      return lock ? [new Scratch(path, lock)] : [];
     });
   }
 
-  /** Stops the cluster. Throws with what `down` said. */
+  /** Stops the cluster. Throws the error message of `down`. */
   async down(...flags: string[]): Promise<void> {
     const { code, stderr } = await run(selfCommand("down", "--grace-period=0", `--data-dir=${this.dataDir}`, ...flags));
     if (code !== 0) throw new Error(`failed to delete the cluster in ${this.dataDir}: ${stderr.replace(/^kubun: /, "").trim()}`);
@@ -55,7 +53,7 @@ export class Scratch {
       await this.down("--purge");
       rmSync(this.path, { recursive: true, force: true });
     } finally {
-      closeSync(this.#fd);
+      this.#lock[Symbol.dispose]();
     }
   }
 }

@@ -23,7 +23,7 @@ import {
 } from "node:fs";
 import { join, relative } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { tryLock } from "../../platform/ffi.ts";
+import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { readText, writeAtomic } from "../../platform/files.ts";
 import { mustRun, runSync } from "../../platform/process.ts";
 import { BUN_LINK, bunRevision } from "../../platform/program.ts";
@@ -133,16 +133,13 @@ export class ExecutableCache {
 
   /** Of two first runs at once, the second waits and then finds the executable current. */
   async #lock(): Promise<Disposable> {
-    const fd = openSync(join(this.#root, "src"), "r");
-    for (let waited = 0; !tryLock(fd); waited += LOCK_POLL) {
+    for (let waited = 0; ; waited += LOCK_POLL) {
+      const lock = tryLockDirectory(join(this.#root, "src"));
+      if (lock) return lock;
       if (waited === LOCK_NOTICE) process.stderr.write("kubun: waiting for another process to compile the executable ...\n");
-      if (waited >= LOCK_TIMEOUT) {
-        closeSync(fd);
-        throw new Error("another process is still compiling the executable");
-      }
+      if (waited >= LOCK_TIMEOUT) throw new Error("another process is still compiling the executable");
       await delay(LOCK_POLL);
     }
-    return { [Symbol.dispose]: () => closeSync(fd) };
   }
 
   /** By content, because a copy, a restored CI cache and a switch of branches change only the times. */

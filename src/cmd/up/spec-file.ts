@@ -2,6 +2,7 @@
 import { dirname } from "node:path";
 import { parseDocument } from "../../api/config/documents.ts";
 import { type Document, isMap, parseTree } from "../../api/config/syntax-tree.ts";
+import { isObject } from "../../api/equal.ts";
 import { nearest } from "../../api/options/nearest.ts";
 import { dashed } from "../../api/options/settings.ts";
 import type { Setting } from "../../cluster/model/setting.ts";
@@ -26,7 +27,6 @@ type Field = Setting<unknown> & { key: SettingKey; flag: string };
 
 const fields: readonly Field[] = settingRows.map(([key, row]) => ({ ...row, key, flag: flagOf(key) }));
 
-const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null && !Array.isArray(value);
 const isNull = (value: unknown): boolean => value === null || value === "" || value === "null" || value === "~";
 
 /** A file's values twice: each scalar as it was written, for flags to parse, and typed, for components' configurations. */

@@ -5,6 +5,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toValue } from "../../api/quantity.ts";
 import { comesFromClaim } from "../../api/rules/extended-resources.ts";
+import { initAndRegularContainers } from "../../api/rules/pods.ts";
 import { isNative } from "../../api/rules/resources.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { DeviceIds } from "../../pod/labels.ts";
@@ -280,7 +281,7 @@ export class Devices implements PluginHandler {
    * @returns undefined if the pod needs none; rejects if it cannot have them
    */
   admit(pod: coreV1.Pod, nodesOf: (container: string) => readonly number[] | undefined): Promise<void> | undefined {
-    const requests = [...(pod.spec.initContainers ?? []), ...pod.spec.containers].flatMap((c) => this.#requestsOf(pod, c));
+    const requests = initAndRegularContainers(pod.spec).flatMap((c) => this.#requestsOf(pod, c));
     if (requests.length === 0) return undefined;
     const resources = requests.map(({ allocation }) => allocation.resource);
     return this.#lock.run(resources, async () => {

@@ -2,7 +2,7 @@
 // runtime kills (Kubernetes documentation, "Pod Termination"; upstream's
 // pkg/kubelet/kuberuntime).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { sidecarsOf } from "../../api/rules/pods.ts";
+import { allContainers, sidecarsOf } from "../../api/rules/pods.ts";
 import { isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { ignoreNotFound, rpcMessage } from "../cri/client.ts";
 import { type PodContext, recorder } from "./context.ts";
@@ -24,10 +24,7 @@ export function gracePeriod(pod: coreV1.Pod): number {
   return Math.max(1, pod.metadata.deletionTimestamp ? (pod.metadata.deletionGracePeriodSeconds ?? promised) : promised);
 }
 
-const findSpec = (pod: coreV1.Pod, name: string): coreV1.Container | undefined =>
-  [...pod.spec.containers, ...(pod.spec.initContainers ?? []), ...((pod.spec.ephemeralContainers ?? []) as coreV1.Container[])].find(
-    (c) => c.name === name,
-  );
+const findSpec = (pod: coreV1.Pod, name: string): coreV1.Container | undefined => allContainers(pod.spec).find((c) => c.name === name);
 
 export interface Kill {
   pod: coreV1.Pod;

@@ -4,7 +4,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { evaluationOf } from "../../api/rules/deferred-resize.ts";
-import { isSidecar, isTerminalPhase } from "../../api/rules/pods.ts";
+import { initAndRegularContainers, isSidecar, isTerminalPhase } from "../../api/rules/pods.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { computePodActions, type Kill, type PodActions } from "../../pod/actions.ts";
@@ -350,7 +350,7 @@ export class PodWorker {
         try {
           await ctx.cgroups.account(pod);
           // Starting the pod runs into the same error, and reports it.
-          if ([...(pod.spec.initContainers ?? []), ...pod.spec.containers].some((c) => c.volumeMounts?.some(asksRecursiveReadOnly)))
+          if (initAndRegularContainers(pod.spec).some((c) => c.volumeMounts?.some(asksRecursiveReadOnly)))
             this.#supportsRecursiveReadOnly ??= await supportsRecursiveReadOnly(ctx, pod).catch(() => undefined);
           const labels = { operation_type: this.#syncType };
           this.#syncType = "sync";

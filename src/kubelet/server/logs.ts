@@ -2,6 +2,7 @@
 
 import { decodeParameters } from "../../api/codec/query.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { allContainers } from "../../api/rules/pods.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { HttpError, type Reply } from "./http.ts";
@@ -70,7 +71,7 @@ export async function containerLogs(
 ): Promise<void> {
   const pod = pods.find(namespace, name);
   if (!pod) throw new HttpError(404, `pod ${JSON.stringify(name)} does not exist`);
-  const all = [...pod.spec.containers, ...(pod.spec.initContainers ?? []), ...(pod.spec.ephemeralContainers ?? [])];
+  const all = allContainers(pod.spec);
   if (!all.some((c) => c.name === container))
     throw new HttpError(404, `container ${JSON.stringify(container)} not found in pod ${JSON.stringify(name)}`);
   const options = logOptions(query, Date.now());

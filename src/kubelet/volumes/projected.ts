@@ -1,4 +1,5 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { initAndRegularContainers } from "../../api/rules/pods.ts";
 import { trustAnchors } from "../config/trust-anchors.ts";
 import type { Payload } from "./atomic-writer.ts";
 import { configMapFiles } from "./config-map.ts";
@@ -9,7 +10,7 @@ import { secretFiles } from "./secret.ts";
 
 /** The user of all containers, where they have the same. */
 function commonUser({ spec }: coreV1.Pod): number | undefined {
-  const all = [...(spec.initContainers ?? []), ...spec.containers];
+  const all = initAndRegularContainers(spec);
   const users = new Set(all.map((c) => c.securityContext?.runAsUser ?? spec.securityContext?.runAsUser));
   return users.size === 1 ? [...users][0] : undefined;
 }

@@ -1,6 +1,7 @@
 // The SELinux label that a CSI volume is mounted with (KEP-1710; upstream's pkg/volume/util/selinux.go). Pure.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
+import { initAndRegularContainers } from "../../api/rules/pods.ts";
 import { VolumeError } from "./plugin.ts";
 
 /** The role and type of a process do not carry over to its files. Without a level, the runtime picks a random one later. */
@@ -14,7 +15,7 @@ const fileLabel = ({ user, level }: coreV1.SELinuxOptions = {}): string | undefi
  */
 export function mountLabel({ spec }: coreV1.Pod, name: string, driver: storageV1.CSIDriver | undefined): string | undefined {
   if (!driver?.spec.seLinuxMount || spec.securityContext?.seLinuxChangePolicy === "Recursive") return undefined;
-  const users = [...(spec.initContainers ?? []), ...spec.containers].filter((c) => c.volumeMounts?.some((mount) => mount.name === name));
+  const users = initAndRegularContainers(spec).filter((c) => c.volumeMounts?.some((mount) => mount.name === name));
   const labels = new Set(users.flatMap((c) => fileLabel(c.securityContext?.seLinuxOptions ?? spec.securityContext?.seLinuxOptions) ?? []));
   if (labels.size > 1) throw new VolumeError(`volume ${name} is used with multiple SELinux labels: ${[...labels].join(", ")}`);
   return [...labels][0];

@@ -57,6 +57,7 @@ export function spawn([program, ...args]: [string, ...string[]], options: Option
 export function spawnSync([program, ...args]: [string, ...string[]], options: Options = {}) {
   const { error, status, signal, stdout, stderr } = processes().spawnSync(program, args, {
     stdio: stdioOf(options),
+    env: options.env,
     maxBuffer: Number.POSITIVE_INFINITY,
   });
   if (error) throw error;

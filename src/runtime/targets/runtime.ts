@@ -1,7 +1,7 @@
 // The images of whichever runtime a node uses, for the command line.
 
-import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
-import { tryLock } from "../../platform/ffi.ts";
+import { existsSync, mkdirSync } from "node:fs";
+import { tryLockFile } from "../../platform/file-lock.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Images } from "../../rpc/gen/kubun/runtime/images_pb.ts";
@@ -122,11 +122,8 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
 /** The embedded runtime's images while it isn't running. @throws Error if it is. */
 export async function localTarget(root: string): Promise<ImageTarget> {
   mkdirSync(root, { recursive: true, mode: 0o711 });
-  const lock = openSync(layout.lockFile({ root, runDir: "" }), "a", 0o600);
-  if (!tryLock(lock)) {
-    closeSync(lock);
-    throw new Error(`a runtime that doesn't answer has ${root} open`);
-  }
+  const lock = tryLockFile(layout.lockFile({ root, runDir: "" }));
+  if (!lock) throw new Error(`a runtime that doesn't answer has ${root} open`);
   const [{ ImageStore }, { importArchive }] = await Promise.all([import("../images/store.ts"), import("../images/archive.ts")]);
   const store = new ImageStore(layout.images({ root, runDir: "" }));
   const remove = async (name: string) => {
@@ -181,7 +178,7 @@ export async function localTarget(root: string): Promise<ImageTarget> {
     transfers: async () => store.transfers.list(),
     async [Symbol.asyncDispose]() {
       await store.settled();
-      closeSync(lock);
+      lock[Symbol.dispose]();
     },
   };
 }

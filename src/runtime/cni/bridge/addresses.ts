@@ -1,9 +1,9 @@
 // IPAM with the on-disk format of the host-local plugin, so that the two are interchangeable: one file per allocated
 // IP, containing the container ID.
-import { closeSync, mkdirSync, openSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Address, formatAddress, formatNetwork, type Network, nthAddress, parseAddress, sizeOf } from "../../../api/rules/ip.ts";
-import { tryLock } from "../../../platform/ffi.ts";
+import { tryLockFile } from "../../../platform/file-lock.ts";
 import { readText } from "../../../platform/files.ts";
 import { pollUntil } from "../../../platform/time/wait.ts";
 
@@ -24,14 +24,9 @@ export class LocalAddresses {
 
   async #locked<R>(work: () => R): Promise<R> {
     mkdirSync(this.#dir, { recursive: true, mode: 0o755 });
-    const fd = openSync(join(this.#dir, "lock"), "a", 0o600);
-    try {
-      if (!(await pollUntil(() => tryLock(fd), { interval: 1, timeout: LOCK_TIMEOUT })))
-        throw new Error(`another process holds the lock on ${this.#dir}`);
-      return work();
-    } finally {
-      closeSync(fd);
-    }
+    using lock = await pollUntil(() => tryLockFile(join(this.#dir, "lock")), { interval: 1, timeout: LOCK_TIMEOUT });
+    if (!lock) throw new Error(`another process holds the lock on ${this.#dir}`);
+    return work();
   }
 
   /** Allocates the next free IP in each subnet, round-robin. Throws if a subnet is exhausted. */

@@ -1,0 +1,29 @@
+// Exclusive locks on files and directories with flock(2). The kernel releases them however the process ends.
+import { closeSync, openSync } from "node:fs";
+import { tryLock } from "./ffi.ts";
+
+/** Disposing of it releases the lock. */
+export interface FileLock extends Disposable {
+  readonly fd: number;
+}
+
+/** Takes ownership of `fd`. */
+function lockOrClose(fd: number): FileLock | undefined {
+  let isHeld = false;
+  try {
+    isHeld = tryLock(fd);
+  } finally {
+    if (!isHeld) closeSync(fd);
+  }
+  const release = (): void => {
+    if (isHeld) closeSync(fd);
+    isHeld = false;
+  };
+  return isHeld ? { fd, [Symbol.dispose]: release } : undefined;
+}
+
+/** Locks an existing directory without waiting. Returns undefined if it is already locked. */
+export const tryLockDirectory = (path: string): FileLock | undefined => lockOrClose(openSync(path, "r"));
+
+/** Creates a lock file if needed, and locks it without waiting. Returns undefined if it is already locked. */
+export const tryLockFile = (path: string): FileLock | undefined => lockOrClose(openSync(path, "a", 0o600));
