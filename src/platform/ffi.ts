@@ -142,7 +142,7 @@ export type Path = string | Uint8Array;
 
 const pathText = (path: Path): string => (typeof path === "string" ? path : Buffer.from(path).toString());
 
-const lock = { shared: 1, exclusive: 2, unlock: 8 } as const;
+const lock = { shared: 1, exclusive: 2 } as const;
 const LOCK_NB = 4;
 
 /** Takes an flock(2) without waiting; false if another process holds it. */
@@ -151,11 +151,6 @@ export function tryLock(fd: number, mode: "shared" | "exclusive" = "exclusive"):
   const e = errno();
   if (e === Errno.EAGAIN) return false;
   throw new SystemError("flock", e);
-}
-
-/** Releases an flock(2). */
-export function unlock(fd: number): void {
-  check(libc().flock(fd, lock.unlock), "flock");
 }
 
 const S_IFCHR = 0o020000;

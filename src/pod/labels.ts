@@ -9,7 +9,7 @@ import { SYSTEM_CLUSTER_CRITICAL } from "../api/rules/well-known.ts";
 export const POD_NAME_LABEL = "io.kubernetes.pod.name";
 export const POD_NAMESPACE_LABEL = "io.kubernetes.pod.namespace";
 export const POD_UID_LABEL = "io.kubernetes.pod.uid";
-export const CONTAINER_NAME_LABEL = "io.kubernetes.container.name";
+const CONTAINER_NAME_LABEL = "io.kubernetes.container.name";
 
 const HASH_ANNOTATION = "io.kubernetes.container.hash";
 const RESTART_COUNT_ANNOTATION = "io.kubernetes.container.restartCount";

@@ -103,8 +103,7 @@ function readAll(fd: number): Promise<string> {
   });
 }
 
-/** Streams of an attached container, as conmon marks each packet. */
-export const STDOUT = 2;
+/** The byte with which conmon marks a packet of an attached container's stderr. It marks stdout with 2. */
 export const STDERR = 3;
 
 /** Connects to a container's standard streams. The caller owns the descriptor. */

@@ -2,14 +2,12 @@
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { executable } from "../../../src/testing/executable.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { must, run } from "./commands.ts";
 import { FailingDisk } from "./failing-disk.ts";
 import { Hosts } from "./hosts.ts";
-
-export const root = resolve(import.meta.dirname, "../../..");
 
 /** What the members run. */
 export type Kind = "etcd" | "kubun";
