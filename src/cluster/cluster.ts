@@ -20,7 +20,7 @@ import { beginStart, finishStart, type Start } from "./steps/start.ts";
 export interface RunningCluster {
   server: string;
   status(): Promise<ClusterStatus>;
-  /** Ends the processes' work; containers keep running. */
+  /** Stops the components. Containers keep running. */
   stop(): Promise<void>;
 }
 

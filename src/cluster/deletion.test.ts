@@ -33,7 +33,7 @@ test.each<[string, Partial<ClusterFile>, Partial<Membership> | undefined, string
   ["a worker", worker, undefined, [], ["pvc-1"]],
   ["one of two control plane machines", {}, { peers }, ["two"], ["pvc-1"]],
   ["a superseded machine", {}, { peers, supersededBy: peers.two }, [], ["pvc-1"]],
-])("the loss of %s is known while it is stopped", async (_, role, membership, peers, volumes) => {
+])("the cost of deleting %s is known while it is stopped", async (_, role, membership, peers, volumes) => {
   const dir = stoppedMachine(role, membership);
   expect(await lossOf(dir, dir.read()!)).toEqual({ machine: "one", peers, volumes });
 });
@@ -44,14 +44,14 @@ test("the peers of an earlier release's machine come from its node's list of ser
   expect((await lossOf(dir, dir.read()!)).peers).toEqual(["203.0.113.77"]);
 });
 
-test("a loss is refused with the command's advice, unless the command accepts it", () => {
+test("a deletion that loses data is refused with advice, unless the command accepts the loss", () => {
   const loss = { machine: "one", peers: ["two"], volumes: ["pvc-1"] };
   expect(() => checkDeletion(loss, { peers: "leave", volumes: "keep" })).toThrow(/with two, .*: leave$/);
   expect(() => checkDeletion(loss, { volumes: "keep" })).toThrow("pvc-1: keep");
   expect(() => checkDeletion({ ...loss, peers: [] }, { peers: "leave" })).not.toThrow();
 });
 
-test("kept volumes are all that a purge leaves, and only a join takes them over", async () => {
+test("a purge leaves only kept volumes, and only a join reuses them", async () => {
   const dir = stoppedMachine(worker);
   await dir.purge({ keepsVolumes: true });
   expect(readdirSync(dir.path, { recursive: true }).sort()).toEqual([
@@ -64,7 +64,7 @@ test("kept volumes are all that a purge leaves, and only a join takes them over"
   expect((await lossOf(dir, dir.create({ ...spec, ...worker }))).volumes).toEqual(["pvc-1"]);
 });
 
-test("a node of this machine is not removed with its volumes", () => {
+test("a local node that has volumes is not removed", () => {
   const dir = stoppedMachine({ nodes: 2 });
   expect(() => checkFewerNodes(dir, dir.read()!, 1)).not.toThrow();
   mkdirSync(dir.file("node2/volumes/pvc-2"), { recursive: true });

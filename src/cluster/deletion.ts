@@ -1,4 +1,4 @@
-// What every command checks before it deletes a machine's part of a cluster: the others' quorum, and volume data.
+// The checks before a command deletes a machine's part of a cluster: the other machines' quorum, and volume data.
 import { join } from "node:path";
 import { UsageError } from "../api/options/usage-error.ts";
 import { readMembership } from "./control-plane/machines/membership.ts";

@@ -5,7 +5,7 @@ import type { DataDir } from "./model/data-dir.ts";
 
 const log = logger("kubun");
 
-/** Bytes from which on a log is rotated. One older file is kept, as NAME.log.1. */
+/** The size in bytes at which a log is rotated. One older file is kept, as NAME.log.1. */
 const MAX_SIZE = 10 * 2 ** 20;
 /** Milliseconds between checks. */
 const INTERVAL = 60_000;
@@ -21,7 +21,7 @@ async function rotate(dir: DataDir, name: string, maxSize: number): Promise<void
     // A log that has grown far past the limit, as under an earlier version, keeps only its end.
     for await (const chunk of createReadStream(file, { start: Math.max(0, size - 2 * maxSize) })) writeFileSync(copy, chunk as Buffer);
   } finally {
-    // Also where the copy failed, which on a full disk it does.
+    // Truncate even if the copy failed, as it does on a full disk.
     ftruncateSync(current);
     for (const fd of [current, copy]) closeSync(fd);
   }

@@ -57,7 +57,7 @@ export async function answers(cluster: ClusterFile): Promise<boolean> {
   return false;
 }
 
-/** Only the directory: the plan follows on standard input, and a restart by the supervisor uses the saved spec. */
+/** The command names only the directory. The plan follows on standard input, and a restart by the supervisor uses the saved spec. */
 const detachedCommand = (command: string, dir: DataDir, verbosity: number): string[] =>
   selfCommand(command, `--data-dir=${dir.path}`, `--v=${verbosity}`, "--detached-child");
 
@@ -92,7 +92,7 @@ export function receivePlan(): StartPlan | undefined {
   return chunks.length > 0 ? (JSON.parse(Buffer.concat(chunks).toString()) as StartPlan) : undefined;
 }
 
-/** The other end of `preloadDetached`: standard error goes to the log, as that of any detached process. */
+/** The child's side of `preloadDetached`: sends standard error to the log, as in any detached process. */
 export function redirectErrorsToLog(dir: DataDir): void {
   const log = dir.openLog("kubun.log");
   check(libc().dup2(log, 2), "dup2");
@@ -114,7 +114,7 @@ function append(log: number, text: string | Uint8Array): void {
   }
 }
 
-/** Starts a second process that stays, and shows what it reports until it is ready. */
+/** Starts the detached main process, and shows its progress until it is ready. */
 export async function detach({ dir, command, plan, onReady }: MainProcess, preloaded?: ChildProcess): Promise<number> {
   const logFile = dir.file("log/kubun.log");
   const log = dir.openLog("kubun.log");
@@ -142,7 +142,7 @@ export async function detach({ dir, command, plan, onReady }: MainProcess, prelo
     void exited.then(done);
   });
   checklist.close();
-  // The next start would take it for a cluster that runs.
+  // Otherwise the next start would mistake it for a running cluster.
   if (outcome?.type === "failed") await exited;
   child.unref();
   child.stdout!.destroy();
@@ -179,7 +179,7 @@ async function announce(server: string, { command, onReady }: MainProcess, progr
   process.stdout.write(`\nCtrl-C stops the ${nouns[command]} and its containers.\n`);
 }
 
-/** Starts again with the same process ID, which a terminal or a service manager waits for. Without execve, the latter restarts it. */
+/** Re-executes with the same PID, which a terminal or service manager is waiting for. Without execve, the service manager restarts it. */
 function replaceProcess({ command, dir, plan }: MainProcess, isDetached: boolean): never {
   const argv = isDetached ? detachedCommand(command, dir, plan.verbosity) : selfCommand(...process.argv.slice(2));
   process.execve?.(argv[0]!, argv, { ...process.env, ...(isDetached && { [PLAN_VARIABLE]: JSON.stringify(plan) }) });
@@ -220,7 +220,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   const signal = await stop;
   supervised?.[Symbol.dispose]();
   await running?.stop();
-  // Ctrl-C is a person who is done; SIGTERM may be an upgrade, and containers outlive that.
+  // Ctrl-C stops the containers too. SIGTERM may be part of an upgrade, so they keep running.
   if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
     process.stdout.write(`\nstopping the ${nouns[main.command]} in ${dir.path} ...\n`);
     await takeDown(dir, interactiveStop());
@@ -228,7 +228,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   return 0;
 }
 
-/** Runs it in this process until a signal, with the log in the data directory. */
+/** Runs the cluster in this process until a signal arrives, and logs to the data directory. */
 export function runInForeground(main: MainProcess): Promise<number> {
   const log = main.dir.openLog("kubun.log");
   setLogWriter((line) => {
@@ -238,7 +238,7 @@ export function runInForeground(main: MainProcess): Promise<number> {
   return runUntilSignal(main, new Checklist());
 }
 
-/** The other end of `detach`. */
+/** The child's side of `detach`. */
 export async function runAsDetachedChild(main: MainProcess): Promise<never> {
   const progress = new DetachedProgress();
   try {

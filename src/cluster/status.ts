@@ -21,10 +21,10 @@ import { rotationProblems } from "./tokens/published.ts";
 export interface StatusSources {
   dir: DataDir;
   cluster: ClusterFile;
-  /** Those that this process renews. */
+  /** The certificates that this process renews. */
   certificates: readonly Certificate[];
   server: string;
-  /** As an administrator. */
+  /** The API, with administrator credentials. */
   api: ApiTransport;
   controlPlane: readonly Component[];
   /** Components of the node in this process. */
@@ -35,7 +35,7 @@ export interface StatusSources {
   further: () => Promise<ComponentStatus[]>;
 }
 
-/** Answered without the store, of which status has to tell when it is away. */
+/** Read from the watch cache, so that `status` still works while etcd is down. */
 const fromCache = { resourceVersion: "0" };
 
 const coreV1 = (resource: string) => ({ group: "", version: "v1", resource });
@@ -63,7 +63,7 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
   ];
 }
 
-/** The rows of components in their order; one that stands for other processes has theirs. */
+/** Returns the components' rows in order. A component that supervises other processes contributes theirs. */
 async function rowsOf(components: readonly Component[], node: string): Promise<ComponentStatus[]> {
   await Promise.all(components.map((c) => c.refresh?.()));
   const own = componentRows(components, node);

@@ -192,7 +192,7 @@ function pair(a: string, first: string | undefined, b: string, second: string | 
   if (!first !== !second) throw new UsageError(`--${a} and --${b} must be set together`);
 }
 
-/** The address that others reach: the one it binds to, or the first of an interface that is no loopback. */
+/** The advertised address: the bind address, or else the first address of a non-loopback interface. */
 function addressOf(bind: string): string | undefined {
   if (bind !== "0.0.0.0" && bind !== "::") return bind.startsWith("127.") || bind === "::1" ? undefined : bind;
   for (const list of Object.values(networkInterfaces()))

@@ -21,7 +21,7 @@ async function openSource(o: { config: string; kubeconfig: string; master: strin
   const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
   return new ClusterSource({
     transport: datastoreTransport(new HttpTransport(config, { userAgent: "calico-bgp" })),
-    // As upstream, passwords are read beside the pod that this runs in.
+    // As upstream, BGP passwords are read from the namespace of this pod.
     namespace: process.env.POD_NAMESPACE || "kube-system",
   });
 }

@@ -1,5 +1,5 @@
-// `kubun` as the CNI plugins calico and calico-ipam: called by a link of that name,
-// with the environment and the input that the CNI says (SPEC, "Execution protocol").
+// `kubun` as the CNI plugins calico and calico-ipam. It is called through a link of that name, with the environment and
+// input of the CNI specification ("Execution protocol").
 
 import { readFileSync } from "node:fs";
 import { text } from "../api/options/option.ts";
@@ -13,7 +13,7 @@ import { command, UsageError } from "./model/flags.ts";
 
 const versions = ["0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"];
 
-/** Of the SPEC, section "Error". */
+/** The error codes of the CNI specification, section "Error". */
 const codes = { version: 1, input: 6, environment: 4, other: 999 } as const;
 
 class Failure extends Error {
@@ -31,12 +31,12 @@ function parseConfig(text: string): Config {
     const config: unknown = JSON.parse(text);
     if (typeof config === "object" && config !== null) return config as Config;
   } catch {
-    // Told below.
+    // The error is reported below.
   }
   throw new Failure("input", "standard input is not a JSON network configuration");
 }
 
-/** "K8S_POD_NAME=web;K8S_POD_NAMESPACE=default" */
+/** Parses CNI_ARGS, such as "K8S_POD_NAME=web;K8S_POD_NAMESPACE=default". */
 const argsOf = (text: string) =>
   Object.fromEntries(
     text
@@ -62,7 +62,7 @@ function callOf(env: NodeJS.ProcessEnv, config: Config): CniCall {
   };
 }
 
-/** Has another process of kubun's do it. */
+/** Delegates the request to another kubun process. */
 async function handOver(socket: string, call: CniCall): Promise<object | undefined> {
   try {
     const response = await directFetch("http://kubun/", { unix: socket, method: "POST", body: JSON.stringify(call) });

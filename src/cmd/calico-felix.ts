@@ -20,7 +20,7 @@ import { bool, command, integer, text, UsageError, verbosity } from "./model/fla
 import { calicoNodeFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 
-/** The bridge that has an address of the node's pod network, if pods hang on one. */
+/** The bridge that has an address in the node's pod CIDR, if pods are attached to one. */
 async function bridgeOf(podNetworks: readonly string[]): Promise<string | undefined> {
   const [bridges] = await new IpRoute().list<{ ifname: string }>("ip", ["link show type bridge"]);
   const networks = podNetworks.map(parseNetwork);

@@ -1,5 +1,4 @@
-// `kubun calico node`: what calico/node is on a host of any cluster: its address, BGP,
-// tunnels and NAT of pools, and policies.
+// `kubun calico node`: calico/node for a host of any cluster. It runs address detection, BGP, tunnels, outgoing NAT and Felix.
 
 import { writeFileSync } from "node:fs";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -25,7 +24,7 @@ import { command, integer, text, UsageError, verbosity } from "./model/flags.ts"
 import { calicoNodeFlags, cleanupFlag } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 
-/** Names that upstream's components give to the same things. */
+/** The link names that upstream's components use. */
 const links = { IPv4: "vxlan.calico", IPv6: "vxlan-v6.calico", ipip: "tunl0" } as const;
 const wireguard = { links: { IPv4: "wireguard.cali", IPv6: "wg-v6.cali" }, table: 0x2000_0000, keyFile: "/var/lib/calico/wireguard.key" };
 const [NAT_TABLE, POLICY_TABLE] = ["calico-nat", "calico"];
@@ -41,7 +40,7 @@ async function uplinkOf({ status, metadata }: coreV1.Node): Promise<string> {
   throw new UsageError(`no interface has an address of node ${metadata.name} (${own.join(", ") || "none"}): choose one with --interface`);
 }
 
-/** Both as one, which ends when either fails. */
+/** Combines two components into one, which stops when either fails. */
 const together = (parts: readonly Component[]): Component => ({
   name: "calico-node",
   start: async () => void (await Promise.all(parts.map((part) => part.start()))),

@@ -13,7 +13,7 @@ import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
 import { followAuthorities, followCertificateFiles } from "./certificate-files.ts";
 
-/** The name in the certificate that a new connection is shown. */
+/** The name in the certificate that a new connection receives. */
 function shown(server: string, ca: string): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host: "127.0.0.1", port: Number(new URL(server).port), ca }, () => {
@@ -23,7 +23,7 @@ function shown(server: string, ca: string): Promise<unknown> {
   });
 }
 
-test.skipIf(lacks("kubectl"))("a server takes a renewed certificate once its key is there too, and its watches go on", async () => {
+test.skipIf(lacks("kubectl"))("a server reloads a renewed certificate once its key is written too, and its watches continue", async () => {
   await using s = await startApiServer();
   using cleanup = new DisposableStack();
   const dir = cleanup.adopt(mkdtempSync(join(tmpdir(), "kubun-renewed-")), (made) => rmSync(made, { recursive: true }));
@@ -60,7 +60,7 @@ const masterOf = (ca: KeyPair) => issue({ commonName: "zoe", organizations: ["sy
 const PUBLISHED = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
 const begins = (pem: string) => pem.slice(0, 200);
 
-test("a server believes the authorities that its file has by now, also on connections that were there", async () => {
+test("a server trusts the CAs that are now in its file, also on existing connections", async () => {
   await using s = await startApiServer();
   using cleanup = new DisposableStack();
   const dir = cleanup.adopt(mkdtempSync(join(tmpdir(), "kubun-authorities-")), (made) => rmSync(made, { recursive: true }));
@@ -99,7 +99,7 @@ test("a server believes the authorities that its file has by now, also on connec
   await changes.return?.();
 });
 
-test("a proxy in front is believed while its authority is", async () => {
+test("a front proxy is trusted only while its CA is", async () => {
   const [old, next] = [authority(), authority()];
   await using s = await startApiServer({ requestHeaders: { ...proxiedHeaders, clientCa: old.cert, allowedNames: [] } });
   const headers = { "x-remote-user": "root", "x-remote-group": "system:masters" };

@@ -22,7 +22,7 @@ import { runAsMappedRoot } from "./model/mapped-root.ts";
 import { timeFlag } from "./model/time.ts";
 import { reporter } from "./up/report.ts";
 
-/** A name or, with a slash in it, a directory. */
+/** Parses a cluster name or, if it contains a slash, a directory. */
 function choiceOf(word: string): ClusterChoice {
   if (word.includes("/")) return { "data-dir": word };
   try {
@@ -84,7 +84,7 @@ export default command({
     // The clone's process loads its code while this one copies.
     using preloaded = start && isLinux ? preloadDetached(dir, 0) : undefined;
     for (const line of await cloneInto(source, dir, { name, at })) process.stdout.write(`${line}\n`);
-    // The user's own command goes on from here.
+    // The remaining steps belong to the user's own command.
     if (isRootless()) return;
     if (!start) return void process.stdout.write(`Start it with ${startRemedy(dir)}. It has ${kubernetesOf(storedCluster(dir))}.\n`);
     return await up(dir, {}, { detach: true, verbosity: 0, kubeconfig: kubeconfig && resolve(kubeconfig) }, reporter, preloaded).catch(

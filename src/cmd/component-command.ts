@@ -1,5 +1,5 @@
-// The command of a component that stands in for one of Kubernetes': it takes all
-// flags of the original, and those that have nothing to do here say so.
+// The command of a component that replaces one of Kubernetes'. It accepts all of upstream's flags, and warns about
+// those that it does not implement.
 
 import type { Features } from "../api/features/gates.ts";
 import type { GivenGates } from "../api/features/option.ts";
@@ -14,9 +14,9 @@ import { type AnyCommand, type Command, command, type FlagTable, parseFlags, Usa
 import { printKubernetesVersion, versionFlag } from "./version-flag.ts";
 
 export interface ComponentCommand<F extends FlagTable> extends Omit<Command<F>, "run"> {
-  /** Flags of the original that this one has no use for. */
+  /** Upstream's flags that this component does not implement. */
   unused: UnusedFlags;
-  /** What --config takes. */
+  /** The kind of configuration file that --config accepts. */
   config?: ConfigKind;
   /** @param texts the values of the flags that it uses, for /flagz */
   run(...args: [...Parameters<Command<F>["run"]>, texts: FlagValues]): Promise<number | void>;

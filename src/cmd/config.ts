@@ -14,7 +14,7 @@ import { API_VERSION, KIND, nested, specSchema } from "./up/schema.ts";
 const isEmpty = (value: unknown): boolean =>
   value === undefined || value === "" || (typeof value === "object" && Object.keys(value!).length === 0);
 
-/** With absolute paths. */
+/** Returns the cluster's ClusterSpec, with absolute paths. */
 export async function specFileOf(cluster: ClusterFile, dataDir: string): Promise<object> {
   const all = withDefaults(specSettings, valuesOf(await mapSpecPaths(cluster, (path) => resolve(dataDir, path))));
   const applies: Partial<Record<SettingKey, unknown>> = {

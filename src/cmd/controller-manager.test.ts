@@ -66,12 +66,12 @@ async function until<T>(what: string, look: () => Promise<T | undefined | false>
   }
 }
 
-test("leads by its Lease, works, and lets the lease go at its end", async () => {
+test("acquires its Lease, reconciles, and releases the Lease when it stops", async () => {
   const p = run("--kubeconfig", join(dir, "kubeconfig"), "--secure-port=0", "--controllers=*,-garbage-collector-controller");
   try {
     await resource(admin, namespaces).create({ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" }, spec: {} });
     await until("an account", () => resource(admin, serviceAccounts, "team").get("default"));
-    // Without --root-ca-file, that of the kubeconfig: no pod starts without one.
+    // Without --root-ca-file, it publishes the kubeconfig's CA, which every pod needs.
     await until("the authority", () => resource(admin, configMaps, "team").get("kube-root-ca.crt"));
     const lease = await resource<coordinationV1.Lease>(admin, leases, "kube-system").get("kube-controller-manager");
     expect(lease.spec).toMatchObject({ leaseDurationSeconds: 15, holderIdentity: expect.stringMatching(/_[0-9a-f-]{36}$/) });

@@ -72,7 +72,7 @@ export default componentCommand({
       transport,
       described: () => ({ ...manager.described, flags: () => flags }),
       component: {
-        // A candidate that waits to lead is as ready as the leader.
+        // A standby counts as ready.
         notReady: () => (o["leader-elect"] ? undefined : manager.notReady()),
         metrics: () => manager.metrics.text(),
         nativeHistograms: () => manager.metrics.native,
@@ -87,7 +87,7 @@ export default componentCommand({
   },
 });
 
-/** What a flag's file holds. Throws a UsageError where that is something else. */
+/** Reads the PEM file that a flag names. Throws a UsageError if it has other content. */
 function readPem(flag: string, file: string | undefined, kind: RegExp, what: string): string | undefined {
   if (!file) return undefined;
   let pem: string;

@@ -14,7 +14,7 @@ import { runtimeOptions } from "../runtime/settings.ts";
 import { bool, command, type Flag, optionalText, text, UsageError, verbosity } from "./model/flags.ts";
 import { runComponent } from "./run-component.ts";
 
-/** Bytes that the kernel leaves for the path of a socket. */
+/** The kernel's limit on a socket's path, in bytes. */
 const SOCKET_PATH = 107;
 
 const address: Flag<string> = {
@@ -35,7 +35,7 @@ const id: Flag<string> = {
   },
 };
 
-/** Lets the programs in pods end in the time that these promise. */
+/** Stops the pods' containers within their grace periods. */
 async function endPrograms(runtime: Component): Promise<void> {
   try {
     await runtime.start();
@@ -75,7 +75,7 @@ export default command({
     const { EmbeddedRuntime, removeAll, removeImages, storedSettings } = await import("../runtime/mod.ts");
     const paths = { root: realPath(o.root), runDir: realPath(o.state) };
     const stored = storedSettings(paths);
-    // What an earlier start made on the machine carries its ID, even if the folder had another path then.
+    // Resources from an earlier start carry that start's ID, even if the directory had another path then.
     const clusterId = o.id || stored.clusterId || createHash("sha256").update(paths.root).digest("hex").slice(0, 8);
     const runtime = (socketPath: string) =>
       new EmbeddedRuntime({
@@ -84,7 +84,7 @@ export default command({
         ...settingsOf(runtimeOptions, o),
         cgroupParent: o["cgroup-parent"] || `/kubun-${clusterId}`,
         ociRuntime: o["oci-runtime"],
-        // Undone is what was done, whatever the flags say now.
+        // Undo what was actually done, whatever the flags say now.
         ...(o.cleanup ? stored : {}),
         clusterId,
       });

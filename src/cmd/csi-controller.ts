@@ -1,4 +1,4 @@
-// `kubun csi-controller`: the cluster's side of a storage driver.
+// `kubun csi-controller`: the controller sidecars of a CSI driver.
 import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";

@@ -1,4 +1,4 @@
-// `kubun dns`: the cluster's name server by itself, where clusters run CoreDNS.
+// `kubun dns`: a standalone cluster DNS server, in place of CoreDNS.
 import { settingsOf } from "../api/options/settings.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";

@@ -1,4 +1,4 @@
-// `kubun doctor`: what this machine has and lacks for a cluster, and what to do.
+// `kubun doctor`: checks whether this machine can run a cluster, and suggests fixes.
 
 import { judge } from "../cluster/doctor/checks.ts";
 import { gather } from "../cluster/doctor/facts.ts";

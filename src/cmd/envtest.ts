@@ -15,7 +15,7 @@ import { command, optionalText, UsageError } from "./model/flags.ts";
 
 const HEADER = "#!/bin/sh\n# Written by 'kubun envtest'.\n";
 
-/** Scripts and not links, because they carry the version and the mode. */
+/** These are scripts rather than links, because they carry the version and the mode. */
 function scriptsOf(version: string, mode: string): Record<string, string> {
   const exec = (...args: string[]) => `exec ${[launcher(), ...args].map(shellWord).join(" ")} "$@"\n`;
   return {
@@ -42,7 +42,7 @@ export default command({
   async run({ "kubernetes-version": flag, mode, dir: chosenDir }, _args, given) {
     const version = given.has("kubernetes-version") ? flag : (environmentVersion() ?? flag);
     const scripts = Object.entries(scriptsOf(version, mode));
-    // Each copy of kubun has its own, so that projects do not change each other's.
+    // Each copy of kubun has its own directory, so that projects do not affect each other.
     const copy = createHash("sha256").update(launcher()).digest("hex").slice(0, 8);
     const dir = resolve(chosenDir ?? join(cacheDir(invokingHome()), "envtest", `${version}-${mode}-${copy}`));
     const foreign = scripts.find(([name]) => readText(join(dir, name))?.startsWith(HEADER) === false);

@@ -43,7 +43,7 @@ async function explain(...args: string[]) {
   return { out, err, code };
 }
 
-test("shows every node with what speaks for and against it", async () => {
+test("shows every node with its scores or the reasons against it", async () => {
   const { out, code } = await explain("web");
   const lines = out.split("\n");
   expect([lines[0], code]).toEqual(["default/web: fits 1 of 2 nodes; the best is large", 0]);
@@ -51,7 +51,7 @@ test("shows every node with what speaks for and against it", async () => {
   expect(lines[4]).toMatch(/^small +- .* NodeResourcesFit: Insufficient cpu$/);
 });
 
-test("says what a claim lacks on each node, also one that a template would make", async () => {
+test("says why a claim cannot be allocated on each node, including a claim from a template", async () => {
   const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
   const size = (least: string) => [{ cel: { expression: `device.capacity["d.test"].size.compareTo(quantity("${least}")) >= 0` } }];
   await api.create(deviceClasses, { metadata: { name: "disk" }, spec: {} });
@@ -78,7 +78,7 @@ test("says what a claim lacks on each node, also one that a template would make"
   expect(out).toContain("wants 1 and can have 0: 1 excluded by its selectors (1 device is here)");
 });
 
-test("takes a workload's pod from a file, without making it", async () => {
+test("explains a workload's pod from a file without creating it", async () => {
   const { out } = await explain("-f", file, "-o", "json");
   const { pod, nodes: all } = JSON.parse(out);
   expect(pod).toMatch(/^default\/shop-/);

@@ -1,4 +1,4 @@
-// `kubun explain-scheduling POD`: why a pod goes where it goes, or nowhere.
+// `kubun explain-scheduling POD`: explains which node a pod gets, or why it gets none.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isNotFound } from "../api/status.ts";
 import { HttpTransport } from "../client/http.ts";
@@ -15,7 +15,7 @@ import { clusterFlags } from "./model/find-cluster.ts";
 import { command, optionalText, UsageError } from "./model/flags.ts";
 import { clusterConfig, output } from "./model/shared-flags.ts";
 
-/** A pod as the apiserver would take it from a file: of the pod there, or of a workload's template. */
+/** Returns the pod in a file, or a workload's pod template, as the API server would admit it. */
 async function fromFile(api: ApiTransport, file: string, given: string | undefined, fallback: string): Promise<coreV1.Pod> {
   const wrong = (why: string) => new UsageError(`-f ${file}: ${why}`);
   let documents: { kind?: string; metadata?: coreV1.Pod["metadata"]; spec?: { template?: coreV1.PodTemplateSpec; jobTemplate?: never } }[];
@@ -30,7 +30,7 @@ async function fromFile(api: ApiTransport, file: string, given: string | undefin
   if (!found) throw wrong(`it contains no pod${given === undefined ? "" : ` or workload ${given}`}`);
   const { metadata, spec } = found.kind === "Pod" ? (found as coreV1.Pod) : found.spec!.template!;
   const { name = "pod", namespace = fallback } = found.metadata ?? {};
-  // Nothing is kept: the apiserver only fills in what its defaults and admission say.
+  // This is a dry run: the API server only applies defaults and admission.
   const { name: _, resourceVersion: __, uid: ___, ...rest } = metadata ?? {};
   const asked = { apiVersion: "v1", kind: "Pod", metadata: { ...rest, generateName: `${name}-`, namespace }, spec };
   return api.create<coreV1.Pod>({ ...pods, namespace }, asked, { dryRun: true });

@@ -7,10 +7,10 @@ import { run } from "../platform/process.ts";
 import { executable } from "../testing/executable.ts";
 import { hosts, lacks } from "../testing/needs.ts";
 
-/** As a link to the program is called, with flags as Go's programs take them. */
+/** Runs the program through a link named flanneld, with Go-style flags. */
 const flanneld = (...args: string[]) => ["bash", "-c", 'exec -a flanneld "$0" "$@"', executable, ...args];
 
-test("what flags and variables say wrongly is refused by name", async () => {
+test("invalid flags and variables are rejected by name", async () => {
   const said = async (args: string[], env: Record<string, string> = {}) =>
     (await run(flanneld(...args), { env: { ...process.env, ...env } })).stderr.trim();
   expect(
@@ -61,7 +61,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     }
   }
 
-  test("takes its flags and variables, tells of its health, and leaves pods connected when it ends", async () => {
+  test("reads its flags and variables, serves its health, and leaves pods connected when it exits", async () => {
     const [a, b] = network.hosts as [TestHost, TestHost];
     const store = "http://10.9.0.254:2379";
     const urls = [`--listen-client-urls=${store}`, `--advertise-client-urls=${store}`, "--listen-peer-urls=http://127.0.0.1:2380"];

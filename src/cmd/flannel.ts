@@ -25,7 +25,7 @@ const repeated = (placeholder: string, help: string): Flag<readonly string[]> =>
   merge: (before, next) => [...before, ...next],
 });
 
-/** Of klog. */
+/** klog's flags. */
 const unused = {
   vmodule: tunes("-v sets the verbosity for the whole process"),
   "log-backtrace-at": tunes("there are no Go stack traces to log", ":0"),
@@ -75,7 +75,7 @@ type Options = FlagValues<typeof flags>;
 
 const variableOf = (flag: string) => `FLANNELD_${flag.toUpperCase().replaceAll("-", "_")}`;
 
-/** Values of variables, for flags that the command line doesn't have. An empty one says nothing. */
+/** Returns flag values from FLANNELD_ variables, for flags that are not on the command line. Empty variables are ignored. */
 function fromEnvironment(line: Options, given: ReadonlySet<string>, env: NodeJS.ProcessEnv): Options {
   const values: Record<string, unknown> = { ...line };
   for (const [name, flag] of Object.entries({ ...flagsOf(settings), ...flags } as FlagTable)) {
@@ -90,7 +90,7 @@ function fromEnvironment(line: Options, given: ReadonlySet<string>, env: NodeJS.
   return values as Options;
 }
 
-/** The table of leases that the flags name, and what ends its connections. */
+/** Opens the subnet manager that the flags select, with a function that closes its connections. */
 async function openSubnets(o: Options): Promise<{ subnets: SubnetManager; close(): Promise<void> }> {
   const { EtcdSubnetManager, findNodeName, NodeSubnetManager, openStore, readSubnetFile } = await import("../flannel/mod.ts");
   if (o["kube-subnet-mgr"]) {

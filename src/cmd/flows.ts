@@ -1,4 +1,4 @@
-// `kubun flows`: which connections pods made, and what network policies said of them.
+// `kubun flows`: shows the connections that pods made, and the network policies' verdicts.
 import { setTimeout as sleep } from "node:timers/promises";
 import { encodeYaml } from "../api/codec/yaml.ts";
 import { gapTexts } from "../client/flow-text.ts";

@@ -10,7 +10,7 @@ const dir = mkdtempSync(join(tmpdir(), "kubun-certs-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 const none = { "tls-cert-file": "", "tls-private-key-file": "" };
 
-test("--cert-dir holds the pair that is served: what lies there, or one that is made there", async () => {
+test("the certificate in --cert-dir is served, and is generated if it is missing", async () => {
   const flags = { ...none, "cert-dir": join(dir, "new", "certs") };
   const made = await servingCertificate(flags, "127.0.0.1", "apiserver");
   expect(new X509Certificate(made.cert).checkHost("localhost")).toBe("localhost");
@@ -22,7 +22,7 @@ test("--cert-dir holds the pair that is served: what lies there, or one that is 
   expect(await servingCertificate(named, "127.0.0.1", "apiserver")).toEqual({ cert, key });
 });
 
-test("half a pair, or a file that is not there, is refused by the flag's name", async () => {
+test("an incomplete pair or a missing file is rejected with the flag's name", async () => {
   await expect(servingCertificate({ ...none, "tls-cert-file": "/a" }, "a", "a")).rejects.toThrow(
     "--tls-cert-file and --tls-private-key-file must be set together",
   );

@@ -25,7 +25,7 @@ export interface HealthOptions extends Monitored {
   answer?(request: Request): Response | Promise<Response>;
 }
 
-/** Throws a UsageError when it can't listen there. */
+/** Throws a UsageError if it cannot listen. */
 export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   if (o.port === 0) return { stop: async () => {} };
   const endpoints = healthEndpoints(o);
@@ -66,10 +66,10 @@ export interface CertificateFlags {
 }
 
 /**
- * The files' certificate and key, or those of --cert-dir, or a fresh self-signed
- * pair, as upstream's components make it.
- * @param name common name of one that is made
- * @param pair what the files in --cert-dir are called
+ * The files' certificate and key, or those of --cert-dir, or a fresh self-signed pair, as upstream's components make
+ * it.
+ * @param name the common name of a generated certificate
+ * @param pair the base name of the files in --cert-dir
  */
 export async function servingCertificate(flags: CertificateFlags, name: string, pair: string): Promise<{ cert: string; key: string }> {
   const { "tls-cert-file": certFile, "tls-private-key-file": keyFile, "cert-dir": dir } = flags;

@@ -10,7 +10,7 @@ import { bool, command, integer, optionalText } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
 import { timeFlag } from "./model/time.ts";
 
-/** Changes that are shown if neither an object nor a time narrows them. */
+/** How many changes are shown if neither an object nor a time narrows them. */
 const DEFAULT_LIMIT = 50;
 
 type Question = Pick<ListChangesRequest, "resource" | "namespace" | "name" | "since" | "withObjects" | "showSecrets">;

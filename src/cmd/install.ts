@@ -29,7 +29,7 @@ import { initFlag, rootFlag } from "./model/shared-flags.ts";
 import { services } from "./services.ts";
 import { adoptedCluster, checkService } from "./up/service.ts";
 
-/** So that a service's data lies in its own folder, with which it goes. */
+/** Default flags that put a service's data in its own directory, which is removed with the service. */
 const defaultsOf = (name: string, root: string): Record<string, string> => {
   // The service itself is not started by sudo. Another root file system has other users.
   const user = root === "" ? sudoUser() : undefined;
@@ -45,7 +45,7 @@ interface Asked {
   readonly argv: readonly string[];
 }
 
-/** The command that begins these words, and its flags. */
+/** Splits these words into the command and its flags. */
 function split(words: readonly string[]): Asked {
   for (const length of [2, 1]) {
     const service = services.find(({ name }) => name === shortName(words.slice(0, length).join(" ")));

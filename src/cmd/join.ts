@@ -31,7 +31,7 @@ const flags = {
   runtime: choice(["embedded", "containerd"], "embedded", "container runtime that kubun starts"),
   detach: bool(false, "run the node in the background, and return when it is ready"),
   v: verbosity,
-  // Set by --detach for the process that stays.
+  // --detach sets this for the background process.
   "detached-child": { ...bool(false, ""), hidden: true },
 };
 
@@ -61,7 +61,7 @@ export default command({
     if (url !== (values.server ?? url)) throw new UsageError(`--server ${values.server} and the argument ${url} name different servers`);
     const server = url === undefined ? undefined : parseServer(url);
     const text = values.token ?? process.env.KUBUN_TOKEN;
-    // The processes that this one starts have no use for it.
+    // Child processes do not need the token.
     delete process.env.KUBUN_TOKEN;
     const token = text === undefined ? undefined : parseToken(text);
     if (!isRoot()) throw needsRoot("a node needs root for containers and their networks");

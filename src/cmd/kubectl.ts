@@ -1,4 +1,4 @@
-// `kubun kubectl`: becomes a kubectl that fits the cluster.
+// `kubun kubectl`: runs a kubectl whose version suits the cluster.
 
 import { join } from "node:path";
 import { releaseOf } from "../api/version.ts";
@@ -36,7 +36,7 @@ function needsNoCluster(args: readonly string[]): boolean {
   return isLocal || own.some((arg) => /^(--(kubeconfig|context|client|help)(=|$)|-h$)/.test(arg));
 }
 
-/** `kubectl config` works on the user's files. Only a cluster without a name, which is not in them, has its own edited. */
+/** `kubectl config` works on the user's files. Only for an unnamed cluster, which is not in them, does it edit the cluster's own. */
 async function isAboutUserConfig([verb, action = ""]: readonly string[]): Promise<boolean> {
   if (verb !== "config") return false;
   if (/^use(-context)?$/.test(action)) return true;

@@ -35,7 +35,7 @@ const readPem = (flag: string, file: string): string => {
   }
 };
 
-/** Also without the runtime, which may have gone first. */
+/** Also works without the runtime, which may have stopped first. */
 async function removePods(o: Required<Omit<RemoveAllOptions, "runtimeEndpoint">> & { containerRuntimeEndpoint: string }): Promise<void> {
   const { endPods, removeAllPods } = await import("../kubelet/mod.ts");
   let runtimeEndpoint: string | undefined = o.containerRuntimeEndpoint;
@@ -156,7 +156,7 @@ export default componentCommand({
       notReady: () => kubelet.notReady(),
     });
     try {
-      // What tells of a shutdown where there is no logind: the kubelet ends when the pods have.
+      // This signals a shutdown on machines without logind. The kubelet exits once the pods have stopped.
       const over = new Promise<void>((resolve) => {
         process.on("SIGUSR2", () => void kubelet.shutDown()?.then(resolve));
       });

@@ -1,4 +1,4 @@
-// Components of which one instance works at a time, and their flags.
+// Leader election for component commands, and its flags.
 
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
@@ -24,8 +24,8 @@ export const leaderFlags = (lease: string) => ({
 });
 
 /**
- * Starts the component when it becomes the leader. Returns the exit code: 0
- * after a signal, 1 when the lead was lost, as what it knows is then of no use.
+ * Starts the component when it becomes the leader. Returns the exit code: 0 after a signal, 1 after losing the lease,
+ * because its caches are then stale.
  */
 export async function runAsLeader(
   transport: ApiTransport,
@@ -52,7 +52,7 @@ export async function runAsLeader(
   try {
     return await Promise.race([untilSignal().then(() => 0), election, failed.promise]);
   } finally {
-    // Work ends before another may lead.
+    // The component stops before another candidate can become leader.
     await component.stop();
     end.abort();
     await election;

@@ -33,10 +33,10 @@ function defaultDir(): DataDir {
 const isInstalled = (dir: DataDir): boolean =>
   dir.path === workingDirOf("join") && Object.values(inits).some(({ file }) => installed([{ name: "join" }], "", file).length > 0);
 
-/** Returns whether the cluster knows. */
+/** Returns whether the node was also removed from the cluster. */
 async function leaveAsWorker(dir: DataDir, cluster: WorkerFile, force: boolean): Promise<boolean> {
   const connected = await isConnected(dir, cluster);
-  // Without a certificate, it is what an interrupted join or leave has left.
+  // Without a certificate, the directory is left from an interrupted join or leave.
   if (!connected && !force && existsSync(dir.file("node/pki/kubelet-client.pem")))
     throw new Error(`the API server at ${cluster.server} does not answer or refuses this node: try again later, or add --force`);
   await takeDown(dir, interactiveStop());
@@ -57,7 +57,7 @@ async function leaveAsControlPlane(dir: DataDir, cluster: ClusterFile, force: bo
   const stop = () => takeDown(dir, interactiveStop());
   await (others ? leaveControlPlane(dir, cluster, others, stop) : stop());
   for (const problem of await leaveKubeconfigs(dir)) process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
-  // Before its keys are deleted, so that a leave that is killed can be repeated without them.
+  // Record this before the keys are deleted, so that a killed `leave` can be repeated without them.
   if (roleOf(cluster) !== "first") rmSync(dir.file(MEMBERSHIP_FILE), { force: true });
   return others !== undefined;
 }

@@ -1,4 +1,4 @@
-// The control plane with everything made to fail that only Linux has: see src/testing/as-macos.ts.
+// Runs the control plane with every Linux-only facility made to fail: see src/testing/as-macos.ts.
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -94,7 +94,7 @@ test("envtest's etcd and kube-apiserver serve requests", async () => {
   expect(await (await fetch(`${etcd}/metrics`)).text()).toContain("etcd_disk_wal_fsync_duration_seconds");
 });
 
-test("what needs a node says how to get one", async () => {
+test("a command that needs a node says how to get one", async () => {
   for (const args of [["up", `--data-dir=${join(home, "node")}`], ["kubelet"]]) {
     const { code, stderr } = await run([program, ...args], { env });
     expect([code, stderr]).toEqual([2, expect.stringMatching(/needs Linux\. .*virtual machine.*--control-plane-only/)]);

@@ -21,7 +21,7 @@ import { type PartStart, partCommand } from "./part.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");
 
-/** It shares the control plane's machine, and the main process issues and renews its certificates. */
+/** Starts the first node. It shares the control plane's machine, and the main process issues and renews its certificates. */
 async function startFirst({ dir, cluster, progress }: PartStart, file: NodeProcessFile, undo: AsyncDisposableStack): Promise<RunningNode> {
   const renewal = undo.adopt(new Renewal(), (renewal) => renewal.stop());
   const node = { nodeName: nodeName(cluster, 0), address: file.ip, ca: read(dir.file("pki/ca.crt")) };
@@ -40,7 +40,7 @@ async function startFirst({ dir, cluster, progress }: PartStart, file: NodeProce
   return startNode(credentials, host, file.settings, progress);
 }
 
-/** It joins as another machine does. */
+/** Starts an additional node, which joins as another machine would. */
 async function startWorker(
   { dir, cluster, index, progress }: PartStart,
   file: NodeProcessFile,
@@ -58,7 +58,7 @@ export default partCommand({
   name: "node",
   summary: "Runs one node of a cluster (used by up)",
   index: [1, "index of the node; 0 is the first node", [0, 99]],
-  // What the usual node runs. A failure comes up again where the code is used.
+  // Preload the code that a default node runs. A failed import is reported later, where the code is used.
   async start(part) {
     const { dir, cluster, index } = part;
     const file = JSON.parse(read(nodeFile(cluster, index))) as NodeProcessFile;

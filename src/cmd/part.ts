@@ -31,7 +31,7 @@ export interface Part {
   /** The API server URL, reported to `up` with the kubeconfig path. */
   server: string;
   kubeconfig?: string;
-  /** Its components, which `status` can then name while it does not answer. */
+  /** The part's components, so that `status` can list them while it does not respond. */
   rows?: ComponentStatus[];
   /** Resolves on a fatal error. The part is then stopped and the process fails. */
   broken?: Promise<unknown>;

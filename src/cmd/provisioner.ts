@@ -1,4 +1,4 @@
-// `kubun provisioner`: volumes of the class `standard` on a node that `up` has not made.
+// `kubun provisioner`: provisions volumes of the StorageClass `standard` on a node that `up` did not create.
 
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";

@@ -11,7 +11,7 @@ import { clusterFlags } from "./model/find-cluster.ts";
 import { choice, command, UsageError } from "./model/flags.ts";
 import { clusterConfig } from "./model/shared-flags.ts";
 
-/** "[NAMESPACE/]NAME" */
+/** Parses "[NAMESPACE/]NAME". */
 function placeOf(word: string, namespace: string): PodName {
   const [first = "", second, more] = word.split("/");
   if (first === "" || second === "" || more !== undefined)

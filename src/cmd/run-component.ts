@@ -1,4 +1,4 @@
-// What the command of a single component does around it.
+// Runs a single component as a command, until a signal arrives.
 import type { Component } from "../platform/component.ts";
 import { notify } from "../platform/linux/systemd.ts";
 import { startFetch } from "../platform/runtime/start-fetch.ts";

@@ -44,7 +44,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     const written = process.argv.slice(3);
     const underSudo = ["run", ...(values["as-user"] ? [] : ["--as-user"]), ...written];
     const artifacts = values["keep-on-failure"];
-    // Not from `given`, which has the flags of a flag file instead of --config.
+    // `given` is not used, because it has a flag file's flags in place of --config.
     const hasShape = values.from !== undefined || written.slice(0, -args.length - 1).some((word) => /^--config(=|$)/.test(word));
     const request = await withRequest({ values, given }, async (asked) => {
       // A file from `kubun config` has the port of a cluster that may be running.

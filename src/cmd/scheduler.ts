@@ -46,7 +46,7 @@ export default componentCommand({
       transport,
       described: () => ({ ...scheduler.described, flags: () => flags }),
       component: {
-        // A candidate that waits to lead is as ready as the leader.
+        // A standby counts as ready.
         notReady: () => (o["leader-elect"] ? undefined : scheduler.notReady()),
         metrics: () => scheduler.metrics.text(),
         nativeHistograms: () => scheduler.metrics.native,

@@ -1,6 +1,5 @@
-// Commands that run until they are stopped, which 'kubun install' can therefore have
-// start with the machine. Each is loaded when it is called, so that none pays for the
-// others at start.
+// Commands that run until they are stopped, and that 'kubun install' can therefore install as services. Each is loaded
+// on demand, to keep startup fast.
 import type { Service } from "./model/row.ts";
 
 export const services: readonly Service[] = [

@@ -1,4 +1,4 @@
-// `kubun simulate`: nodes and pods that are only objects, in any cluster.
+// `kubun simulate`: simulates nodes and pods in any cluster.
 import { parseDocuments } from "../api/config/documents.ts";
 import { conform } from "../api/config/shape.ts";
 import { settingsOf } from "../api/options/settings.ts";

@@ -1,4 +1,4 @@
-// Programs that npm starts, ended in every way that happens to npm.
+// Tests that commands started by npm stop in every way in which npm can be terminated.
 import { afterEach, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -49,7 +49,7 @@ afterEach(async () => {
   }
 });
 
-/** Starts a store by a script of npm's, in which `kubun` is its command. */
+/** Starts a store through an npm script that runs `kubun`. */
 async function start(script: string) {
   const dir = folder();
   const [client, peer] = freePorts(2).map((port) => `http://127.0.0.1:${port}`);
@@ -73,7 +73,7 @@ async function start(script: string) {
 }
 
 describe.each(["SIGTERM", "SIGINT", "SIGHUP", "SIGKILL"] as const)("%s to npm", (name) => {
-  test("ends the component, and is what npm ended by", async () => {
+  test("stops the component, and npm exits with that signal", async () => {
     const { npm, ended } = await start("exec kubun");
     npm.kill(name);
     await npm.exited;
@@ -82,7 +82,7 @@ describe.each(["SIGTERM", "SIGINT", "SIGHUP", "SIGKILL"] as const)("%s to npm", 
   });
 });
 
-test("a shell between npm and the component may be ended alone", async () => {
+test("killing only the shell between npm and the component stops it", async () => {
   const { npm, shells, ended } = await start("kubun; exit");
   expect(shells).toHaveLength(1);
   signal(shells[0]!, "SIGKILL");
@@ -90,7 +90,7 @@ test("a shell between npm and the component may be ended alone", async () => {
   await ended();
 });
 
-test("npm may be ended where a shell waits for the component", async () => {
+test("killing npm while a shell waits for the component stops it", async () => {
   const { npm, ended } = await start("kubun; exit");
   npm.kill("SIGKILL");
   await ended();
@@ -105,7 +105,7 @@ function up(dir: string, data: string, ...flags: string[]) {
       output += Buffer.from(bytes).toString();
     },
   });
-  // As a terminal program does: the terminal is theirs.
+  // Like a terminal emulator, make this the controlling terminal.
   const command = ["setsid", "--ctty", "npm", "run", "up", "--", "--control-plane-only", "--port=0", `--data-dir=${dir}/${data}`, ...flags];
   const npm = Bun.spawn(command, { cwd: root, terminal, env: { ...process.env, HOME: join(dir, "home") } });
   const ready = until(
@@ -116,7 +116,7 @@ function up(dir: string, data: string, ...flags: string[]) {
   return { npm, terminal, ready };
 }
 
-test("a closed terminal stops what runs in it in order, and leaves a detached cluster", async () => {
+test("closing the terminal stops a foreground cluster gracefully, and leaves a detached one running", async () => {
   const dir = folder();
   const front = up(dir, "front", "--v=2");
   const detached = up(dir, "detached", "--detach");
@@ -139,11 +139,11 @@ test("Ctrl-C takes the cluster down before npm returns", async () => {
   await npm.exited;
   expect(npm.signalCode).toBe("SIGINT");
   expect(processes(`${dir}/data`)).toEqual([]);
-  // Where a cluster was taken down, nobody has it open.
+  // A cluster that was taken down has no process on record.
   expect(JSON.parse(readFileSync(join(dir, "data/cluster.json"), "utf8"))).not.toHaveProperty("pid");
 });
 
-test("the .env and bunfig.toml of the folder that it is called in have no effect", async () => {
+test("the working directory's .env and bunfig.toml have no effect", async () => {
   const cwd = folder();
   writeFileSync(join(cwd, ".env"), "ETCD_SNAPSHOT_COUNT=many\n");
   writeFileSync(join(cwd, "bunfig.toml"), 'preload = ["./theirs.js"]\n');

@@ -27,7 +27,7 @@ async function fails(...flags: string[]): Promise<{ code: number; message: strin
   return { code: await child.exited, message: message.trim() };
 }
 
-/** Any port for other members, because etcd's own may be taken. */
+/** Uses a free peer port, because etcd's default may be taken. */
 const peerFlags = ["--listen-peer-urls", "http://127.0.0.1:0"];
 
 /** Starts a store; resolves with its URL once it says that it serves. */
@@ -75,7 +75,7 @@ test("bad flags end with exit code 2 and a message that names flag and value", a
   for (const [i, { code, message }] of results.entries()) expect([code, message]).toEqual([2, expect.stringContaining(cases[i]![1])]);
 });
 
-test("it serves, keeps its directory and port to itself, and ends cleanly", async () => {
+test("it serves, locks its directory and port, and exits cleanly", async () => {
   const dir = join(folder(), "data");
   const { url, child } = await start("--data-dir", dir, "--listen-client-urls", "http://127.0.0.1:0");
   const client = new EtcdClient({ endpoints: [url] });
@@ -99,7 +99,7 @@ test("it serves, keeps its directory and port to itself, and ends cleanly", asyn
   await second.close();
 });
 
-test("a member that was started alone grows, with certificates that it makes itself", async () => {
+test("a single member grows, with self-signed certificates", async () => {
   const [a, b, metrics] = freePorts(3).map((port) => `https://127.0.0.1:${port}`);
   const auto = ["--auto-tls", "--peer-auto-tls", "--listen-client-urls", "https://127.0.0.1:0"];
   const alone = ["--listen-peer-urls", a!, "--initial-advertise-peer-urls", a!, "--listen-metrics-urls", metrics!];
@@ -124,7 +124,7 @@ test("a member that was started alone grows, with certificates that it makes its
   expect(readdirSync(dirs[0]!).includes("wal")).toBe(false);
 }, 60_000);
 
-test("a directory that can't be one is the fault of the flag that names it", async () => {
+test("an unusable directory is reported with the flag that names it", async () => {
   const dir = folder();
   await Bun.write(join(dir, "file"), "");
   const fault = (...flags: string[]) => fails(...peerFlags, "--listen-client-urls", "http://127.0.0.1:0", ...flags);
@@ -137,7 +137,7 @@ test("a directory that can't be one is the fault of the flag that names it", asy
   for (const [i, { code, message }] of results.entries()) expect([code, message]).toEqual([2, expect.stringMatching(cases[i]![1])]);
 });
 
-test("a member is ready, and systemd told so, when its cluster has a leader, and not before", async () => {
+test("a member is ready, and notifies systemd, only once its cluster has a leader", async () => {
   const ports = freePorts(4);
   const peers = { a: `http://127.0.0.1:${ports[0]}`, b: `http://127.0.0.1:${ports[1]}` };
   const notified = join(folder(), "notify");

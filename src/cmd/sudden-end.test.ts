@@ -10,14 +10,14 @@ test.concurrent.each([
   ["a promise that nobody looks at", `setTimeout(() => void Promise.reject(new Error("boom"))); setInterval(() => {}, 1000)`, "boom"],
   ["what is no error at all", "setTimeout(() => { throw null })", "null"],
   ["nothing left to do before the command's end", "", "the event loop became empty before the command finished"],
-])("%s ends a program with words", async (_, script, why) => {
+])("%s ends a program with an error message", async (_, script, why) => {
   const child = start("-e", `require(${JSON.stringify(join(import.meta.dir, "sudden-end.ts"))}).tellSuddenEnd(); ${script}`);
   const [said, code] = await Promise.all([new Response(child.stderr).text(), child.exited]);
   expect([code, said.split("\n").at(-2)]).toEqual([1, `kubun: exited because of an unexpected error: ${why}`]);
   expect(said).toMatch(/^E\d{4} .* kubun\] Exiting because of an unexpected error err=/);
 });
 
-test("a component that runs ends so, too", async () => {
+test("a running component exits in the same way", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-sudden-end-"));
   try {
     writeFileSync(join(dir, "fault.ts"), `process.on("SIGUSR2", () => { throw new Error("boom") });`);

@@ -1,4 +1,4 @@
-// `kubun uninstall`: takes away what `install` made, and nothing else.
+// `kubun uninstall`: removes what `install` created, and nothing else.
 
 import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
 import { checkDeletion, leaveFirst, lossOf } from "../cluster/deletion.ts";
@@ -49,7 +49,7 @@ async function checkData(dir: DataDir): Promise<void> {
   checkDeletion(await lossOf(dir, cluster), { peers: leaveFirst(dir), volumes });
 }
 
-/** Has a component undo what it did to the machine, such as rules, mounts and cgroups. */
+/** Makes a component undo its changes to the machine, such as rules, mounts and cgroups. */
 async function cleanUp({ name, load }: Service, withData: boolean): Promise<void> {
   const found = withConfigFlag(await load());
   if (!found.flags.cleanup) return;

@@ -7,7 +7,7 @@ import type { HostPorts } from "../rootless/host-ports.ts";
 
 export interface PlaneContext extends PlaneStart {
   plane: ControlPlane;
-  /** As an administrator. */
+  /** The API, with administrator credentials. */
   api: ApiTransport;
   /** The address of the node on this machine. Undefined for a control plane alone. */
   nodeIp: string | undefined;
@@ -28,7 +28,7 @@ export interface NodeContext {
   address: string;
   /** The node's directory. */
   dir: string;
-  /** With the rights of the node's agents. */
+  /** The API, with the RBAC permissions of the node's agents. */
   transport: ApiTransport;
 }
 
@@ -36,12 +36,12 @@ export interface NodeContext {
 export interface Addon {
   /** The machines on which its control plane part runs; all by default. */
   roles?: readonly Role[];
-  /** Runs once the API serves, side by side with the first node's start. */
+  /** Runs once the API server is serving, while the first node starts. */
   withControlPlane?(context: PlaneContext): Promise<unknown> | undefined;
-  /** Runs with the control plane too, once this machine's nodes are Ready. */
+  /** Runs in the control plane's process, once this machine's nodes are Ready. */
   afterNodes?(context: PlaneContext): Promise<unknown> | undefined;
   /** A component that every node runs. */
   onEveryNode?(context: NodeContext): Promise<Component>;
-  /** Deletes its objects at a start with the add-on disabled, and nothing of the user's. */
+  /** Deletes the add-on's objects when the cluster starts with it disabled. The user's objects stay. */
   uninstall?(api: ApiTransport): Promise<unknown>;
 }

@@ -63,7 +63,7 @@ export async function startDns(context: PlaneContext, host: string): Promise<voi
   });
 }
 
-/** On a control plane machine that joined. The pods' bridge, where there is one, keeps it out of reach from outside the cluster. */
+/** Starts DNS on a joined control plane machine. It listens on the pod bridge, if there is one, so that only the cluster can reach it. */
 export async function startJoinedDns(context: PlaneContext, machineAddress: string): Promise<void> {
   const { api, cluster } = context;
   const hasBridge = cluster.network?.name !== "none" && !(await podNetwork(cluster)).hasOwnIpam;
@@ -71,7 +71,7 @@ export async function startJoinedDns(context: PlaneContext, machineAddress: stri
   await startDns(context, podCidr ? addressIn(podCidr, 1) : machineAddress);
 }
 
-/** Frees the name and the address for another DNS server. A Service with a selector is the user's already. */
+/** Frees the Service's name and cluster IP for another DNS server. A Service with a selector belongs to the user, and stays. */
 export async function removeDns(api: ApiTransport): Promise<void> {
   const { name: _, ...slices } = dnsSliceTarget;
   const { items } = await api.list(slices, { labelSelector: `${SERVICE_NAME_LABEL}=${DNS},${MANAGED_BY}=${MANAGER}` });

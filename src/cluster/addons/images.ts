@@ -23,7 +23,7 @@ const isFirstMachine = ({ api, cluster }: PlaneContext): Promise<boolean> =>
 
 export async function startImageSync(context: PlaneContext): Promise<void> {
   const { api, dir, cluster, keep } = context;
-  // An external runtime may have images of others, which are not the cluster's to hand out.
+  // An external runtime may hold unrelated images, which must not be copied to other nodes.
   if (context.runtimeSocket === undefined || !(await isFirstMachine(context))) return;
   const sync = new ImageSync(api, dir.path, nodeName(cluster, 0));
   keep(sync);

@@ -67,7 +67,7 @@ test("a changed file is applied, an unchanged one is not, and a removed one dele
   expect([await valueIn(cluster, "b"), await valueIn(cluster, "c")]).toEqual(["edited", "1"]);
 });
 
-test("errors name the file, hold up no other object, and end when their cause does", async () => {
+test("errors name the file, do not block other objects, and clear when the cause is fixed", async () => {
   await using cluster = await Cluster.start();
   await using started = await start(cluster, {
     "a.yaml": `${configMap("a", "1", "late")}\n---\n${configMap("b", "1")}`,

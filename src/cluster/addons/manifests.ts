@@ -23,7 +23,7 @@ const RETRY_SCANS = 3;
 /** Milliseconds that the cluster's start waits for the first pass, which a webhook can hold up. */
 const START_TIMEOUT = 10_000;
 
-/** What others need comes first. Webhooks come last, because their pods may be among the objects. */
+/** The apply order: dependencies first. Webhooks come last, because their pods may be among the objects. */
 const ranks: Readonly<Record<string, number>> = {
   CustomResourceDefinition: -2,
   Namespace: -2,

@@ -1,4 +1,4 @@
-// Nodes that are only objects. Beside nodes that run containers, they are for pods that ask for them.
+// The add-on for simulated nodes. In a cluster that also has real nodes, only pods that opt in are scheduled to them.
 import { Simulation } from "../../simulation/mod.ts";
 import type { PlaneContext } from "./addon.ts";
 

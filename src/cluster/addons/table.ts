@@ -54,7 +54,7 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     uninstall: async (api) => (await usual()).unlabelControlPlane(api),
   },
   gateway: {
-    // On one machine only: two would each point the same EndpointSlices at themselves.
+    // Runs on one machine only, because two instances would each point the same EndpointSlices at themselves.
     roles: ["first"],
     withControlPlane: async (context) => context.nodeIp && (await import("./gateway.ts")).startGateway(context, context.nodeIp),
     uninstall: async (api) => (await import("./gateway.ts")).removeGateway(api),
@@ -71,7 +71,7 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     uninstall: withdrawRegistry,
   },
   simulation: {
-    // Earlier, simulated nodes would be allocated the pod CIDRs of the real ones.
+    // If this started earlier, simulated nodes would be allocated the pod CIDRs of the real ones.
     afterNodes: async (context) =>
       (context.cluster.simulatedNodes || context.previous.simulatedNodes) && (await import("./simulation.ts")).startSimulation(context),
   },

@@ -14,7 +14,7 @@ const scheduler = { ...services, namespace: NAMESPACE, name: "kube-scheduler" };
 const node = { ...nodes, name: "n" };
 const ROLE = "node-role.kubernetes.io/control-plane";
 
-/** As an earlier version left it. */
+/** Creates the objects that an earlier version left in a cluster. */
 async function oldCluster(): Promise<MemoryApi> {
   const api = new MemoryApi();
   await api.create(namespaces, { apiVersion: "v1", kind: "Namespace", metadata: { name: NAMESPACE } });

@@ -52,7 +52,7 @@ const corefileTarget = { ...configMaps, namespace: NAMESPACE, name: "coredns" };
 /** Distinguishes these objects from ones that a user created. */
 const ownLabels = { "app.kubernetes.io/managed-by": "kubun" };
 
-/** Earlier versions created the Service without it. A Service with a selector is the user's. */
+/** Adds the metrics port, which earlier versions left out of the Service. A Service with a selector belongs to the user. */
 async function addDnsMetricsPort(api: ApiTransport): Promise<void> {
   const target = { ...services, namespace: NAMESPACE, name: "kube-dns" };
   const service = (await find(api, target)) as coreV1.Service | undefined;
@@ -79,7 +79,7 @@ export function removeCorefile(api: ApiTransport): Promise<void> {
   });
 }
 
-/** What kube-prometheus' ServiceMonitors select. Its manifests have no such Services. */
+/** The Services that kube-prometheus' ServiceMonitors select. Its manifests do not include them. */
 const metricsServices = (["kube-controller-manager", "kube-scheduler"] as const).map(
   (name): AddonObject => ({
     target: { ...services, namespace: NAMESPACE, name },

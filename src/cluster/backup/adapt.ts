@@ -24,13 +24,13 @@ export type Networks = Pick<ClusterFile, "podCidr" | "serviceCidr" | "ipv6">;
 const kinds = ["podCidr", "serviceCidr"] as const;
 
 /**
- * A new cluster with the settings of the original, and nothing of its run. It keeps the node's name, by which pods
- * and volumes belong to the node.
+ * Returns a new record with the original's settings and none of its run state. The node keeps its name, because pods
+ * and volumes refer to it.
  */
 export function copyOf(original: ClusterFile, name: string | undefined, note: (line: string) => void): ClusterFile {
   checkSupported(original, "the backup");
   const { etcd, ...spec } = pickSpec(original);
-  // Its files belong to whoever writes them.
+  // The copy's files belong to the user who restores them.
   const rootless = isRootless() ? {} : undefined;
   let copy: ClusterFile = { ...newIdentity(), ...spec, name, createdAt: original.createdAt, restoredFrom: original.id, rootless };
   if (etcd) {
@@ -63,7 +63,7 @@ function otherV6(cidr: string): string {
   return formatNetwork({ ...network, base: (global << 80n) | (network.base & ((1n << 80n) - 1n)) });
 }
 
-/** The cluster's own networks, except those that would keep it from starting on this machine now. */
+/** Returns the cluster's CIDRs, replacing those that are now in use on this machine. */
 function freeNetworks(
   cluster: ClusterFile,
   given: Partial<Record<(typeof kinds)[number], string>>,
@@ -79,7 +79,7 @@ function freeNetworks(
     if (!(error instanceof UsageError)) throw error;
     const stays = (kind: (typeof kinds)[number]) => given[kind] || !claims.some(({ cidr }) => overlaps(cidr, parseNetwork(own[kind])));
     const staying = kinds.filter(stays);
-    // What the user chose may overlap a cluster that is stopped before this one starts.
+    // A CIDR that the user chose may overlap another cluster's, since that one may be stopped before this one starts.
     const others = claims.filter(({ cidr }) => !staying.some((kind) => overlaps(cidr, parseNetwork(own[kind]))));
     const { podCidr, serviceCidr } = chooseNetworks(
       Object.fromEntries(staying.map((kind) => [kind, own[kind]])),
@@ -112,7 +112,7 @@ export function networksFor(
   if ((pods?.ipv6 || services?.ipv6) && !cluster.ipv6)
     throw new UsageError("the backup is of a cluster without IPv6: give only IPv4 CIDRs");
   const given = { podCidr: pods?.primary, serviceCidr: services?.primary };
-  // Without a node it has its networks in name only.
+  // A cluster without a node does not route its CIDRs, so they cannot conflict.
   const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr, ipv6: cluster.ipv6 };
   const networks = cluster.runtime === "none" ? own : freeNetworks(cluster, given, reserved);
   checkPair(networks.podCidr, networks.serviceCidr);

@@ -17,7 +17,7 @@ import type { Part } from "./state.ts";
 const FORMAT = 2;
 const FILE_HEADER = 12;
 const FRAME_HEADER = 36;
-/** Bytes of parts after which a frame is closed, and that a frame may have at most. */
+/** The size in bytes at which a frame is closed, and the maximum size of a frame. */
 const FRAME_BYTES = 2 ** 20;
 const MAX_FRAME = 2 ** 30;
 
@@ -63,7 +63,7 @@ export async function* encodeArchive(parts: AsyncIterable<Part>): AsyncGenerator
   yield frame(new Uint8Array(0));
 }
 
-/** Reads exact numbers of bytes from pieces of any size. */
+/** Reads exact numbers of bytes from chunks of any size. */
 class ByteReader implements AsyncDisposable {
   offset = 0;
   readonly #source: AsyncIterator<Uint8Array>;
@@ -73,7 +73,7 @@ class ByteReader implements AsyncDisposable {
     this.#source = source[Symbol.asyncIterator]();
   }
 
-  /** Fewer only at the end. */
+  /** Returns fewer bytes only at the end of the stream. */
   async read(length: number): Promise<Buffer> {
     const pieces: Uint8Array[] = [];
     for (let missing = length; missing > 0; ) {

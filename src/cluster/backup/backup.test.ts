@@ -80,7 +80,7 @@ async function restore(file: Uint8Array, path: string = join(temporary(), "copy"
 
 const tree = (dir: string): string[] => (fs.readdirSync(dir, { recursive: true }) as string[]).sort();
 
-test("a copy has the objects, keys and volumes, another ID, and a revision above all that clients have seen", async () => {
+test("a restored cluster has the objects, keys and volumes, a new ID, and a higher revision than clients have seen", async () => {
   const copy = await restore(await backUp(await stoppedCluster()));
   expect(copy.read()).toMatchObject({ nodeName: "first", serviceCidr: "10.96.0.0/12", restoredFrom: "0000000a" });
   expect(copy.read()!.id).not.toBe("0000000a");
@@ -229,7 +229,7 @@ describe("renumbering", () => {
   const moved = (objects: StoredObject[], ...moves: [string, string][]) =>
     Object.fromEntries(renumber(objects, "/r/", moves).map(({ key, value }) => [key.toString(), JSON.parse(value.toString())]));
 
-  test("keeps offsets, finds room for what does not fit, and leaves other addresses and users' data alone", () => {
+  test("renumbering keeps offsets, moves addresses that do not fit, and leaves other addresses and user data alone", () => {
     const service = { apiVersion: "v1", kind: "Service", metadata: { name: "far" }, spec: { clusterIP: "10.100.0.7" } };
     const objects = [
       object("servicecidrs/kubernetes", { cidrs: ["10.96.0.0/12", "fd00:96::/112"] }),
@@ -257,7 +257,7 @@ describe("renumbering", () => {
     });
   });
 
-  test("a machine that had joined trades pod CIDRs with the first", () => {
+  test("a joined machine swaps pod CIDRs with the first machine", () => {
     const node = (name: string, podCIDR: string) =>
       object(`minions/${name}`, { metadata: { name }, spec: { podCIDR, podCIDRs: [podCIDR] } });
     const nodes = (...thirds: number[]) => ["a", "b", "c"].map((name, i) => node(name, `10.244.${thirds[i]}.0/24`));
@@ -296,7 +296,7 @@ describe("with several members", () => {
   }
   const options = { forceNewCluster: false };
 
-  test("one alone is not repaired; a backup and a repair of the whole cluster take the data of the others", async () => {
+  test("a single member is not repaired alone; a backup or a cluster-wide repair uses the other members' data", async () => {
     const dir = await damagedReplicas();
     const before = tree(dir.path);
     await expect(repairStore(dir.file("control-plane1/etcd"), options)).rejects.toThrow("belongs to one of 3 members, and was not changed");

@@ -6,7 +6,7 @@ import { pickSpec, withSpec } from "../model/spec-values.ts";
 /** An argument that gives a component a fixed port. */
 const FIXED_PORT = /^([a-z-]+-)?(port|bind-address)=/;
 
-/** Undefined is the default port, or else a free one. 0 is none. */
+/** Undefined selects the default port, or a free one if that is taken. 0 disables the port. */
 const freePort = (port: number | undefined): 0 | undefined => (port === 0 ? 0 : undefined);
 
 function ownAuditLog(argument: string, note: (line: string) => void): string {

@@ -18,7 +18,7 @@ export async function encryptionOf(spec: ClusterSpec, dataDir: string): Promise<
 
 export const isEncrypted = ({ value }: StoredObject): boolean => Buffer.from(value.subarray(0, 8)).toString() === "k8s:enc:";
 
-/** Edits encrypted objects in plain text, and returns those that have changed by their earlier forms. */
+/** Edits encrypted objects as plaintext. Returns the changed ones, keyed by the original object. */
 export async function editEncrypted(
   objects: readonly StoredObject[],
   spec: ClusterSpec,

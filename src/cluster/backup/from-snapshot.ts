@@ -22,7 +22,7 @@ import { type Part, prefixOf } from "./state.ts";
 /** bbolt's magic number, in its first page. */
 export const isSnapshot = (start: Uint8Array): boolean => start.length >= 20 && Buffer.from(start).readUInt32LE(16) === 0xed0cdaed;
 
-/** What the objects show of the cluster.json that was not kept. */
+/** Reconstructs a missing cluster.json from the cluster's objects. */
 function inferCluster(state: StateMachine): ClusterFile {
   const codec = new Codec(protobufForm, "application/json");
   const below = <T>(prefix: string): T[] =>

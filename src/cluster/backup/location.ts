@@ -15,9 +15,9 @@ import { giveToSudoUser, makeDirectories, sudoUser } from "../model/owner.ts";
 import { SYSTEM_STATE_DIR } from "../model/state-dir.ts";
 
 export interface Location {
-  /** The path or URL of a file in it. */
+  /** Returns the path or URL of a file at this location. */
   describe(name: string): string;
-  /** The file appears whole, or not at all. */
+  /** Writes a file atomically. */
   write(name: string, content: AsyncIterable<Uint8Array>): Promise<void>;
   read(name: string): AsyncIterable<Uint8Array>;
   list(): Promise<string[]>;
@@ -31,7 +31,7 @@ function directory(dir: string): Location {
       const path = realPath(join(dir, name));
       if (existsSync(path) && !statSync(path).isFile()) throw new UsageError(`${path} is not a regular file; use - for standard output`);
       await writeDurableStream(path, 0o600, async (file) => {
-        // The scheduled backups in root's state directory are the machine's.
+        // Scheduled backups in root's state directory stay owned by root.
         if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) giveToSudoUser(file.fd);
         for await (const piece of content) await file.writeFile(piece);
       }).catch((error: unknown) => {
@@ -104,7 +104,7 @@ export function openLocation(text: string, s3Config: string | undefined, creates
 export const backupName = ({ name = "kubun", id }: ClusterFile, now: Date): string =>
   `${name}-${id}-${now.toISOString().replace(/[-:]|\.\d+/g, "")}.backup`;
 
-/** What to delete so that `keep` backups of this cluster remain: never another cluster's, and never `newest`. */
+/** Returns the backups to delete so that `keep` of this cluster remain. It never returns `newest`, or another cluster's. */
 export function surplus(names: readonly string[], { id }: Pick<ClusterFile, "id">, newest: string, keep: number): string[] {
   const timeOf = (name: string) => new RegExp(`^[^/]+-${id}-(\\d{8}T\\d{6}Z)\\.backup$`).exec(name)?.[1] ?? "";
   const others = names.filter((name) => name !== newest && timeOf(name) !== "").sort((a, b) => timeOf(b).localeCompare(timeOf(a)));

@@ -58,7 +58,7 @@ export function* objectsOf(state: StateMachine, prefix: string): Generator<Objec
   yield { type: "objects", revision, objects };
 }
 
-/** The reverse. All objects that expire share one lease. */
+/** Converts objects back to a store's state. All objects that expire share one lease. */
 export function stateOfObjects(objects: readonly StoredObject[], revision: number): StateMachine {
   const versions = objects.map(
     (o) => new Version(o.key, o.value, o.createRevision, o.modRevision, o.version, o.isLeased ? 1n : NO_LEASE, 0),
@@ -80,7 +80,7 @@ async function readFiles(dir: { path: string }, note: (line: string) => void): P
   return best.state;
 }
 
-/** The first control plane that has a quorum. */
+/** Connects to the first control plane that has a quorum. */
 async function answering(readers: readonly StoreReader[], prefix: string): Promise<StoreReader> {
   return Promise.any(readers.map((reader) => reader.range(Buffer.from(prefix), { countOnly: true }).then(() => reader)));
 }
@@ -91,7 +91,7 @@ export const isServed = (cluster: ClusterFile): Promise<boolean> =>
     () => false,
   );
 
-/** @param note gets lines for the user */
+/** @param note receives progress messages for the user */
 export async function* readObjects(dir: { path: string }, cluster: ClusterFile, note: (line: string) => void): AsyncGenerator<Objects> {
   const prefix = prefixOf(cluster);
   const running = await answering(storeReaders(cluster.runDir), prefix).catch((error: AggregateError) => error);

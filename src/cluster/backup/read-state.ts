@@ -12,7 +12,7 @@ import { type Data, type Entry, type Header, isCopied, isInVolume, type Part } f
 export interface ReadOptions {
   /** Include the contents of this machine's volumes of the default StorageClass. */
   volumes: boolean;
-  /** Gets lines for the user. */
+  /** Receives progress messages for the user. */
   note(line: string): void;
 }
 
@@ -34,7 +34,7 @@ export function* readFiles(root: string, volumes: boolean): Generator<Entry | Da
 /** Objects come first, so that every volume they refer to exists by the time volumes are read. */
 export async function* readState(dir: DataDir, cluster: ClusterFile, { volumes, note }: ReadOptions): AsyncGenerator<Part> {
   yield headerOf(cluster, volumes);
-  // All at once: behind a slow upload, the store would compact the revision away before the last page.
+  // Read all pages first: during a slow upload, the store could compact the revision before the last page.
   yield* await Array.fromAsync(readObjects(dir, cluster, note));
   yield* readFiles(dir.path, volumes);
 }

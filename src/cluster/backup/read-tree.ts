@@ -16,7 +16,7 @@ const below = (dir: Uint8Array | string, name: Uint8Array): Buffer => Buffer.con
 const isGone = ({ code = "", syscall }: NodeJS.ErrnoException): boolean =>
   (["ENOENT", "ELOOP", "ENXIO"].includes(code) && syscall !== "read") || (code === "EINVAL" && syscall === "readlink");
 
-/** The next range that is no hole; all the rest where the file system can't tell. */
+/** Finds the next data extent of a sparse file. If the file system cannot report holes, that is the rest of the file. */
 function nextExtent(fd: number, from: number, size: number): [start: number, end: number] {
   const start = Number(libc().lseek(fd, BigInt(from), SEEK_DATA));
   if (start < 0) return [errno() === Errno.ENXIO ? size : from, size];
@@ -49,35 +49,38 @@ function specialContent(place: Buffer, stats: BigIntStats): EntryContent | undef
   return { kind: stats.isBlockDevice() ? "block" : "char", major: Number(major), minor: Number(minor) };
 }
 
-/** For a copy on this machine, whose writer takes each part before the next is read. Each returns whether it has done the work. */
+/**
+ * Faster ways to copy on the same machine, where the writer consumes each part before the next is read. Each returns
+ * whether it succeeded.
+ */
 export interface Shortcuts {
-  /** Instead of the data of the last entry. */
+  /** Reflinks the last entry's file instead of copying its data. */
   reflink(fd: number): boolean;
-  /** Instead of an entry and its data. Is also asked for directories. */
+  /** Hard-links a file instead of copying its entry and data. It is also called for directories. */
   link(place: Buffer, path: Buffer): boolean;
 }
 
 export class TreeReader {
-  /** The first path of each file that has several. */
+  /** The first path of each file that has several hard links. */
   readonly #linked = new Map<string, Uint8Array>();
   readonly #includes: (path: string) => boolean;
   readonly #shortcuts: Shortcuts | undefined;
 
-  /** @param includes is asked for each path; a directory that is left out is not entered */
+  /** @param includes filters paths; an excluded directory is not entered */
   constructor(includes: (path: string) => boolean, shortcuts?: Shortcuts) {
     this.#includes = includes;
     this.#shortcuts = shortcuts;
   }
 
   /**
-   * @param place where it is on this machine
-   * @param path what its entry is called
+   * @param place the file's path on this machine
+   * @param path the name of its entry
    */
   *read(place: Buffer, path: Buffer): Generator<Entry | Data> {
     if (!this.#includes(path.toString("latin1"))) return;
     let fd: number | undefined;
     try {
-      // Down to each volume, a link is the administrator's, such as one to a larger disk.
+      // Symbolic links above a volume were made by the administrator, for example to a larger disk, and are followed.
       const follows = !isForeign(path.toString("latin1"));
       let stats = (follows ? statSync : lstatSync)(place, { bigint: true });
       if (stats.isFile() || stats.isDirectory()) {

@@ -1,4 +1,4 @@
-// Moves the addresses in stored objects to other networks. A core.
+// Moves the IP addresses in stored objects to other CIDRs, without I/O.
 import type * as core from "../../api/gen/core/v1.ts";
 import {
   type Address,
@@ -16,7 +16,7 @@ import type { StoredObject } from "./state.ts";
 /** From a CIDR to another of the same family. */
 export type Move = readonly [from: string, to: string];
 
-/** Below the store's prefix: what the cluster writes addresses into, and what selects by them. */
+/** Keys, relative to the store's prefix, of the resources that contain IP addresses or select by them. */
 const WITH_ADDRESSES =
   /^(services\/(specs|endpoints)|endpointslices|ipaddresses|servicecidrs|minions|pods|ingress(es)?|networkpolicies|((crd\.)?projectcalico\.org|gateway\.networking\.k8s\.io)\/[^/]+)\//;
 /** Calico's allocations are named after their addresses, and describe pods that no longer run. */
@@ -37,7 +37,7 @@ class Mapping {
     [this.from, this.to] = [parseNetwork(from), parseNetwork(to)];
   }
 
-  /** To be called for every address before `map`. */
+  /** Must be called for every address before `map`. */
   reserve({ value }: Address): void {
     this.#taken.add(value - this.from.base);
   }
@@ -102,8 +102,7 @@ export function renumber(objects: readonly StoredObject[], prefix: string, moves
 }
 
 /**
- * Gives a node these pod CIDRs, and its own to the node that had them.
- *
+ * Gives a node these pod CIDRs, and gives its previous ones to the node that had them.
  * @throws CannotRenumber
  */
 export function swapPodCidrs(

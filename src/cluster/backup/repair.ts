@@ -13,19 +13,19 @@ import { lockMembers, memberDirs } from "../model/members.ts";
 
 export interface Repaired {
   keys: number;
-  /** What was lost, a line each. */
+  /** One line for each thing that was lost. */
   losses: string[];
-  /** Directories with the files as they were. */
+  /** Directories that keep the files from before the repair. */
   copies: string[];
 }
 
 export interface RepairOptions {
-  /** Go on alone with a member of several. */
+  /** Continues with this member alone, although its cluster had several. */
   forceNewCluster: boolean;
   walDir?: string | undefined;
 }
 
-/** The cluster that a directory is, or holds a member of. */
+/** Returns the cluster whose data directory or etcd member directory this is. */
 function clusterAt(path: string): DataDir | undefined {
   const [, root = path] = new RegExp(`^(.*?)(?:/${PLANE_DIR})?/etcd$`).exec(path) ?? [];
   return [path, root].map((candidate) => new DataDir(candidate)).find((dir) => existsSync(dir.file("cluster.json")));
@@ -59,13 +59,13 @@ async function repairMember(
   return { ...(await rebuild(path, salvaged, walDir)), losses, copies: [copy] };
 }
 
-/** All members are on this machine: the first gets the best data there is, and the others join it again at the next start. */
+/** Repairs members that are all on this machine. The first gets the most complete data, and the others rejoin it at the next start. */
 async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<Repaired | undefined> {
   using _locks = lockMembers(paths);
   const members: Salvaged[] = [];
   for (const path of paths) members.push(await salvage(path));
   const intact = members.filter(isIntact);
-  // They differ after a repair that was interrupted.
+  // The members' data differs after an interrupted repair.
   const clusterIds = new Set(intact.map(({ identity }) => identity!.clusterId));
   const toJoin = isGrowing(dir) ? members.filter(({ state, damage }) => state.index === 0 && damage.length === 0) : [];
   if (intact.length + toJoin.length === members.length && clusterIds.size === 1) return undefined;

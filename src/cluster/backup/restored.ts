@@ -20,10 +20,10 @@ import { type Header, isOfControlPlanes, pathOf, prefixOf, type StoredObject } f
 
 type Note = (line: string) => void;
 
-/** More than a cluster sustains. */
+/** An upper bound on the write rate that a cluster can sustain. */
 const WRITES_PER_MILLISECOND = 10;
 
-/** Above all revisions that clients have seen, also those of an earlier restore of the same backup. */
+/** Returns a revision above any that clients have seen, including those of an earlier restore of the same backup. */
 export const restoredRevision = (revision: number, { takenAt }: Header): number =>
   revision + REVISION_BUMP + Math.max(0, Date.now() - Date.parse(takenAt) || 0) * WRITES_PER_MILLISECOND;
 

@@ -43,7 +43,7 @@ test("a restart does not postpone the next backup, and a stopped schedule takes 
   expect(state.taken).toEqual([10, 70]);
 });
 
-test("backups that fell due while the cluster was stopped are made up for by one", async () => {
+test("one backup makes up for all that were missed while the cluster was stopped", async () => {
   const { state, pass } = await hourly(1000);
   await pass(61);
   expect(state.taken).toEqual([0, 60]);

@@ -1,4 +1,4 @@
-// Takes backups on a schedule. Each is a `kubun backup` process, so that it costs the cluster's own no memory.
+// Takes backups on a schedule. Each runs as a `kubun backup` process, so that the cluster's process does not grow.
 import { join } from "node:path";
 import { withDefaults } from "../../api/options/settings.ts";
 import { parseSchedule, type Schedule } from "../../api/validation/cron.ts";
@@ -16,13 +16,13 @@ import { StateSubdir, stateDir } from "../model/state-dir.ts";
 
 const log = logger("kubun");
 const MINUTE = 60_000;
-/** Milliseconds after which a failed backup is tried again, and that one may take. */
+/** Milliseconds before a failed backup is retried, and the timeout of a backup. */
 const RETRY = 5 * MINUTE;
 const TIMEOUT = 360 * MINUTE;
 
 export interface BackupPlan {
   schedule: Schedule;
-  /** Where it stands; `since` 0 asks for a backup at once. */
+  /** The schedule's saved state. A `since` of 0 triggers a backup at once. */
   record: BackupRecord;
   take(signal: AbortSignal): Promise<void>;
   save(record: BackupRecord): void;
@@ -62,7 +62,7 @@ export class BackupSchedule implements Component {
     await this.#taking;
   }
 
-  /** Looks at the wall clock every minute, since timers stand still while the machine sleeps. */
+  /** Checks the wall clock every minute, because timers do not advance while the machine is suspended. */
   #tick(): void {
     if (this.#stopped.signal.aborted) return;
     const now = this.#clock.now();
@@ -116,7 +116,7 @@ export function backupScheduleOf(dir: DataDir, cluster: ClusterFile): BackupSche
     to,
   ];
   const before = readBackupRecord(dir);
-  // A place that the user chose is tried at once, so that a mistake shows now and not in some hours.
+  // A location that the user chose is tried at once, so that a mistake is reported now rather than hours later.
   const fresh = { to, since: backupTo ? 0 : Date.now() };
   return new BackupSchedule({
     schedule: parseSchedule(backupSchedule),

@@ -1,4 +1,4 @@
-// Edits the objects of a restored or cloned cluster so that it cannot harm its original, which may still run. A core.
+// Edits the objects of a restored or cloned cluster so that it cannot harm its original, which may still run.
 import type * as core from "../../api/gen/core/v1.ts";
 import { LOCAL_PROVISIONER } from "../../api/rules/local-volumes.ts";
 import { MACHINE_ADDRESS, MACHINE_LABEL } from "../../api/rules/node-join.ts";
@@ -18,7 +18,7 @@ export function edited<T>(object: StoredObject, change: (stored: T) => T | undef
     const changed = change(JSON.parse(jsonOf("", object.value)) as T);
     return changed ? { ...object, value: Buffer.from(JSON.stringify(changed)) } : object;
   } catch {
-    // The source can't read it either.
+    // The source cluster cannot decode this object either.
     return object;
   }
 }
@@ -35,7 +35,7 @@ const retainedSnapshot = (content: SnapshotContent): SnapshotContent | undefined
 
 export const refersToStorage = (path: string): boolean => path.startsWith("persistentvolumes/") || SNAPSHOT_CONTENT.test(path);
 
-/** Volumes and snapshots outside the data directory are the original's too, and must outlive the copy's claims. */
+/** Retains volumes and snapshots outside the data directory. The original still uses them, so they must outlive the copy's PVCs. */
 export function retainSharedData(objects: readonly StoredObject[], prefix: string): StoredObject[] {
   return objects.map((object) => {
     const path = pathOf(object, prefix);
@@ -58,7 +58,7 @@ function disconnected(node: core.Node): core.Node | undefined {
 }
 
 /**
- * Takes the addresses from the Nodes of other machines. They would lead `kubectl exec` and pod traffic of the copy
+ * Removes the addresses from the Nodes of other machines. They would lead `kubectl exec` and pod traffic of the copy
  * into the original's containers. A node that moves to the copy reports them again.
  */
 export function disconnectMachines(objects: readonly StoredObject[], prefix: string, ownNode: string): StoredObject[] {

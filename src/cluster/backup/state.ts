@@ -27,7 +27,7 @@ export interface StoredObject {
   isLeased: boolean;
 }
 
-/** Some of the objects. All such parts are of one revision. */
+/** A batch of objects. All batches have the same revision. */
 export interface Objects {
   type: "objects";
   revision: number;
@@ -41,7 +41,7 @@ export type EntryContent =
   | { kind: "symlink" | "hardlink"; target: Uint8Array }
   | { kind: "char" | "block"; major: number; minor: number };
 
-/** Something in the data directory. A directory comes before what is in it. */
+/** A file or directory in the data directory. A directory comes before its contents. */
 export type Entry = EntryContent & {
   type: "entry";
   /** Relative to the data directory. Bytes, because a name need not be UTF-8. */
@@ -68,10 +68,10 @@ export const isCopied = (path: string): boolean => isCarried("backup", path);
 const inVolume = new RegExp(`^${NODE_DIR}/volumes/[^/]+/`);
 const inLayer = new RegExp(`^${NODE_DIR}/runtime/images/layers/[^/]+/`);
 
-/** Whether it is something that a pod may have written. */
+/** Whether the path is inside a volume, where a pod may have written it. */
 export const isInVolume = (path: string): boolean => inVolume.test(path);
 
-/** The same, or part of an image's layer. Its links are not followed, and it keeps its owner. */
+/** Whether the path is inside a volume or an image layer. Such files keep their owner, and their links are not followed. */
 export const isForeign = (path: string): boolean => isInVolume(path) || inLayer.test(path);
 
 /**

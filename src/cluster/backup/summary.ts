@@ -16,7 +16,7 @@ export class Summary {
   readonly #volumes: string[] = [];
   readonly #local = new Set<string>();
 
-  /** Passes the parts on. */
+  /** Counts the parts while passing them on. */
   async *count(parts: AsyncIterable<Part>): AsyncGenerator<Part> {
     let volumePrefix = "";
     for await (const part of parts) {

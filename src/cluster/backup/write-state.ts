@@ -1,4 +1,4 @@
-// Makes a stopped cluster out of a state, in a directory that holds nothing yet.
+// Creates a stopped cluster from a state, in an empty directory.
 
 import { existsSync, mkdirSync, readdirSync, rmdirSync } from "node:fs";
 import { dirname } from "node:path";
@@ -29,16 +29,19 @@ import { TreeWriter } from "./write-tree.ts";
 
 export interface WriteOptions {
   name?: string | undefined;
-  /** As the flags of `up` take them. By default the original's, unless this machine uses those. */
+  /** In the syntax of `up`'s flags. Defaults to the original's CIDRs, unless this machine uses them. */
   podCidr?: string | undefined;
   serviceCidr?: string | undefined;
   /** Called before anything is read beyond the header; throws to refuse. */
   accept?(header: Header): void;
-  /** Gets lines for the user. */
+  /** Receives progress messages for the user. */
   note(line: string): void;
 }
 
-/** Exists while a cluster is being created in the directory. Without cluster.json, all beside it is the leftover of an attempt. */
+/**
+ * Exists while a cluster is being created in the directory. If cluster.json is missing, the other files are left from a
+ * failed attempt.
+ */
 const UNFINISHED = ".kubun-restoring";
 
 function checkEmpty(dir: DataDir): void {
@@ -50,20 +53,20 @@ function checkEmpty(dir: DataDir): void {
   if (others.length > 0) throw new UsageError(`${dir.path} is not empty (${others.slice(0, 3).join(", ")}): choose another directory`);
 }
 
-/** What a cluster is created from, beside the files that are in its directory by then. */
+/** The data that a cluster is created from, besides the files already in its directory. */
 export interface Draft extends Pick<WriteOptions, "podCidr" | "serviceCidr" | "note"> {
   cluster: ClusterFile;
   objects: StoredObject[];
   revision: number;
   /** Whether any of those files still has to reach the disk. */
   hasUnsyncedFiles: boolean;
-  /** Clusters whose networks it avoids although they may be stopped. */
+  /** Clusters whose CIDRs are avoided even if they are stopped. */
   reserved?(): Neighbour[];
-  /** Gets the objects last. */
+  /** Encrypts the objects, as the last step. */
   encrypt?(objects: StoredObject[]): Promise<StoredObject[]>;
 }
 
-/** The cluster and its objects in the networks that it gets here. */
+/** Moves the cluster and its objects to the CIDRs that it gets on this machine. */
 function moveNetworks({ cluster, objects, ...options }: Draft): [ClusterFile, StoredObject[]] {
   const moved = { ...cluster, ...networksFor(cluster, options, options.reserved?.()) };
   const moves = (["podCidr", "serviceCidr"] as const)
@@ -93,7 +96,7 @@ export function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): S
 
 /** Writes the store, and then cluster.json, which makes the directory a cluster. */
 async function complete(dir: DataDir, draft: Draft): Promise<ClusterFile> {
-  // Until the cluster is on record, another could choose the same networks.
+  // Until the cluster's record is saved, another cluster could choose the same CIDRs.
   using _alone = draft.cluster.runtime === "none" ? undefined : lockChoices();
   const [cluster, moved] = moveNetworks(draft);
   const objects = (await draft.encrypt?.(moved)) ?? moved;

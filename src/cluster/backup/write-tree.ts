@@ -12,7 +12,7 @@ export class TreeWriter implements Disposable {
   /** Names of extended attributes that this file system or user could not set. */
   readonly lostXattrs = new Set<string>();
   readonly #root: Buffer;
-  /** The directories from the root to the last entry. Each gets its mode and time once all in it is written. */
+  /** The directories from the root to the last entry. Each gets its mode and time after its contents are written. */
   readonly #directories: Entry[] = [];
   /** Paths that a hard link may have as its target. */
   readonly #files = new Set<string>();
@@ -20,7 +20,7 @@ export class TreeWriter implements Disposable {
   readonly #accepts: (path: string) => boolean;
   #hasReflinks = true;
 
-  /** @param accepts what entries may be */
+  /** @param accepts decides which entries are allowed */
   constructor(root: string, accepts: (path: string) => boolean = isCopied) {
     this.#accepts = accepts;
     this.#root = Buffer.from(`${root}/`);
@@ -30,7 +30,7 @@ export class TreeWriter implements Disposable {
     const path = latin1(entry.path);
     const slash = path.lastIndexOf("/");
     this.#closeUntil(path.slice(0, Math.max(0, slash)));
-    // Its parent is a directory that was created here, and so no link.
+    // The parent directory was created by this writer, so it cannot be a symbolic link.
     const hasParent = slash < 0 || this.#directories.length > 0;
     if (!hasParent || !this.#accepts(path) || /^\.{0,2}$/.test(path.slice(slash + 1)))
       throw new Error(`the backup has an unexpected path: ${JSON.stringify(path)}`);
@@ -66,19 +66,19 @@ export class TreeWriter implements Disposable {
     for (let at = 0; at < bytes.length; ) at += writeSync(this.#file.fd, bytes, at, bytes.length - at, offset + at);
   }
 
-  /** Has the last file share the blocks of an open one, until either is written. False where the file system can't. */
+  /** Makes the last file a copy-on-write clone of an open one. Returns false if the file system cannot. */
   reflink(source: number): boolean {
     this.#hasReflinks &&= libc().ioctl(this.#file!.fd, FICLONE, source as never) === 0;
     return this.#hasReflinks;
   }
 
-  /** Gives a file of another tree a second name. False for a directory, across file systems, and at the limit of links. */
+  /** Hard-links a file of another tree. Returns false for a directory, across file systems, and at the link limit. */
   link(source: Buffer, path: Uint8Array): boolean {
     const [from, to] = [cstring(source), cstring(this.#placeOf(path))];
     return libc().link(ptr(from), ptr(to)) === 0;
   }
 
-  /** After the last part. */
+  /** Call this after the last part. */
   finish(): void {
     this.#closeUntil("");
   }

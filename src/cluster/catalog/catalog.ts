@@ -36,7 +36,7 @@ export interface KnownCluster {
 
 const clusterIn = (path: string): ClusterFile | undefined => readableJson<ClusterFile>(join(path, "cluster.json"));
 
-/** Whether a directory is there that this user can't look into. */
+/** Whether the directory exists but this user cannot read it. */
 const isClosed = (path: string): boolean => existsSync(path) && !existsSync(`${path}/.`);
 
 function atPath(path: string, name?: string): KnownCluster[] {
@@ -63,12 +63,12 @@ function ofIndexEntry({ id, path, runDir }: IndexEntry): KnownCluster[] {
   if (found && (found.id ?? id) === id) return [{ ...found, id }];
   const copy = readableJson<ClusterFile>(runCopyOf(runDir));
   if (copy?.pid !== undefined) return [orphan(path, copy)];
-  // Its next start adds it again, from wherever it is by then.
+  // The cluster's next start adds it to the index again, with its new path.
   if (!existsSync(runDir)) removeFromIndex(id);
   return [];
 }
 
-/** Root's clusters that run or have crashed, by the note that every version leaves in the run directory. */
+/** Finds root's running and crashed clusters by the file that every version leaves in the run directory. */
 function ofNeighbours(): KnownCluster[] {
   return neighbours().flatMap(({ id, dataDir, podCidr = "", serviceCidr = "", ipv6 }) => {
     if (dataDir === undefined) return [];
@@ -89,8 +89,8 @@ export function knownClusters(): KnownCluster[] {
 }
 
 /**
- * The clusters whose networks and port a new one should leave alone, although they may be stopped, so that all can run
- * later. Among themselves, clusters without a name keep getting the defaults.
+ * Returns the clusters whose CIDRs and port a new one must avoid even if they are stopped, so that all can run later.
+ * Unnamed clusters do not reserve these against each other, and keep getting the defaults.
  */
 export function reservedBy(newName: string | undefined): Neighbour[] {
   return knownClusters().flatMap(({ path, name, cluster }) => {

@@ -8,7 +8,7 @@ import { nodeHome } from "../model/node-layout.ts";
 import { readableNames } from "../model/state-dir.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 
-/** A cluster of an earlier version left no copy of its record, but its process still says who it is. */
+/** An earlier version left no copy of the cluster's record, so the cluster is identified from its process. */
 async function withProcess(cluster: ClusterFile): Promise<ClusterFile> {
   if (cluster.pid !== undefined) return cluster;
   const { components = [], nodes = [] } = (await fetchStatus(cluster.runDir).catch(() => undefined)) ?? {};

@@ -1,4 +1,4 @@
-// Which cluster a command means. A core: what the machine has comes in.
+// Selects the cluster that a command acts on. The caller passes in the machine's clusters, so there is no I/O here.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { shellWord } from "../../platform/shell-word.ts";
 import { contextName } from "../kubeconfig/kubeconfig.ts";
@@ -13,7 +13,7 @@ export const flagFor = ({ name, path, state, id }: KnownCluster): string =>
 
 const isUp = ({ state }: KnownCluster): boolean => state === "running" || state === "orphaned";
 
-/** An orphan gives way to a later cluster of its name. */
+/** A newer cluster takes precedence over an orphan with the same name. */
 export function byName(known: readonly KnownCluster[], name: string): KnownCluster | undefined {
   const named = known.filter((c) => c.name === name);
   return named.find((c) => c.state !== "orphaned") ?? named[0] ?? known.find((c) => c.id === name);
@@ -34,9 +34,8 @@ export function byContext(known: readonly KnownCluster[], context: CurrentContex
 
 /**
  * The cluster for a command that was given none, outside a directory with one.
- *
  * @param preferred is chosen before the only running one
- * @throws UsageError if several run and nothing tells them apart
+ * @throws UsageError if several run and none is preferred
  */
 export function infer(known: readonly KnownCluster[], context: CurrentContext | undefined, preferred?: string): KnownCluster | undefined {
   const found = byContext(known, context) ?? known.find((c) => c.path === preferred);

@@ -12,7 +12,7 @@ export const ADMIN = "system:masters";
 /** With an RSA key, as kubeadm's: fabric8 6 cannot load an EC key without BouncyCastle. */
 export const adminSpec: LeafSpec = { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN], rsa: true };
 
-/** A CA of its own, since no other client's certificate may say who a user is. */
+/** The front proxy has its own CA, because no other client certificate may assert a user's identity. */
 const frontProxyPki = (dir: DataDir): Pki => Pki.renewable(dir.file("pki/front-proxy"), "front-proxy-ca");
 
 /** @param addresses those of this machine and of the control plane replicas that clients connect to */
@@ -54,7 +54,7 @@ export function issueApiServerCertificates(
   };
 }
 
-/** The same, in the process of a replica. */
+/** Follows the renewals of the API server's certificates in a replica's process. */
 export function followApiServerCertificates(renewal: Renewal, pki: Pki, dir: DataDir): PlanePki {
   const proxy = frontProxyPki(dir);
   return {

@@ -12,7 +12,7 @@ async function folder(): Promise<{ dir: string; pki: Pki } & Disposable> {
   return { dir, pki: Pki.open(dir), [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
 }
 
-test("a certificate stays while it covers what is asked for, and keys are the owner's alone", async () => {
+test("a certificate is kept while it covers the requested names, and only the owner can read keys", async () => {
   using at = await folder();
   const first = at.pki.leaf(spec);
   expect(Pki.open(at.dir).leaf(spec)).toEqual(first);
@@ -23,7 +23,7 @@ test("a certificate stays while it covers what is asked for, and keys are the ow
     expect([name, statSync(join(at.dir, name)).mode & 0o777]).toEqual([name, name.endsWith(".key") ? 0o600 : 0o644]);
 });
 
-test("what a killed start or a power cut left of a certificate is made again", async () => {
+test("a certificate left incomplete by a killed start or a power cut is reissued", async () => {
   using at = await folder();
   const good = (pair: { cert: string }) => new X509Certificate(pair.cert).verify(new X509Certificate(at.pki.ca.cert).publicKey);
   at.pki.leaf(spec);
@@ -32,7 +32,7 @@ test("what a killed start or a power cut left of a certificate is made again", a
     () => writeFileSync(join(at.dir, "apiserver.crt"), ""),
     () => writeFileSync(join(at.dir, "apiserver.key"), ""),
     () => rmSync(join(at.dir, "apiserver.crt")),
-    // A new key, killed before the certificate of it.
+    // The start was killed after writing a new key and before writing its certificate.
     () => copyFileSync(join(at.dir, "other.key"), join(at.dir, "apiserver.key")),
   ]) {
     const before = at.pki.stored("apiserver").cert;
@@ -56,7 +56,7 @@ test("a key that an earlier version wrote as PKCS#8 becomes readable for Java, a
   expect(made.key).toStartWith("-----BEGIN EC PRIVATE KEY-----");
 });
 
-test("an authority that nobody keeps is made anew where a power cut left half of it", async () => {
+test("a replaceable CA that a power cut left incomplete is recreated", async () => {
   using at = await folder();
   const open = async () => Pki.renewable(join(at.dir, "front-proxy"), "front-proxy-ca").ca.cert;
   const first = await open();
@@ -67,7 +67,7 @@ test("an authority that nobody keeps is made anew where a power cut left half of
   expect(await open()).toBe(second);
 });
 
-test("what was made while the clock was ahead is good once it is right", async () => {
+test("certificates issued while the clock was ahead are valid after it is corrected", async () => {
   using at = await folder();
   const HOUR = 3_600_000;
   for (const { cert } of [at.pki.ca, at.pki.leaf(spec)])

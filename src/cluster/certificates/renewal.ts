@@ -11,7 +11,7 @@ type Consumer = (pair: KeyPair) => unknown;
 
 /** A certificate and its key, which are replaced before they expire. */
 export class Certificate {
-  /** Of its file. */
+  /** The path of the certificate's file. */
   readonly path: string;
   readonly #load: () => KeyPair;
   readonly #consumers: Consumer[] = [];
@@ -43,12 +43,12 @@ export class Certificate {
     this.#consumers.push(use);
   }
 
-  /** Has the next check load it again, because its names have changed. */
+  /** Makes the next check reload the certificate, because its names have changed. */
   invalidate(): void {
     this.#isInvalid = true;
   }
 
-  /** Renews it if that is due. Logs a failure, once. */
+  /** Renews the certificate if that is due. A failure is logged once. */
   async check(): Promise<void> {
     try {
       if (this.#isInvalid || this.#expiry - Date.now() < RENEW_BEFORE) this.#reload();
@@ -60,7 +60,7 @@ export class Certificate {
       for (const result of await Promise.allSettled(updates)) if (result.status === "rejected") throw result.reason;
       this.#failure = undefined;
     } catch (error) {
-      // Not by its message, which names another temporary file each time.
+      // Errors are not compared by message, which names a different temporary file each time.
       const failure = (error as NodeJS.ErrnoException).code ?? (error as Error).name;
       if (failure !== this.#failure) log.error("Failed to renew a certificate; will retry", error, { file: this.path });
       this.#failure = failure;
@@ -81,7 +81,7 @@ export class Certificate {
 /** The certificates of one process. Each file has one process that issues it; others follow it. */
 export class Renewal {
   readonly certificates: Certificate[] = [];
-  /** Of those that this process issues, by file. */
+  /** The specs of the certificates that this process issues, by file. */
   readonly #specs = new Map<string, LeafSpec>();
   readonly #timer = setInterval(() => void this.check(), INTERVAL).unref();
   #checking: Promise<unknown> | undefined;
@@ -93,7 +93,7 @@ export class Renewal {
     return this.#add(new Certificate(path, () => pki.leaf(this.#specs.get(path)!)));
   }
 
-  /** Issues one of them again, with other names. A failure is logged and retried, as that of a renewal. */
+  /** Reissues a certificate with other names. A failure is logged and retried, like a failed renewal. */
   async reissue(pki: Pki, spec: LeafSpec): Promise<void> {
     const path = pki.certFile(spec.name);
     this.#specs.set(path, spec);
@@ -112,7 +112,7 @@ export class Renewal {
     return this.#add(new Certificate(path, read));
   }
 
-  /** Renews those that are due. */
+  /** Renews the certificates that are due. */
   async check(): Promise<void> {
     this.#checking ??= Promise.all(this.certificates.map((c) => c.check())).finally(() => {
       this.#checking = undefined;

@@ -152,7 +152,7 @@ test("--at undoes later creates, updates and deletes, also across a restart, and
   expect(fs.existsSync(target.path)).toBe(false);
 });
 
-test("what a killed attempt left is no cluster and is replaced, unless the user has put something beside it", async () => {
+test("the remains of a killed clone are replaced, unless the user has added files", async () => {
   const [source, target] = [newDir(), newDir()];
   await run(source, settings, (put) => put("configmaps/default/a", {}));
   write(target, { ".kubun-restoring/.keep": "", "etcd.restoring-a1B2c3/wal/x": "", "node/volumes/pvc-1/half": "", "notes.txt": "mine" });
@@ -258,7 +258,7 @@ describe.each([
     expect(notes.join()).toContain("shared");
   });
 
-  test("beside its stopped original takes neither its port, its runtime nor its audit log", async () => {
+  test("a restored cluster does not take the port, runtime or audit log of its stopped original", async () => {
     const source = newDir();
     const apiServerArgs = ["audit-log-path=/var/log/audit.log"];
     const cluster = source.create({ ...settings, ...newIdentity(), runtime: "external", runtimeEndpoint: "/run/cri.sock", apiServerArgs });

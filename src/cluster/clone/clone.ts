@@ -24,7 +24,7 @@ export interface CloneOptions extends SourceOptions {
   name?: string | undefined;
 }
 
-/** The files that the spec names, which the source may be the only one to have. */
+/** Copies the files that the spec names, which may exist only in the source's data directory. */
 function copySpecFiles(source: DataDir, clone: DataDir): void {
   if (existsSync(source.file(COPIES))) cpSync(source.file(COPIES), clone.file(COPIES), { recursive: true });
 }
@@ -40,7 +40,7 @@ function noteOutsideVolumes({ objects, prefix }: Snapshot, clone: DataDir, clust
     );
 }
 
-/** Returns what was copied, in words. */
+/** Returns a description of what was copied. */
 async function copyNodeFiles(
   source: DataDir,
   cluster: ClusterFile,
@@ -67,9 +67,9 @@ async function encrypt(objects: StoredObject[], prefix: string, cluster: Cluster
 }
 
 /**
- * Its first start creates its CA and service account key. Returns what was copied, in words.
- *
- * @throws UsageError if `dir` holds anything
+ * Clones a cluster into `dir`, and describes what was copied. The clone's first start creates a new CA and service
+ * account key.
+ * @throws UsageError if `dir` is not empty
  */
 export async function cloneCluster(source: DataDir, original: ClusterFile, dir: DataDir, options: CloneOptions): Promise<string> {
   const { name, note } = options;
@@ -93,7 +93,7 @@ export async function cloneCluster(source: DataDir, original: ClusterFile, dir: 
       objects,
       revision,
       hasUnsyncedFiles: files.volumes > 0 || existsSync(dir.file("registry")),
-      // Stopped clusters too, so that all can run at once later.
+      // Stopped clusters' CIDRs are avoided too, so that all clusters can run at once later.
       reserved: () => [{ ...original, dataDir: source.path }, ...reservedBy(name ?? "clone")],
       encrypt: (moved) => encrypt(moved, prefix, cluster, dir),
       note,

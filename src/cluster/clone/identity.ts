@@ -4,7 +4,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { edited, retainSharedData } from "../backup/separate.ts";
 import { isOfControlPlanes, pathOf, type StoredObject } from "../backup/state.ts";
 
-/** The clone's components write these again, with its own CA and address. Join tokens and the keys behind them are gone for good. */
+/** Objects that are dropped. The clone's components recreate them with its own CA and address, except for join tokens and their keys. */
 const ofSource: readonly RegExp[] = [
   /^configmaps\/[^/]+\/kube-root-ca\.crt$/,
   /^configmaps\/(kube-system\/(extension-apiserver-authentication|kubun-cluster)|kube-public\/cluster-info)$/,
@@ -29,8 +29,8 @@ function notReady(pod: core.Pod): core.Pod | undefined {
 }
 
 /**
- * @param objects those that are still encrypted stay as they are
- * @param ownNodes the nodes whose containers start again
+ * @param objects those that are still encrypted are left unchanged
+ * @param ownNodes the nodes whose containers will start again
  */
 export function withoutIdentity(objects: readonly StoredObject[], prefix: string, ownNodes: ReadonlySet<string>): StoredObject[] {
   return retainSharedData(objects, prefix).flatMap((object) => {

@@ -43,7 +43,7 @@ export function copyVolumes(source: DataDir, clone: DataDir, note: (line: string
 
 const inode = (path: string): number | undefined => statSync(path, { throwIfNoEntry: false })?.ino;
 
-/** The store of one node: see runtime/images/store.ts. Returns the IDs of the images. */
+/** Shares one node's image store (see runtime/images/store.ts) with the clone. Returns the image IDs. */
 async function shareStore(from: string, to: string, store: string): Promise<string[]> {
   const table = readJson<{ version: number; images: ImageRecord[] }>(join(from, store, "images.json"));
   if (table?.version !== 1) return [];

@@ -1,4 +1,4 @@
-// A cluster's objects as they were at an earlier time: today's, with the later changes of the history undone.
+// Reconstructs a cluster's objects at an earlier time, by undoing later changes from the history.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type Block, isErased } from "../../apiserver/history/format.ts";
 import { newestBlock, readBlocks } from "../../apiserver/history/segments.ts";
@@ -13,7 +13,7 @@ const CATCH_UP = 10_000;
 const POLL_INTERVAL = 50;
 
 export interface Snapshot {
-  /** Of all keys, with its last slash. */
+  /** The prefix of all keys, with a trailing slash. */
   prefix: string;
   revision: number;
   objects: StoredObject[];
@@ -33,7 +33,7 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
   for await (const block of blocks) {
     if (oldest && (oldest.since <= time || block.through !== oldest.after)) break;
     oldest = block;
-    // Clocks of control planes differ. The state is that of one revision all the same.
+    // The clocks of control planes differ, so the cut is made at a revision rather than at a time.
     const first = block.since > time ? 0 : block.changes.findIndex((change) => change.time > time);
     for (let i = block.changes.length - 1; first >= 0 && i >= first; i--) {
       const change = block.changes[i]!;

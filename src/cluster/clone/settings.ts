@@ -1,4 +1,4 @@
-// The settings of a clone: the source's, except those by which the two would share something.
+// The settings of a clone: the source's, except those that would make the two share a resource.
 
 import { copyOf } from "../backup/adapt.ts";
 import { settingsBeside } from "../backup/beside.ts";

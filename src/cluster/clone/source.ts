@@ -14,9 +14,9 @@ import type { Snapshot } from "./rewind.ts";
 import { rewind } from "./rewind.ts";
 
 export interface SourceOptions {
-  /** Milliseconds since the epoch: the objects as they were then. */
+  /** Reads the objects as they were at this time, in milliseconds since the epoch. */
   at?: number | undefined;
-  /** Gets lines for the user. */
+  /** Receives progress messages for the user. */
   note(line: string): void;
 }
 

@@ -81,7 +81,7 @@ test("arguments add to the cluster's admission plugins and feature gates, and le
   expect(options).not.toHaveProperty("compactionInterval");
 });
 
-test("a node gets the fields of a configuration file, below the cluster's arguments and its own", async () => {
+test("a node's configuration file is overridden by the cluster's arguments, and those by the node's own", async () => {
   const config = {
     apiVersion: "kubelet.config.k8s.io/v1beta1",
     kind: "KubeletConfiguration",
@@ -97,7 +97,7 @@ test("a node gets the fields of a configuration file, below the cluster's argume
   expect(kubelet.options).not.toHaveProperty("evictionHard");
 });
 
-test("a moved data directory has the last version of a file that is gone, and each replica its own audit log", async () => {
+test("a moved data directory uses its copy of a missing file, and each replica has its own audit log", async () => {
   const [tokens, policy] = [join(root, "tokens.csv"), join(root, "policy.json")];
   const [before, after] = [mkdtempSync(join(root, "d")), join(root, "moved")];
   const spec = specOf({ apiServerArgs: [`token-auth-file=${tokens}`, `audit-policy-file=${policy}`, "audit-log-path=log/audit.log"] });

@@ -55,7 +55,7 @@ export function checkControllers(controllers: readonly string[], gates: FeatureG
   }
 }
 
-/** The options that --controller-manager-arg stands for. Throws a UsageError that names the argument. */
+/** Converts --controller-manager-arg to options. Throws a UsageError that names the argument. */
 export function configureControllers(args: readonly string[], cluster: Features, warn: Warn) {
   return naming(managerFlags, async () => {
     const { values, given, settings } = await resolveArguments(managerFlags, args, cluster, warn);

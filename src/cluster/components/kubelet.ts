@@ -56,7 +56,7 @@ export function credentialProvidersOf(o: Settings<typeof flags>): CredentialProv
 }
 
 /**
- * The options that --kubelet-arg stands for. Throws a UsageError that names the argument.
+ * Converts --kubelet-arg to options. Throws a UsageError that names the argument.
  * @param args without `config`, as `expandConfig` returns them
  */
 export function configureKubelet(args: readonly string[], cluster: Features, warn: Warn) {

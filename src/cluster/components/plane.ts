@@ -12,7 +12,7 @@ import { locatePaths, mapPaths } from "./model/paths.ts";
 import { configureScheduler, type SchedulerFactory, schedulerFlags } from "./scheduler.ts";
 
 export interface Files {
-  /** What relative paths start from; the working directory without it. */
+  /** The base of relative paths. Defaults to the working directory. */
   dataDir?: string | undefined;
   /** Added to the name of the audit log, which replicas on one machine can't share. */
   logSuffix?: string | undefined;

@@ -47,7 +47,7 @@ export const proxyFlags = {
 export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
 
 /**
- * What --proxy-arg stands for. Throws a UsageError that names the argument.
+ * Converts --proxy-arg to options. Throws a UsageError that names the argument.
  * @param args without `config`, as `expandConfig` returns them
  */
 export function configureProxy(args: readonly string[], cluster: Features, warn: Warn): Promise<ProxyOverrides> {

@@ -7,7 +7,7 @@ import { schedulerConfig } from "./upstream/scheduler.ts";
 
 const example = (file: string) => join(import.meta.dirname, "../../../examples/scheduler", file);
 
-test("the example's pods go where it costs least, if they can pay it", async () => {
+test("the example plugin picks the cheapest node within a pod's budget", async () => {
   const configuration = await parseConfig(example("config.yaml"), schedulerConfig);
   const plugins = await loadPlugins([example("prices.ts")]);
   const at = (name: string, price?: string) => node(name, price ? { labels: { "example.com/price": price } } : {});
@@ -22,7 +22,7 @@ test("the example's pods go where it costs least, if they can pay it", async () 
   expect((await c.refused("poor")).message).toStartWith("0/3 nodes are available: 3 node(s) were too expensive.");
 });
 
-test("a module without a plugin is refused by its name", async () => {
+test("a module without a plugin is rejected with its name", async () => {
   await expect(loadPlugins([import.meta.filename])).rejects.toThrow("scheduler-plugins.test.ts: its default export must be a plugin");
   await expect(loadPlugins(["/nowhere.ts"])).rejects.toThrow("--plugin /nowhere.ts: Cannot find module");
 });

@@ -18,7 +18,7 @@ const isPlugin = (value: unknown): value is PluginFactory => {
   return typeof name === "string" && name !== "" && typeof create === "function";
 };
 
-/** What the modules export as default: one plugin each, or a list. */
+/** Loads the default export of each module, which is a plugin or a list of plugins. */
 export async function loadPlugins(files: readonly string[]): Promise<PluginFactory[]> {
   const all: PluginFactory[] = [];
   for (const file of files) {

@@ -22,7 +22,7 @@ export const schedulerFlags = {
   config: schedulerConfig,
 } satisfies ComponentFlags;
 
-/** Throws a UsageError for a configuration that can't be followed. */
+/** Throws a UsageError for an invalid configuration. */
 export type SchedulerFactory = (options: SchedulerOptions) => Scheduler;
 
 /** @param config a KubeSchedulerConfiguration's file, or its fields */
@@ -41,7 +41,7 @@ export async function schedulerFactory(config: string | object | undefined, modu
   };
 }
 
-/** Schedulers as --scheduler-arg and the spec's `scheduler.config` want them. Throws a UsageError that names the argument. */
+/** Creates schedulers from --scheduler-arg and the spec's `scheduler.config`. Throws a UsageError that names the argument. */
 export function configureScheduler(
   args: readonly string[],
   inline: object | undefined,

@@ -9,7 +9,7 @@ afterEach(async () => {
   for (const f of undo.splice(0).reverse()) await f();
 });
 
-/** Says its name to whoever connects, and keeps the connection. */
+/** A fake API server that sends its name to each client and keeps the connection open. */
 async function apiserver(name: string): Promise<Backend & { server: Server; sockets: Set<Socket> }> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
@@ -24,7 +24,7 @@ async function apiserver(name: string): Promise<Backend & { server: Server; sock
   return { name, host: "127.0.0.1", port: (server.address() as { port: number }).port, server, sockets };
 }
 
-/** How each server answers looks; one that is frozen does not. */
+/** How each server responds to probes. A frozen one does not respond. */
 type State = "ready" | "frozen" | "refuses";
 
 async function balancer(backends: readonly Backend[], states: Record<string, State>): Promise<Balancer> {
@@ -43,7 +43,7 @@ async function balancer(backends: readonly Backend[], states: Record<string, Sta
 }
 
 interface Client {
-  /** Who is at the other end. */
+  /** The name of the server at the other end. */
   name: string;
   ended: Promise<void>;
   over: boolean;
@@ -69,14 +69,14 @@ async function client(b: Balancer): Promise<Client> {
 
 const names = async (b: Balancer, n: number) => new Set((await Promise.all(Array.from({ length: n }, () => client(b)))).map((c) => c.name));
 
-test("connections take turns among the servers that are ready", async () => {
+test("connections go round-robin to the ready servers", async () => {
   const servers = await Promise.all(["a", "b", "c"].map(apiserver));
   const b = await balancer(servers, { a: "ready", b: "ready", c: "refuses" });
   await until("a and b to be ready", async () => (await names(b, 6)).size === 2);
   expect(await names(b, 6)).toEqual(new Set(["a", "b"]));
 });
 
-test("one that freezes gets no more connections, and those that it has are cut", async () => {
+test("a frozen server gets no new connections, and its existing ones are closed", async () => {
   const servers = await Promise.all(["a", "b"].map(apiserver));
   const states: Record<string, State> = { a: "ready", b: "ready" };
   const b = await balancer(servers, states);
@@ -93,7 +93,7 @@ test("one that freezes gets no more connections, and those that it has are cut",
   await until("both to be used again", async () => (await names(b, 4)).size === 2);
 });
 
-test("a machine that is too busy to look in time cuts nothing", async () => {
+test("probes delayed by local load close no connections", async () => {
   const backends = [await apiserver("a"), await apiserver("b")];
   let looks = 0;
   const patience = 10;
@@ -115,7 +115,7 @@ test("a machine that is too busy to look in time cuts nothing", async () => {
   expect(clients.map((c) => c.over)).toEqual([false, false]);
 });
 
-test("a server that is too busy for looks but answers its clients keeps them four times as long", async () => {
+test("a server that misses probes but answers clients keeps its connections four times as long", async () => {
   const [busy, other] = [await apiserver("busy"), await apiserver("other")];
   let served: Client | undefined;
   let missed = 0;
@@ -138,7 +138,7 @@ test("a server that is too busy for looks but answers its clients keeps them fou
   expect(missed).toBe(8);
 });
 
-test("a server that is starved of CPU keeps its connections, though it sends nothing, until it is found idle", async () => {
+test("a silent server that is starved of CPU keeps its connections until it is found idle", async () => {
   const backends = [await apiserver("starved"), await apiserver("other")];
   let served: Client | undefined;
   let missed = 0;
@@ -160,7 +160,7 @@ test("a server that is starved of CPU keeps its connections, though it sends not
   expect(missed).toBe(14);
 });
 
-test("while none answers nothing is cut, and connections are tried all the same", async () => {
+test("while all servers fail, no connection is closed and new ones are still attempted", async () => {
   const servers = await Promise.all(["a", "b"].map(apiserver));
   const states: Record<string, State> = { a: "ready", b: "ready" };
   const b = await balancer(servers, states);
@@ -173,13 +173,13 @@ test("while none answers nothing is cut, and connections are tried all the same"
   expect(b.notReady()).toBe("no apiserver is ready");
   expect((await names(b, 4)).size).toBe(2);
   expect([onA.over, onB.over]).toEqual([false, false]);
-  // As soon as one answers, whoever waits at the other is helped.
+  // Once one server responds, the clients stuck on the other are disconnected.
   states.a = "ready";
   await onB.ended;
   expect(onA.over).toBe(false);
 });
 
-test("a server that is gone is passed over at once, in the middle of a connection too", async () => {
+test("a server that refuses connections is skipped at once, even within one connection attempt", async () => {
   const [a, c] = [await apiserver("a"), await apiserver("c")];
   const states: Record<string, State> = { a: "ready", c: "ready" };
   const b = await balancer([a, c], states);
@@ -189,6 +189,6 @@ test("a server that is gone is passed over at once, in the middle of a connectio
     c.server.unref();
     done();
   });
-  // Looks still say that it is ready.
+  // Its probes still succeed.
   expect(await names(b, 4)).toEqual(new Set(["a"]));
 });

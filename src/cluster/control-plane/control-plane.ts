@@ -26,9 +26,9 @@ import { type Measured, Monitoring, monitoredComponents } from "./monitoring.ts"
 
 /** Where and how one instance of the control plane runs. */
 export interface Placement extends Files {
-  /** Gets the components. The caller stops it, also after a failed start. */
+  /** Receives the components. The caller stops it, even after a failed start. */
   group: ComponentGroup;
-  /** Empty for no sockets. */
+  /** The addresses to listen on. Empty for an in-process API server. */
   listen: ApiServerOptions["listen"];
   advertiseAddress?: string | undefined;
   /** This replica's unique identity in leader elections. Without it, the controllers and the scheduler run unconditionally. */
@@ -54,7 +54,7 @@ export interface Placement extends Files {
 
 export interface RunningPlane {
   api: ApiServer;
-  /** The API as this user sees it, without sockets. */
+  /** Returns an in-process transport that acts as this user. */
   transport(user: string, ...groups: string[]): ApiTransport;
   /** For a control plane that started alone: from then on, the controllers and the scheduler run only while they hold their leases. */
   standForElection(identity: string): Promise<void>;
@@ -73,7 +73,7 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
     place.apiServer ?? (await createApiServer(spec, pki, store, place)),
     ({ address }) => `${address}  ${hosts}`,
   );
-  // Such an API server may have authorization modes that know nothing of the controllers.
+  // An API server with its own flags may use authorization modes that grant the controllers nothing.
   const always = [...(place.apiServer ? ["system:masters"] : []), "system:authenticated"];
   const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, ...always] });
   const [controllers, scheduler] = await Promise.all([

@@ -29,7 +29,7 @@ export class JoinListener {
   readonly #added = new Map<string, () => Promise<void>>();
   #timer: ReturnType<typeof setInterval> | undefined;
 
-  /** @param hosts those that the API server listens on already */
+  /** @param hosts the addresses that the API server already listens on */
   constructor(api: ApiTransport, nodeName: string, hosts: readonly string[], address: () => string | undefined, listen: Listen) {
     const { namespace, name } = clusterInfo;
     this.#informer = new Informer<core.ConfigMap>(api, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
@@ -57,7 +57,7 @@ export class JoinListener {
     clearInterval(this.#timer);
   }
 
-  /** Follows the machine's addresses. A listener on a lost one could not take a renewed certificate. */
+  /** Follows the machine's addresses. A listener on a lost address is closed, since it could not take a renewed certificate. */
   async sync(): Promise<void> {
     if (!this.#timer) return;
     for (const [host, close] of this.#added) {
@@ -67,7 +67,7 @@ export class JoinListener {
       await close();
     }
     const published = readClusterInfo(this.#informer.lister.list()[0])?.server;
-    // The way to the other machines need not be the default route.
+    // The route to the other machines need not be the default route.
     const toPeers = this.#node.lister.list()[0]?.metadata.annotations?.[MACHINE_ADDRESS]?.split(",")[0];
     for (const host of [this.#address(), published && URL.canParse(published) && hostOf(published), toPeers])
       if (host && !this.#listening.has(host) && isOwnAddress(host)) await this.#listenOn(host);

@@ -4,17 +4,17 @@ import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 
-/** Milliseconds that giving the lease back may take. */
+/** The timeout for releasing the lease, in milliseconds. */
 const RELEASE = 1000;
 
 export interface LeaderElectedOptions {
   name: string;
-  /** Of the Lease in kube-system. */
+  /** The name of the Lease in kube-system. */
   lease: string;
   /** Unique among the candidates. Without it, the component runs unconditionally until `standForElection`. */
   identity?: string | undefined;
   transport: ApiTransport;
-  /** A new instance for each time that it leads, as what the last one knew is old. */
+  /** Creates a new instance for each term as leader, because the previous one's caches are stale. */
   make(): Component;
 }
 
@@ -31,7 +31,7 @@ export class LeaderElected implements Component {
     this.#options = options;
   }
 
-  /** Whether it is the one that works, if it stands for election. */
+  /** Under leader election, says whether this candidate is the leader. */
   get address(): string | undefined {
     if (!this.#running) return this.#component?.address;
     return this.#leading ? "leader" : "standby";
@@ -54,16 +54,16 @@ export class LeaderElected implements Component {
     this.#running = this.#run(LeaderElector, identity);
   }
 
-  /** A candidate that waits to lead is as ready as the leader. */
+  /** A standby counts as ready. */
   notReady(): string | undefined {
     return this.#leading ? this.#component?.notReady() : undefined;
   }
 
   async stop(): Promise<void> {
-    // Work ends before another may lead.
+    // The component stops before another candidate can become leader.
     await this.#component?.stop();
     this.#stop.abort();
-    // Without a quorum the lease can't be given back, and runs out.
+    // Without a quorum the lease cannot be released, so it expires.
     await waitAtMost(this.#running, RELEASE);
   }
 

@@ -13,14 +13,14 @@ import { readMembership } from "./machines/membership.ts";
 import { SERVERS_FILE, storedServers } from "./machines/server-list.ts";
 import type { ControlPlane, PlaneStart } from "./single.ts";
 
-/** The address that leads to the other control plane machines. `before`, if there is none. */
+/** Returns this machine's address towards the other control plane machines, or `before` if there is none. */
 export async function memberAddress(dir: DataDir, cluster: ClusterFile, before: string): Promise<string> {
   const peer = storedServers(dir.file(SERVERS_FILE)).find((server) => hostOf(server) !== before);
   return cluster.nodeIp ?? (await chooseAddress(peer, familyOf(cluster.podCidr), before)) ?? before;
 }
 
 export interface Followed {
-  /** That of the start. */
+  /** The machine's address when it started. */
   address: string;
   /** The addresses that the API server's certificate needs now. */
   ips(): readonly string[];
@@ -41,7 +41,7 @@ export function followAddress(
   const isFixed = (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
   let certified = ips().join();
   const restartIfMoved = async (): Promise<void> => {
-    // The first machine starts with `nodeAddress`, so only a loss of that counts.
+    // The first machine starts with `nodeAddress`, so it restarts only when it loses that address.
     if (!joinedAddress(cluster) && (isFixed || !nodeAddress(family) || (await uplinkWith(address)))) return;
     const current = await memberAddress(dir, cluster, address);
     if (current !== address) requestRestart(`the machine's address has changed from ${address} to ${current}`);

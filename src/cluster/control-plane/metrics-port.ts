@@ -28,11 +28,11 @@ export interface MetricsPortOptions {
   settings?: PortSettings | undefined;
   /** PEM of the CA of client certificates, unless the settings name another. */
   clientCa: string;
-  /** May create TokenReviews and SubjectAccessReviews. */
+  /** Needs permission to create TokenReviews and SubjectAccessReviews. */
   transport: ApiTransport;
-  /** In its place, for TokenReviews. */
+  /** Replaces `transport` for TokenReviews. */
   tokenReviews?: ApiTransport;
-  /** In place of a line in the log. It may throw. */
+  /** Called instead of logging a failure to listen. It may throw. */
   listenFailed?(error: unknown): void;
 }
 
@@ -84,7 +84,7 @@ export class MetricsPort implements Component {
     return undefined;
   }
 
-  /** It is a part of its component, which has the row in `status`. */
+  /** The port has no row in `status`, because its component has one. */
   async rows(): Promise<[]> {
     return [];
   }

@@ -48,7 +48,7 @@ export class Monitoring {
 
   /**
    * The ports, not yet started.
-   * @param members have the health of each component, which for a standby is not that of its instance
+   * @param members report each component's health, since a standby has no instance
    */
   async ports(
     spec: ClusterSpec,

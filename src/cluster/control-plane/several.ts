@@ -170,7 +170,7 @@ export async function startControlPlanes(
     ]);
     const server = front.address;
     await keepKubeconfigs(dir, kubeconfig, { server, caPem: pki.trusted }, admin);
-    // Nodes and add-ons have certificates of their own, so this process only ever is the administrator.
+    // Nodes and add-ons have their own certificates, so this process always acts as the administrator.
     const api = transportWith(admin, server, pki.trusted);
     return { pki, server, components, transport: () => api };
   } catch (e) {

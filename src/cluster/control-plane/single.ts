@@ -1,5 +1,4 @@
-// The systems of `up` that need no node: store, apiserver, controllers and
-// scheduler, in one process, joined by direct calls.
+// The components of `up` that need no node: etcd, the API server, controllers and scheduler, in one process with direct calls.
 
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -32,11 +31,11 @@ export interface ControlPlane {
   components: Component[];
   /** Absent for the machine's clock. */
   clock?: Clock | undefined;
-  /** The apiserver, as this user, without sockets. */
+  /** Returns an in-process transport that acts as this user. */
   transport(name: string, ...groups: string[]): ApiTransport;
   /** Not started yet. Absent for replicas in namespaces, which no other machine can join. */
   machine?: ControlPlaneMachine;
-  /** Has the API server listen on one more address. Absent for replicas in namespaces. */
+  /** Makes the API server listen on one more address. Absent for replicas in namespaces. */
   listenAlso?(host: string): Promise<() => Promise<void>>;
 }
 
@@ -71,14 +70,14 @@ export interface PlaneStart {
 }
 
 export interface PlaneAddresses {
-  /** Those of this machine that clients connect to; the first is advertised. */
+  /** This machine's addresses that clients connect to. The first is advertised. */
   ips: readonly string[];
   listen: readonly string[];
-  /** At which other machines reach this one. */
+  /** The address at which other machines reach this one. */
   address: string;
 }
 
-/** Starts them in order; on a failure the ones that already run are stopped again. */
+/** Starts the components in order. After a failure, those that already run are stopped. */
 export async function startControlPlane(
   { dir, cluster, kubeconfig, renewal, progress }: PlaneStart,
   { ips, listen, address }: PlaneAddresses,
@@ -97,7 +96,7 @@ export async function startControlPlane(
       ),
       progress.run("certificates", async () => {
         const pki = Pki.open(dir.file("pki"));
-        // Its key is generated while the API server starts, which reports a failure when it needs the key.
+        // The admin key is generated while the API server starts. A failure is reported where the key is needed.
         const admin = pki.prepare(adminSpec).then(() => renewal.issue(pki, adminSpec));
         admin.catch(() => undefined);
         return {

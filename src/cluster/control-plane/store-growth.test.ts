@@ -9,12 +9,12 @@ import { growStore, isGrowing, joinStore, markGrowing, takeOver } from "./store-
 
 const bytes = (s: string) => Buffer.from(s);
 
-test("what one process kept alone becomes a store of three, also when the first is ended half way", async () => {
+test("a single-member store grows to three, even if the first member is stopped halfway", async () => {
   const path = mkdtempSync(join(tmpdir(), "kubun-growing-"));
   const dir = new DataDir(path);
   const stores: Store[] = [];
   try {
-    // As `up` opens it: no address, and nobody listens for other members.
+    // The store is opened as `up` does, without a peer address or listener.
     const alone = new Store({ dataDir: dir.file("etcd"), name: "kubun" });
     await alone.start();
     for (let i = 0; i < 50; i++) await alone.client().txn([], [{ type: "put", key: bytes(`k${i}`), value: bytes("v") }]);
@@ -43,7 +43,7 @@ test("what one process kept alone becomes a store of three, also when the first 
     await first.start();
     const end = new AbortController();
     const half = growStore(first, urls, dir, end.signal).catch((error: Error) => error.message);
-    // It is added, and the first is ended before it has come.
+    // The second member is added, and the first is stopped before the second has started.
     const deadline = Date.now() + 30_000;
     while (first.member.state.membership.size < 2 && Date.now() < deadline) await Bun.sleep(5);
     expect(first.member.state.membership.size).toBe(2);
@@ -65,7 +65,7 @@ test("what one process kept alone becomes a store of three, also when the first 
       const { count } = await store.client().range(bytes("k"), { end: bytes("l"), countOnly: true });
       expect(count).toBe(50);
     }
-    // It is a store of three: any two go on.
+    // With three members, any two keep serving.
     await stores.shift()!.stop();
     await stores[0]!.client().txn([], [{ type: "put", key: bytes("after"), value: bytes("v") }]);
     // Growing it again finds nothing to do.

@@ -1,4 +1,4 @@
-// The cluster's DNS server, as the main process keeps it.
+// Supervises the cluster's DNS process from the main process.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { AddonProcess, type AddonProcessOptions, addonRunDir } from "../processes/addon-process.ts";

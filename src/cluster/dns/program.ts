@@ -1,4 +1,4 @@
-// What the DNS process runs.
+// The entry point of the DNS process.
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { DnsServer } from "../../dns/mod.ts";
 import type { Component } from "../../platform/component.ts";

@@ -97,7 +97,7 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
   ["limits", "warning", { limits: { ...good.limits, openFiles: 1024 } }, "1024 files", "ulimit -n 4096"],
 ];
 
-test("a machine that has all can start a cluster", () => {
+test("a machine that meets all requirements can start a cluster", () => {
   const checks = judge(good);
   expect(checks.filter((c) => c.state !== "ok")).toEqual([]);
   expect(canStart(checks)).toBe(true);
@@ -110,7 +110,7 @@ for (const [name, state, facts, message, fix] of rows) {
     expect(check.state as string).toBe(state);
     expect(check.message).toContain(message);
     expect(check.fix).toBe(fix);
-    // Without root, more can't be told.
+    // The remaining checks need root.
     if (name !== "root") expect(checks.filter((c) => c.state !== "ok").map((c) => c.name)).toEqual(state === "ok" ? [] : [name]);
     expect(canStart(checks)).toBe(state !== "missing");
   });

@@ -4,7 +4,7 @@ import type { Facts } from "./facts.ts";
 import { applyRules, type Check, missing, ok, type Rule, warning } from "./finding.ts";
 import { nodeRules } from "./node-checks.ts";
 
-/** Below this a few programs that watch files use up what one user may have. */
+/** Below these limits, a few programs that watch files exhaust a user's inotify quota. */
 const inotify = { instances: 512, watches: 65_536 };
 const OPEN_FILES = 4096;
 

@@ -3,8 +3,8 @@ import { lacks } from "../../testing/needs.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { gather } from "./facts.ts";
 
-test.skipIf(lacks("root"))("a data folder that nobody can write to carries no images", async () => {
-  // Not even root makes anything there.
+test.skipIf(lacks("root"))("an unwritable data directory cannot hold images", async () => {
+  // Not even root can create files there.
   const { overlay } = await gather(new DataDir("/proc/self/kubun"));
   expect(overlay?.error).toMatch(/^E[A-Z]+: [a-z -]+$/);
 });

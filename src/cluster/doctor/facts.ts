@@ -24,7 +24,7 @@ import { gatherRootlessFacts, rootlessProblems } from "./rootless.ts";
 export interface Facts extends NodeFacts {
   /** Runs `doctor` as root. */
   sudoCommand: string;
-  /** What keeps an ordinary user from running a node. Undefined for root. */
+  /** The reasons why an ordinary user cannot run a node. Undefined for root. */
   rootless?: readonly Check[] | undefined;
   /** Server of the cluster in the data directory, if it is running. */
   running?: string;

@@ -11,7 +11,7 @@ export interface Finding {
 
 export interface Check extends Finding {
   name: string;
-  /** Of a problem of the cluster, as in `status`. */
+  /** For a problem of the cluster, its code in `status`. */
   code?: string;
 }
 

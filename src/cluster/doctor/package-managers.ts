@@ -10,7 +10,7 @@ export interface PackageManager {
   readonly distributions: readonly string[];
   /** Arguments that install the packages that follow, without questions or optional dependencies. */
   readonly install: readonly string[];
-  /** Further arguments for a run that nobody watches. */
+  /** Extra arguments for a non-interactive run. */
   readonly unattended?: readonly string[];
   /** Arguments that download the package index, where `install` does not. */
   readonly refresh?: readonly string[];

@@ -53,7 +53,7 @@ test("RHEL 10 gets crun, and openSUSE's name for ctr counts", () => {
   expect(missingOf(packagesByRuntime.containerd, (file) => file !== "ctr")).toEqual([]);
 });
 
-test.skipIf(lacks("busybox", "ip", "nsenter", "unshare"))("a program that lacks what kubun uses counts as missing", async () => {
+test.skipIf(lacks("busybox", "ip", "nsenter", "unshare"))("a program that lacks a required option counts as missing", async () => {
   const [dir, path] = [mkdtempSync(join(tmpdir(), "kubun-programs-")), process.env.PATH];
   const packages = ["ip", "nsenter", "unshare"].map((name) => ({ name, why: "", files: [name] }));
   try {

@@ -20,7 +20,7 @@ import { PROBE_PREFIX } from "../model/data-dir.ts";
 /** Milliseconds after which a program counts as hung. */
 const TIMEOUT = 60_000;
 
-/** Without the system call and path that Node appends. */
+/** Returns an error's message without the system call and path that Node appends. */
 const reasonOf = (error: unknown): string => (error as Error).message.replace(/, \w+ '.*$/s, "");
 
 async function failureOf(argv: readonly string[], input?: string): Promise<string | undefined> {

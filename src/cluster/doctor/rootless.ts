@@ -27,7 +27,7 @@ const rootlessPackages: readonly SystemPackage[] = [
   { name: "util-linux", why: "enters namespaces", files: ["nsenter"] },
 ];
 
-/** Settings with which distributions restrict user namespaces: the value that does, and one that does not. */
+/** Sysctls with which distributions restrict user namespaces: the restrictive value, and a permissive one. */
 const restrictions: Readonly<Record<string, readonly [off: string, on: string]>> = {
   "user.max_user_namespaces": ["0", "15000"],
   "kernel.unprivileged_userns_clone": ["0", "1"],
@@ -39,7 +39,7 @@ export interface RootlessFacts {
   kernel: string;
   missingPackages: string[];
   installCommand?: string | undefined;
-  /** The settings of `restrictions` that apply, as they have to be. */
+  /** The sysctls of `restrictions` that must change, with the values that they need. */
   sysctls: string[];
   userNamespaceError?: string | undefined;
   /** The smaller of the numbers of subordinate UIDs and GIDs. */
@@ -152,5 +152,5 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
   };
 }
 
-/** What keeps this user from running a node; nothing if it can run. */
+/** Returns the reasons why this user cannot run a node, if any. */
 export const rootlessProblems = (facts: RootlessFacts): Check[] => applyRules(rules, facts).filter(({ state }) => state === "missing");

@@ -8,9 +8,9 @@ export const BACKUP_RECORD = "backup-status.json";
 
 /** Times are milliseconds since the epoch. */
 export interface BackupRecord {
-  /** Where the backups go. The rest is about that place alone. */
+  /** Where the backups go. The other fields describe only this location. */
   to: string;
-  /** From when the schedule counts: the last attempt, or else when it was set. */
+  /** The time from which the schedule counts: the last attempt, or else when it was configured. */
   since: number;
   lastSuccess?: number | undefined;
   /** Why the last attempt failed. */

@@ -1,4 +1,4 @@
-// Problems that the files of a data directory show.
+// Detects problems from the files in a data directory.
 import { createPublicKey } from "node:crypto";
 import { existsSync, readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -11,9 +11,9 @@ import { type Problem, problem } from "../model/problems.ts";
 
 const DAY = 86_400_000;
 const MIB = 2 ** 20;
-/** Milliseconds before an expiry from which on it is reported. A certificate's renewal has then failed for a day. */
+/** How many milliseconds before its expiry a certificate is reported. By then its renewal has failed for a day. */
 const warnBefore = { certificate: RENEW_BEFORE - DAY, ca: 90 * DAY };
-/** A pod takes some dozens of inodes. */
+/** A pod needs a few dozen inodes. */
 const minFree = { bytes: { warning: 1024 * MIB, error: 10 * MIB }, inodes: { warning: 1000, error: 100 } };
 
 const date = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
@@ -24,7 +24,7 @@ export function certificateProblems(path: string, expiry: number, now: number): 
   return [problem(expiry < now ? "CertificateExpired" : "CertificateExpiring", path, date(expiry))];
 }
 
-/** Of a certificate that another process holds. A damaged file is no problem: the next start replaces it. */
+/** Checks a certificate that another process holds. A damaged file is not reported, because the next start replaces it. */
 export function certificateFileProblems(path: string, now: number): Problem[] {
   try {
     return certificateProblems(path, expiryOf(readText(path) ?? ""), now);
@@ -35,7 +35,7 @@ export function certificateFileProblems(path: string, now: number): Problem[] {
 
 function caProblems(dir: string, isRunning: boolean, now: number): Problem[] {
   const [cert, key] = [readText(join(dir, "ca.crt")), readText(join(dir, "ca.key"))];
-  // A start creates it; the key is written first.
+  // A start creates a missing CA. It writes the key first.
   if (cert === undefined && !isRunning) return [];
   const ca = pairIn(cert ?? "", key ?? "");
   if (!ca) return [problem("CADamaged", dir)];
@@ -48,7 +48,7 @@ function isKeyPair(privateKey: string, publicKeys: string): boolean {
     const own = createPublicKey(privateKey);
     return (publicKeys.match(/-----BEGIN[^-]+-----[^-]+-----END[^-]+-----/g) ?? []).some((pem) => createPublicKey(pem).equals(own));
   } catch {
-    // Not a key.
+    // The file is not a valid key.
     return false;
   }
 }
@@ -64,7 +64,7 @@ function serviceAccountKeyProblems(dir: string, isRunning: boolean): Problem[] {
 const hasLog = (store: string): boolean =>
   existsSync(join(store, "member")) || (existsSync(join(store, "wal")) && readdirSync(join(store, "wal")).some((f) => f.endsWith(".wal")));
 
-/** Only if no member has a log: one that lost its own is refused by the others, and is an unhealthy component. */
+/** Reports a problem only if no member has a log. A single member that lost its log shows as an unhealthy component. */
 function storeProblems(dir: DataDir, { etcd, server }: ClusterFile): Problem[] {
   // `server` is recorded when the first start has succeeded.
   if (etcd || !server) return [];
@@ -73,7 +73,7 @@ function storeProblems(dir: DataDir, { etcd, server }: ClusterFile): Problem[] {
   return stores.some(hasLog) ? [] : [problem("StoreLogMissing", stores[0]!)];
 }
 
-/** Of the CAs, the keys and the store. Throws where this user may not read them. */
+/** Checks the CAs, the keys and the store. Throws if this user may not read them. */
 export function stateProblems(dir: DataDir, cluster: ClusterFile, isRunning: boolean, now: number): Problem[] {
   if (cluster.worker) return [];
   const pki = dir.file("pki");
@@ -98,7 +98,7 @@ export function usageProblems(path: string, usage: Record<"bsize" | "blocks" | "
   return problems;
 }
 
-/** Of the data directory, and of the file system for images where that is a separate one. */
+/** Checks free space in the data directory, and in the image file system if that is separate. */
 export function diskProblems(dir: DataDir): Problem[] {
   const images = dir.file("runtime-fs");
   const isSeparate = existsSync(images) && statSync(images).dev !== statSync(dir.path).dev;

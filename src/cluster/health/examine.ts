@@ -18,7 +18,7 @@ import { isError, type Problem, problem } from "../model/problems.ts";
 import { type ClusterStatus, fetchStatus } from "../processes/status-socket.ts";
 import { certificateProblems, diskProblems, stateProblems } from "./data-dir.ts";
 
-/** Milliseconds that the API server has to answer, and the main process, which waits for machines that are off. */
+/** The timeout in milliseconds for the API server, and for the main process, which waits for unreachable machines. */
 const TIMEOUT = 10_000;
 
 export type Examined = ClusterStatus & { problems: Problem[] };
@@ -68,7 +68,7 @@ function damageProblems(dir: DataDir, cluster: ClusterFile): Problem[] {
   });
 }
 
-/** What the files show, as far as this user may read them. */
+/** Checks the data directory's files, as far as this user may read them. */
 export function examineFiles(dir: DataDir, cluster: ClusterFile): Problem[] {
   try {
     const { supersededBy } = readMembership(dir) ?? {};

@@ -4,17 +4,17 @@ import { chooseHostNetwork, hostNetwork } from "./addresses.ts";
 
 const taken = (cidr: string, cluster?: string) => ({ link: "eth0", cidr: parseCidr(cidr), by: "", ...(cluster ? { cluster } : {}) });
 
-test("the id leads to a network, so that clusters seldom want the same", () => {
+test("the network is derived from the cluster ID, so that clusters seldom collide", () => {
   expect(chooseHostNetwork("00000000", undefined, [])).toBe("100.64.0.0/24");
   expect(chooseHostNetwork("e424e47e", undefined, [])).toBe("100.100.126.0/24");
   expect(chooseHostNetwork("ffffffff", undefined, [])).toBe("100.127.255.0/24");
 });
 
-test("another cluster's network is stepped over, around the end of the range too", () => {
+test("another cluster's network is skipped, wrapping around at the end of the range", () => {
   expect(chooseHostNetwork("ffffffff", undefined, [taken("100.127.255.0/24", "e424e47e")])).toBe("100.64.0.0/24");
 });
 
-test("a range that a VPN has an address in is left to it", () => {
+test("a range in which a VPN has an address is avoided", () => {
   expect(chooseHostNetwork("00000001", undefined, [taken("100.101.102.103/32")])).toBe("198.18.1.0/24");
 });
 
@@ -27,7 +27,7 @@ test("the stored network stays while it is free", () => {
   expect(chooseHostNetwork("00000000", "100.99.1.0/24", [taken("100.99.0.0/16")])).not.toBe("100.99.1.0/24");
 });
 
-test("no free network is an error that says what to do", () => {
+test("running out of networks is an error with a remedy", () => {
   expect(() => chooseHostNetwork("00000000", undefined, [taken("100.64.0.0/10"), taken("198.18.0.0/15")])).toThrow("remove routes to");
 });
 

@@ -20,10 +20,13 @@ export function hostNetwork(cidr: string, cidrV6?: string): HostNetwork {
   return { cidr, gateway: addressIn(cidr, 1), address: (index) => addressIn(cidr, index + 1), ...v6 };
 }
 
-/** Where host networks come from: the shared address space (RFC 6598), which VPNs use too, else that of benchmarks (RFC 2544). */
+/** The ranges for host networks: the shared address space (RFC 6598), which VPNs also use, and then the benchmarking range (RFC 2544). */
 const hostRanges = ["100.64.0.0/10", "198.18.0.0/15"].map(parseNetwork);
 
-/** The stored network if it is still free, else the /24 that the id leads to, or the first free one after it. Throws RangeError when all are taken. */
+/**
+ * Returns the stored network if it is still free, or else the first free /24 from the one derived from the ID. Throws
+ * RangeError if all are taken.
+ */
 export function chooseHostNetwork(clusterId: string, stored: string | undefined, taken: readonly Claim[]): string {
   const free = (net: Network) => !taken.some((t) => overlaps(t.cidr, net));
   if (stored !== undefined && free(parseNetwork(stored))) return stored;
@@ -42,7 +45,7 @@ export function chooseHostNetwork(clusterId: string, stored: string | undefined,
 
 /** The network of the nodes' hosts, which this machine must not use for anything else. */
 export function hostCidrOf(cluster: ClusterFile): string {
-  // The ID makes it a unique local network (RFC 4193) that nobody else has.
+  // The cluster ID makes this a unique local network (RFC 4193).
   if (isIPv6Only(cluster)) return formatNetwork(parseNetwork(`fd6b:${cluster.id.slice(0, 4)}:${cluster.id.slice(4)}::/64`));
   const own = [cluster.podCidr, cluster.serviceCidr].map((text) => ({ link: "", cidr: parseNetwork(text), by: "", cluster: cluster.id }));
   return chooseHostNetwork(cluster.id, cluster.hostCidr, [...machineClaims(cluster.id), ...own]);

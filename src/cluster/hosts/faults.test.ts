@@ -6,7 +6,7 @@ const told = (faults: Faults) => [0, 1, 2, 3].map((host) => describeFaults(fault
 const rules = (faults: Faults) =>
   Object.fromEntries(faultChains(faults, (host) => `kn${host}`).chains.flatMap((c) => (c.rules.length > 0 ? [[c.name, c.rules]] : [])));
 
-test("groups that are parted lose each other's packets, and keep those within", () => {
+test("a partition drops packets between its groups, but not within them", () => {
   const faults = partition(none, [0, 1], [2, 3], false);
   expect(told(faults)).toEqual(["cut off from three, four", "cut off from three, four", "cut off from one, two", "cut off from one, two"]);
   expect(rules(faults)).toEqual({
@@ -22,13 +22,13 @@ test("groups that are parted lose each other's packets, and keep those within", 
   expect(partition(faults, [3], [0], true)).toEqual(faults);
 });
 
-test("a partition of one way is told from both sides, and closed by another", () => {
+test("a one-way partition is reported on both sides, and the reverse one completes it", () => {
   const faults = partition(none, [1], [2], true);
   expect(told(faults)).toEqual(["", "can't send to three", "hears nothing of two", ""]);
   expect(told(partition(faults, [2], [1], true))).toEqual(["", "cut off from three", "cut off from two", ""]);
 });
 
-test("what befalls a host's packets replaces what did before, and goes with the host", () => {
+test("new shaping replaces a host's previous shaping, and is removed with the host", () => {
   const before = shape(partition(none, [1], [2], false), [0, 1], { loss: 12.5, delay: 100, jitter: 10 });
   const faults = shape(before, [1], { loss: 0.1, rate: 1_500_000 });
   expect(told(faults)).toEqual(["delay 100ms 10ms; loss 12.5%", "cut off from three; loss 0.1%; rate 1.5mbit", "cut off from two", ""]);
@@ -40,7 +40,7 @@ test("what befalls a host's packets replaces what did before, and goes with the 
   expect(isNone(forget(forget(faults, 1), 0))).toBe(true);
 });
 
-test("all of a host's packets can be lost, and few of them", () => {
+test("packet loss can be total or very small", () => {
   const lost = (loss: number) => rules(shape(none, [1], { loss }))["from-hosts"];
   expect([100, 99.9999, 0.0001].map(lost)).toEqual([
     ['iifname "kn1" drop'],
@@ -55,11 +55,11 @@ test.each([
   [{ rate: 10_000_000 }, ["qdisc add dev eth0 root tbf rate 10000000bit burst 32000 latency 50ms"]],
   [{ delay: 50, jitter: 5 }, ["qdisc add dev eth0 root netem limit 1000000 delay 50ms 5ms"]],
   [{ delay: 50, rate: 1000 }, ["qdisc add dev eth0 root netem limit 1000000 delay 50ms rate 1000bit"]],
-])("%p is queued by %p", (shaping, commands) => {
+])("%p is implemented by the qdiscs %p", (shaping, commands) => {
   expect(queueCommands("eth0", shaping)).toEqual(commands);
 });
 
-test("rates are written as tc writes them", () => {
+test("rates are formatted as tc does", () => {
   expect([1000, 1_500_000, 10_000_000, 2_000_000_000, 1_234_567].map(formatRate)).toEqual([
     "1kbit",
     "1.5mbit",

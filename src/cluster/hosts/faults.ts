@@ -14,7 +14,7 @@ export interface Shaping {
 }
 
 export interface Faults {
-  /** No packet gets from the first to the second. */
+  /** Pairs of hosts. Packets from the first to the second are dropped. */
   cuts: [from: number, to: number][];
   shaped: Record<number, Shaping>;
 }

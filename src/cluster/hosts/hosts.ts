@@ -36,7 +36,7 @@ export function openHosts({ cluster }: { cluster: ClusterFile }): { cluster: Clu
   return { cluster, hosts: [0, ...namespaceIndexes].map((index) => ({ index, name: name(index), address: address(index) })) };
 }
 
-/** Throws a UsageError that says which hosts there are. */
+/** Finds a host by name. Throws a UsageError that lists the hosts. */
 export function hostCalled(name: string, hosts: readonly ClusterHost[]): ClusterHost {
   const found = hosts.find((h) => h.name === name);
   if (found) return found;
@@ -60,7 +60,7 @@ export async function changeFaults(cluster: Cluster, change: (before: Faults) =>
     .filter((host) => JSON.stringify(before.shaped[host]) !== JSON.stringify(after.shaped[host]));
   for (const host of changed) await checkShaping(after.shaped[host] ?? {});
   const write = (faults: Faults) => writeAtomic(faultsFile(cluster), JSON.stringify(faults));
-  // First, so that `down` knows of the table.
+  // The file is written first, so that `down` knows about the table.
   write(after);
   const table = new NftTable(
     tableOf(cluster),

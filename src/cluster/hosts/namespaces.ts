@@ -1,6 +1,5 @@
-// Nodes after the first, and control planes where there are several, live on
-// hosts of their own: a network namespace each, joined to the machine by a
-// bridge. Every host routes to the pods of the others.
+// Runs additional nodes and control plane replicas on simulated hosts: a network namespace each, connected to the
+// machine by a bridge. Every host has routes to the others' pods.
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { familyOf } from "../../api/rules/ip.ts";
@@ -15,17 +14,20 @@ import { proxyTable } from "../model/node-layout.ts";
 import type { HostNetwork } from "./addresses.ts";
 
 export const hostBridge = (clusterId: string) => `kn-${clusterId}`;
-/** Hosts from this index on are control planes'. */
+/** Hosts from this index on run control planes. */
 export const FIRST_PLANE = 200;
 const hostName = (index: number) => (index < FIRST_PLANE ? `node${index + 1}` : `control-plane${index - FIRST_PLANE + 1}`);
 export const hostNamespace = (clusterId: string, index: number) => `kubun-${clusterId}-${hostName(index)}`;
 /** The machine's end of a host's link. */
 export const outsideLink = (clusterId: string, index: number) => `kn${index}-${clusterId}`;
 
-/** The locally administered address of node `index`'s link, the bridge being 0: a node that comes again has the same one, and a bridge keeps its own whatever links it has. */
+/**
+ * The locally administered MAC address of node `index`, or of the bridge for 0. It is fixed, so that it survives a
+ * node's recreation and changes of the bridge's ports.
+ */
 const macAddress = (clusterId: string, index: number) => ["02", index.toString(16).padStart(2, "0"), ...clusterId.match(/../g)!].join(":");
 
-/** Of the network this process is in: /sys shows the one that it was mounted in. */
+/** Lists the links of this process's network namespace. /sys would show those of the namespace that mounted it. */
 const links = () => [...readFileSync("/proc/net/dev", "utf8").matchAll(/^ *([^\s:]+):/gm)].map(([, name]) => name!);
 const namespaceExists = (name: string) => existsSync(`/run/netns/${name}`);
 
@@ -45,8 +47,8 @@ export interface NamespaceHost {
 }
 
 /**
- * Makes what is missing of the bridge and the hosts, and the routes to pods that their network asks for. Idempotent: what is there keeps running.
- * @returns the machine's side of it
+ * Creates the bridge, the hosts and the pod routes that are missing, without disturbing existing ones.
+ * @returns the machine's side of the network
  */
 export async function makeHosts(
   { id: clusterId, linkMtu = DEFAULT_MTU }: Pick<ClusterFile, "id" | "linkMtu">,
@@ -83,7 +85,7 @@ export async function makeHosts(
       return [
         `link add ${link} type veth peer name eth0 address ${macAddress(clusterId, index)} netns ${hostNamespace(clusterId, index)}`,
         `link set ${link} master ${bridge} up`,
-        // Where a service sends a node's packet back to the same node, it leaves by the port that it came in at.
+        // Hairpin mode: a Service may send a node's packet back to the same node, through the port at which it arrived.
         `link set ${link} type bridge_slave hairpin on`,
       ];
     }),
@@ -112,7 +114,7 @@ const namespaces = (clusterId: string) => {
   return existsSync("/run/netns") ? readdirSync("/run/netns").filter((n) => n.startsWith(prefix)) : [];
 };
 
-/** Removes one host, and everybody's routes through it. */
+/** Removes one host, and the other hosts' routes through it. */
 export async function removeHost(clusterId: string, index: number, net: HostNetwork | undefined): Promise<void> {
   const own = hostNamespace(clusterId, index);
   const gateways = [net?.address(index), net?.v6?.address(index)].filter((address) => address !== undefined);
@@ -129,16 +131,16 @@ export async function removeHost(clusterId: string, index: number, net: HostNetw
   await new IpRoute().apply("ip", [`link del ${outsideLink(clusterId, index)}`, `netns del ${own}`]);
 }
 
-/** Removes hosts, bridge and routes, whatever of them there is, and what let them through the machine's firewall. */
+/** Removes the hosts, the bridge, their routes and their firewall rules, as far as they exist. */
 export async function removeHosts(clusterId: string): Promise<void> {
   await (await import("../../proxy/mod.ts")).cleanup(proxyTable(clusterId));
-  // The kernel ends a deleted namespace's links some time later; deleting them first makes it now.
+  // The kernel removes a deleted namespace's links asynchronously, so they are deleted explicitly first.
   const own = links().filter((l) => /^kn\d*-/.test(l) && l.endsWith(`-${clusterId}`));
   await new IpRoute().apply("ip", [...own.map((link) => `link del ${link}`), ...namespaces(clusterId).map((ns) => `netns del ${ns}`)]);
 }
 
 const inside = (namespace: string) => ["nsenter", `--net=/run/netns/${namespace}`, "--"];
-/** Indexes of the hosts that there are besides the machine. */
+/** The indexes of the hosts other than the machine itself. */
 export const furtherHosts = (clusterId: string): number[] =>
   namespaces(clusterId)
     .flatMap((name) => {
@@ -147,5 +149,5 @@ export const furtherHosts = (clusterId: string): number[] =>
     })
     .sort((a, b) => a - b);
 
-/** Puts a command into a host's network; all else it shares with the machine. */
+/** Wraps a command so that it runs in a host's network namespace. It shares all other namespaces with the machine. */
 export const insideHost = (clusterId: string, index: number): string[] => inside(hostNamespace(clusterId, index));

@@ -1,5 +1,5 @@
-// Notices when a worker loses its API server, and when that is back. A connection with only watches sends nothing, so
-// it would outlast the server's power cut by minutes, and its informers would then wait out their back-offs.
+// Notices when a worker loses its API server, and when it returns. A connection with only watches sends nothing, so it
+// would outlast the server's power cut by minutes, and its informers would then wait out their back-offs.
 
 import { lookup } from "node:dns/promises";
 import { StatusError } from "../../api/status.ts";
@@ -18,9 +18,12 @@ const log = logger("kubun");
 const intervals = { up: 5000, down: 1000 } as const;
 /** Milliseconds for an answer, and then for a new connection. */
 const TIMEOUT = 4000;
-/** Further milliseconds for a server that accepts one. It may be slow, or the old connection may be stuck, as after a change of the MTU. */
+/**
+ * Extra milliseconds for a server that accepts a new connection. It may be slow, or the old connection may be stuck, as
+ * after an MTU change.
+ */
 const STALL_TIMEOUT = 15_000;
-/** Checks after an outage that cut back-offs short. A watch may have to fail once more before it lists again. */
+/** The number of checks after an outage that cut backoffs short. A watch may have to fail once more before it relists. */
 const RECOVERY_CHECKS = 3;
 
 export class ApiMonitor {

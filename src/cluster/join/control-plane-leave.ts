@@ -29,8 +29,8 @@ export async function otherMachines(dir: DataDir, cluster: ClusterFile): Promise
 }
 
 /**
- * The machines that count this one as a member, and whether the cluster ends with it. Without a quorum, it goes by
- * what it saw last: the missing vote may be its own.
+ * Returns the machines that count this one as a member, and whether it is the cluster's last. Without a quorum, it uses
+ * the last known peers, because the missing vote may be its own.
  */
 export async function standingOf(dir: DataDir, cluster: ClusterFile): Promise<{ peers: string[]; isLast: boolean }> {
   if (await findSuccessor(dir, cluster)) return { peers: [], isLast: false };

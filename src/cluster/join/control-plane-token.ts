@@ -23,7 +23,7 @@ import { pickSpec } from "../model/spec-values.ts";
 const READY_TIMEOUT = 60_000;
 const POLL = 100;
 
-/** Leaf certificates stay: each machine issues its own. */
+/** Leaf certificates are not shared: each machine issues its own. */
 const sharedKeys = [
   "ca.crt",
   "ca.key",
@@ -49,7 +49,7 @@ export function checkGrowable({ controlPlanes = 1, etcd, podCidr }: ClusterFile)
   if (local) throw new SpecError(`other machines cannot reach etcd at ${local}: restart the cluster with other {etcd.servers}`);
 }
 
-/** Has the running control plane open etcd to peers and stand for election. Idempotent. */
+/** Makes the running control plane open etcd to peers and use leader election. Idempotent. */
 export async function prepareForPeers(dir: DataDir, cluster: ClusterFile, api: ApiTransport): Promise<void> {
   if (!readMembership(dir)) writeMembership(dir, newMembership());
   if (await pollUntil(async () => (await readRecords(api)).has(nodeName(cluster, 0)), { interval: POLL, timeout: READY_TIMEOUT })) return;
@@ -64,7 +64,7 @@ function filesBelow(dir: DataDir, name: string): string[] {
   return paths.filter((path) => statSync(dir.file(path)).isFile());
 }
 
-/** After `prepareForPeers`, which creates etcd's CA. */
+/** Call this after `prepareForPeers`, which creates etcd's CA. */
 export function bundleOf(dir: DataDir, cluster: ClusterFile, port: number): Bundle {
   const paths = [...sharedKeys.map((name) => `pki/${name}`), ENCRYPTION_FILE, ...filesBelow(dir, COPIES)];
   const sources = new Map(paths.map((path) => [path, dir.file(path)] as const).filter(([, source]) => existsSync(source)));

@@ -76,7 +76,7 @@ export interface Invitation {
  */
 async function prepare(dir: DataDir, { server, token, found }: Invitation, choices: WorkerChoices, own?: ClusterFile) {
   if (token.key === undefined) throw new UsageError(WORKER_TOKEN);
-  // The routes of a machine that moves lead to the same networks.
+  // A machine that moves to a newer generation already has routes to these CIDRs.
   const problem = machinesProblem(found.settings) ?? networkProblem(found.settings, own ? [] : machineClaims(undefined));
   if (problem) throw new UsageError(problem);
   const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
@@ -89,7 +89,7 @@ async function prepare(dir: DataDir, { server, token, found }: Invitation, choic
     });
   checkSupported(spec, "the cluster");
   const joinedControlPlane = { address: await addressOf(server, choices.nodeIp) };
-  // Not from the bundle: a token can outlive a recovery.
+  // The generation is not taken from the bundle, because a token can outlive a recovery.
   const generation = (await fetchGeneration(server, found.ca)) || undefined;
   const etcd = spec.etcd && locateEtcdFiles(dir, spec.etcd);
   return { bundle, settings: { ...spec, ...choices, etcd, nodeName: name, joinedControlPlane, port, generation } };
@@ -122,7 +122,7 @@ export async function enrollControlPlane(dir: DataDir, invitation: Invitation, c
     const membership = await membershipIn(api, server, name, found.nodeName === name);
     if (!settings.etcd) await checkEtcd(dir, membership.joining!.endpoints, name);
     await readmitNode(api, name);
-    // Last: without it, the directory counts as the remains of an interrupted join.
+    // The record is written last. Without it, the directory counts as the remains of an interrupted join.
     writeMembership(dir, membership);
   } catch (error) {
     await dir.purge({ keepsVolumes: true });

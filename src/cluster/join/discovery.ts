@@ -1,5 +1,5 @@
-// How a machine gets to trust a cluster, as in kubeadm's discovery: it fetches the CA certificate without
-// credentials, and sends its token only once that matches the hash in the token.
+// How a machine comes to trust a cluster, as in kubeadm's discovery: it fetches the CA certificate without credentials,
+// and sends its token only once that matches the hash in the token.
 
 import type * as authentication from "../../api/gen/authentication/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -27,7 +27,7 @@ const NEW_TOKEN = "run 'kubun token create' on the control plane for a new one";
 export interface Discovered {
   /** PEM of the CA certificate. */
   ca: string;
-  /** The API as the token's holder. */
+  /** The API, authenticated with the token. */
   transport: HttpTransport;
   groups: readonly string[];
   /** The only node that the token is valid for. */
@@ -35,7 +35,7 @@ export interface Discovered {
   settings: ClusterSettings;
 }
 
-/** "https://HOST:PORT" of what a user wrote; the scheme and the port 6443 may be left out. Throws a UsageError. */
+/** Normalizes a user's URL to "https://HOST:PORT". The scheme and the port 6443 are optional. Throws a UsageError. */
 export function parseServer(text: string): string {
   const url = URL.parse(text.includes("://") ? text : `https://${text}`);
   if (url?.protocol !== "https:" || url.pathname !== "/" || url.username)

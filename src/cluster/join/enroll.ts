@@ -26,7 +26,7 @@ import { nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./wo
 /** What the user chose for this machine. */
 export type WorkerChoices = NodeFlags & Pick<ClusterFile, "owner" | "mtu"> & { runtime?: "embedded" | "containerd" };
 
-/** Why this machine can't have the cluster's networks. A wider route, such as a VPN's to 10.0.0.0/8, does no harm. */
+/** Explains why the cluster's CIDRs conflict with this machine's. A wider route, such as a VPN's to 10.0.0.0/8, is no conflict. */
 export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, claims: readonly Claim[]): string | undefined {
   const [pods, services] = [parseNetwork(podCidr), parseNetwork(serviceCidr)];
   const clash = claims.find(({ cidr, cluster }) =>
@@ -88,8 +88,8 @@ export function checkSameCluster({ worker, server, formerCas }: WorkerFile, toke
 }
 
 /**
- * For a machine that has joined before. The token is only used if the node's certificate is missing or has
- * expired, or the node was removed, so the line that `token create` printed starts the node for good.
+ * For a machine that has joined before. The token is only used if the node's certificate is missing or has expired, or
+ * the node was removed, so the command that `token create` printed keeps working.
  */
 export async function enrollAgain(dir: DataDir, cluster: WorkerFile, token: JoinToken): Promise<void> {
   await using session = openSession(dir, cluster, bearerOf(token));

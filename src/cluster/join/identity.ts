@@ -1,5 +1,5 @@
-// The certificates of a node that has no CA key: the first comes by TLS bootstrap with a token, and the others,
-// and all renewals, with that one.
+// The certificates of a node without the CA key. It gets the first by TLS bootstrap with a token, and uses that one to
+// request the others and all renewals.
 
 import { X509Certificate } from "node:crypto";
 import { rmSync } from "node:fs";
@@ -37,7 +37,10 @@ class RequestedCertificate implements RenewedCertificate {
   readonly #request: CertificateRequest;
   readonly #consumers: ((pair: KeyPair) => unknown)[] = [];
   readonly #rotationFraction = rotationFraction();
-  /** It is used until it is replaced, which the cluster may refuse until other nodes have published their new addresses. */
+  /**
+   * Such a certificate is used until it is replaced. The cluster may refuse a new one until other nodes have published
+   * their new addresses.
+   */
   #isForOtherAddress: boolean;
   #state: { pair: KeyPair; from: number; due: number; expiry: number } | undefined;
 
@@ -159,7 +162,7 @@ export class NodeIdentity implements NodeCredentials, Component {
 
   /** Replaces the client certificates with the token, as a node that was removed from the cluster has to. */
   async bootstrap(): Promise<void> {
-    // It is about to be revoked. After a kill, the next start requests another.
+    // The agent's certificate is about to be revoked. If this process is killed, the next start requests another.
     rmSync(this.agentCertificate.path, { force: true });
     await this.kubeletCertificate.renew(this.#withToken(), this.#end.signal);
     await this.agentCertificate.renew(this.kubelet, this.#end.signal);

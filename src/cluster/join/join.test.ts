@@ -162,7 +162,7 @@ describe("certificates", () => {
   });
 });
 
-test("nodes get pod CIDRs that no other has, also one that was created by hand", async () => {
+test("nodes get distinct pod CIDRs, even beside a Node that was created by hand", async () => {
   await register(await bootstrap("three", "192.0.2.16"));
   const cidrs = (await resource(admin, nodes).list()).items.map(({ spec }) => spec.podCIDR);
   expect(new Set(cidrs).size).toBe(cidrs.length);

@@ -20,7 +20,7 @@ export async function isConnected(dir: DataDir, cluster: WorkerFile): Promise<bo
   );
 }
 
-/** Has the control plane delete the Node, which a kubelet may not do itself. The node must be stopped. */
+/** Asks the control plane to delete the Node, which a kubelet may not do itself. The node must be stopped. */
 export async function deregister(dir: DataDir, cluster: WorkerFile): Promise<void> {
   await using session = openSession(dir, cluster);
   const { kubelet, nodeName } = session.identity;
@@ -31,7 +31,7 @@ export async function deregister(dir: DataDir, cluster: WorkerFile): Promise<voi
   throw new Error(`the control plane has not deleted node ${nodeName}: check 'kubun status' there`);
 }
 
-/** For a node that goes in any case. Returns what is left for the user to do. */
+/** Deregisters a node that is removed even if this fails. Returns what the user still has to do. */
 export async function tryDeregister(dir: DataDir): Promise<string[]> {
   const cluster = dir.read() as WorkerFile;
   try {

@@ -1,4 +1,4 @@
-// Why a machine can't join a cluster, in words. A core.
+// Messages that explain why a machine cannot join a cluster.
 import { minorOf, nearestVersion, releaseOf } from "../../api/version.ts";
 
 /** Milliseconds. Signers date certificates back by this much, so a clock that is further behind finds them not yet valid. */

@@ -14,7 +14,7 @@ import { API_SERVER_NAME } from "./connection.ts";
 
 const log = logger("api-tunnel");
 
-/** Idle connections to each server. */
+/** The number of idle connections to each server. */
 const IDLE = 3;
 /** Milliseconds. The server waits a little longer for the answer about its target. */
 const DIAL_TIMEOUT = 10_000;
@@ -24,11 +24,11 @@ const retries = { initial: 100, max: 3000, factor: 2, jitter: 0.5 } as const;
 export interface TunnelOptions {
   pool: Pick<ServerPool, "servers" | "onChange">;
   ca: string;
-  /** The agent's current one. */
+  /** Returns the agent's current certificate. */
   certificate(): KeyPair;
 }
 
-/** Answers a request of the server, "HOST PORT". It may run any pod here, so no target is refused. */
+/** Serves a server's request for "HOST PORT". The server can already run any pod here, so no target is refused. */
 function serve(end: TunnelEnd, request: string): void {
   const [host, port] = request.split(" ");
   end.stopHeartbeats();
@@ -60,7 +60,7 @@ export class ApiTunnel implements Component {
     this.#follow(this.#options.pool.servers);
   }
 
-  /** One server that is down is no problem of this node. */
+  /** One unreachable server does not make this node unhealthy. */
   notReady(): string | undefined {
     const failures = Array.from(this.#servers.values(), ({ failure }) => failure);
     return failures.includes(undefined) ? undefined : failures[0];

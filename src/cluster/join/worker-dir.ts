@@ -14,7 +14,7 @@ export type WorkerFile = ClusterFile & { server: string; worker: Worker };
 
 export const isWorker = (cluster: ClusterFile | undefined): cluster is WorkerFile => cluster?.worker !== undefined;
 
-/** What `down` needs to know of the cluster. */
+/** Adds the cluster settings that `down` needs to the record. */
 export function withSettings(cluster: WorkerFile, settings: ClusterSettings): WorkerFile {
   const { podCidr, serviceCidr, ipv6, clusterDomain, network, wireguard } = settings;
   return { ...cluster, podCidr, serviceCidr, ipv6, clusterDomain, network, wireguard, worker: { ...cluster.worker, settings } };

@@ -55,7 +55,7 @@ export interface RunningWorker {
   stop(): Promise<void>;
 }
 
-/** Reports a start until the command returns, after which the start may go on. */
+/** Reports progress until the command returns. The start may continue after that. */
 class Observed extends Progress {
   observer: Progress | undefined;
 
@@ -64,7 +64,7 @@ class Observed extends Progress {
   }
 }
 
-/** Undefined while the machine has none that a node can use. */
+/** Returns undefined while the machine has no address that a node can use. */
 const currentAddress = async ({ nodeIp, server, podCidr, worker }: WorkerFile): Promise<string | undefined> =>
   nodeIp ? (await uplinkWith(nodeIp))?.address : chooseAddress(server, familyOf(podCidr), worker.address);
 
@@ -79,7 +79,7 @@ async function recordStart(dir: DataDir, stored: WorkerFile, progress: Progress)
   return cluster;
 }
 
-/** The kubelet, its certificate, and the pod network all have the address from their start. */
+/** Restarts on an address change, because the kubelet, its certificate and the pod network read the address only at startup. */
 const followAddress = (cluster: WorkerFile): (() => Promise<void>) =>
   watchAddresses(async () => {
     const [before, address] = [cluster.worker.address, await currentAddress(cluster)];
@@ -171,7 +171,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     const agent = withLastKnown(identity.agent, { dir: join(host.dir, "last-known"), isDown: () => monitor.isDown });
     node = await startNode({ ...identity, agent }, host, nodeSettingsOf(cluster), reporter, end.signal);
     cluster = { ...cluster, runtimeEndpoint: node.runtimeEndpoint };
-    // The port in a worker's URL is another machine's.
+    // The port in a worker's URL belongs to another machine.
     await saveSpec(dir, cluster, { worker: cluster.worker, runtimeEndpoint: node.runtimeEndpoint, port: undefined });
     rotation = new RotationParticipant(dir, workerRole(dir, identity));
     await rotation.start();

@@ -31,7 +31,7 @@ export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Pr
   throw new UsageError(`cannot read a kubeconfig of the cluster in ${dir.path} (${failures[0]}): ${startRemedy()} writes it again`);
 }
 
-/** From the cluster's keys, or, for an owner who can't read those, from a kubeconfig. */
+/** Reads the credentials from the cluster's keys or, if the owner cannot read those, from a kubeconfig. */
 async function access(dir: DataDir, cluster: ClusterFile): Promise<ClusterAccess> {
   const { server } = cluster;
   try {
@@ -44,7 +44,7 @@ async function access(dir: DataDir, cluster: ClusterFile): Promise<ClusterAccess
   return { name: contextName(dir.path, cluster.name), server: server!, caPem: ca, certPem: cert, keyPem: key };
 }
 
-/** With this cluster alone, even if `up` wrote it to a file that has others. */
+/** Returns a kubeconfig with only this cluster, even if `up` wrote it to a file that has others. */
 export const adminKubeconfig = async (dir: DataDir, cluster: ClusterFile): Promise<string> => kubeconfigText(await access(dir, cluster));
 
 /**

@@ -7,13 +7,13 @@ import { caHashesOf, isOwnCa } from "../tokens/text.ts";
 
 /** A cluster's endpoint and one user's credentials. */
 export interface ClusterAccess {
-  /** What cluster, user and context are called. */
+  /** The name of the cluster, user and context entries. */
   name: string;
   server: string;
   caPem: string;
   /** See `ClusterConfig.formerCas`. */
   formerCas?: readonly string[] | undefined;
-  /** The ID of a restored cluster, which tells its entries from those of the original with the same CA. */
+  /** The ID of a restored cluster, which distinguishes its entries from those of the original with the same CA. */
   copyId?: string | undefined;
   certPem: string;
   keyPem: string;
@@ -177,7 +177,7 @@ function isCaOf({ caPem, formerCas }: Identity, data: string): boolean {
     const hashes = caHashesOf(atob(data));
     return hashes.length > 0 && hashes.every((hash) => isOwnCa(hash, caPem, formerCas));
   } catch {
-    // Damaged: it stays as it is.
+    // A damaged entry is left unchanged.
     return false;
   }
 }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kubeconfigHint } from "./hint.ts";
 
-test("a shell that is told the hint finds the file, whatever its folder is called", () => {
+test("the printed line sets KUBECONFIG correctly for any directory name", () => {
   const dir = mkdtempSync(join(tmpdir(), "hint-"));
   const run = join(dir, "run");
   mkdirSync(run);
@@ -14,7 +14,7 @@ test("a shell that is told the hint finds the file, whatever its folder is calle
       const file = join(dir, name);
       writeFileSync(file, name);
       const { stdout } = Bun.spawnSync(["sh", "-c", `${kubeconfigHint(file, run)}printf %s "$KUBECONFIG"`]);
-      // As kubectl takes it.
+      // Split the variable as kubectl does.
       expect(
         stdout
           .toString()

@@ -66,7 +66,7 @@ const fresh = (text?: string): string => {
 const read = (file: string) => parse(readFileSync(file, "utf8"));
 const names = (entries: { name: string }[]) => entries.map((e) => e.name);
 
-/** As kubectl writes it, with what people add by hand. */
+/** A kubeconfig as kubectl writes it, with manual additions. */
 const THEIRS = `# my clusters
 apiVersion: v1
 clusters:
@@ -91,7 +91,7 @@ users:
       command: login
 `;
 
-test("clusters are named after their folders, and are told apart where those are called the same", () => {
+test("clusters are named after their directories, and get distinct names when those are equal", () => {
   expect(contextName("/tmp/one")).toMatch(/^kubun-one-[0-9a-f]{4}$/);
   expect(contextName("/home/jo/shop/.kubun")).toMatch(/^kubun-shop-[0-9a-f]{4}$/);
   expect(contextName("/tmp/my data: ä")).toMatch(/^kubun-my-data-ä-[0-9a-f]{4}$/);
@@ -99,7 +99,7 @@ test("clusters are named after their folders, and are told apart where those are
   expect(contextName("/a/data/")).toBe(contextName("/a/data"));
 });
 
-test("in a file of the user's, all that was there stays, and the new cluster is the current one", async () => {
+test("a user's file keeps its entries, and the new cluster becomes the current context", async () => {
   const file = fresh(THEIRS);
   await writeKubeconfig(file, one);
   await writeKubeconfig(file, two);
@@ -118,7 +118,7 @@ test("in a file of the user's, all that was there stays, and the new cluster is 
   expect(readFileSync(file, "utf8")).toBe(THEIRS.replace("current-context: prod", 'current-context: ""'));
 });
 
-test("a file that only kubun wrote goes with its cluster, and one that is not there is not missed", async () => {
+test("a file that only kubun wrote is deleted with its cluster, and a missing one is ignored", async () => {
   const file = fresh();
   await writeKubeconfig(file, one);
   expect(readFileSync(file, "utf8")).toBe(kubeconfigText(one));
@@ -131,7 +131,7 @@ test("a file that only kubun wrote goes with its cluster, and one that is not th
   expect(existsSync(join(dir, "none"))).toBe(false);
 });
 
-test("a file of an earlier version gets the new name, and what names the old one still works, with the new port and key", async () => {
+test("an earlier version's file gets the new name, and the old name keeps working with the new port and key", async () => {
   const old = kubeconfigText({
     ...one,
     name: "kubun",
@@ -150,7 +150,7 @@ test("a file of an earlier version gets the new name, and what names the old one
   expect(read(file)["current-context"]).toBe(one.name);
 });
 
-test("what a user changed of the cluster's entries stays: a namespace, another name for the context", async () => {
+test("a user's changes to the cluster's entries are kept: a namespace and a renamed context", async () => {
   const renamed = kubeconfigText(one)
     .replace(`- name: ${one.name}\n  context:`, "- name: dev\n  context:\n    namespace: shop")
     .replace(/current-context: .*/, "current-context: dev");
@@ -161,7 +161,7 @@ test("what a user changed of the cluster's entries stays: a namespace, another n
   expect(config["current-context"]).toBe("dev");
 });
 
-test("files without entries, in JSON, and behind a link are written as they are", async () => {
+test("empty, JSON and symlinked files keep their form", async () => {
   const nulls = fresh('apiVersion: v1\nclusters: null\ncontexts: null\ncurrent-context: ""\nkind: Config\nusers: null\n');
   const json = fresh('{"kind": "Config", "clusters": [], "users": [], "contexts": []}');
   const comments = fresh("# nothing yet\n");
@@ -176,7 +176,7 @@ test("files without entries, in JSON, and behind a link are written as they are"
   expect(lstatSync(link).isSymbolicLink()).toBe(true);
 });
 
-test("what is no kubeconfig, or no place for one, is refused in words and left as it is", async () => {
+test("an invalid kubeconfig or path is rejected with a message and left unchanged", async () => {
   for (const text of ["a: [1\n", "just words\n", "- a\n- list\n"]) {
     const file = fresh(text);
     await expect(writeKubeconfig(file, one)).rejects.toThrow(`${file} is not a kubeconfig, and was not changed`);
@@ -195,7 +195,7 @@ test("several starts that write the same file at once lose nothing", async () =>
   expect(names(read(file).clusters).sort()).toEqual([...names(all), "prod"].sort());
 });
 
-test("a cluster that is deleted leaves every kubeconfig that it was written to, and says which it can't", async () => {
+test("a deleted cluster is removed from all its kubeconfigs, and failures are reported", async () => {
   const data = new DataDir(join(dir, "data"));
   mkdirSync(data.file("pki"), { recursive: true });
   for (const [name, pem] of Object.entries({ "ca.crt": one.caPem, "admin.crt": one.certPem, "admin.key": one.keyPem }))

@@ -54,8 +54,7 @@ users:
 
 /**
  * Writes the file, or updates an existing one. Throws UsageError if it is not a kubeconfig, or can't be written.
- *
- * @param owner gets a file of root's that holds nothing but this cluster, unless it is root's own kubeconfig
+ * @param owner becomes the owner of a root-owned file that holds only this cluster, unless it is root's own kubeconfig
  * @param check throws to leave an existing file as it is
  */
 export function writeKubeconfig(file: string, access: ClusterAccess, owner?: Owner, check?: Check): Promise<void> {
@@ -75,7 +74,7 @@ export function writeKubeconfig(file: string, access: ClusterAccess, owner?: Own
 /** Puts a renewed certificate into a file that has an earlier one. All else stays as the user left it, and so does a file that was deleted. */
 export function renewKubeconfig(file: string, credentials: Credentials): Promise<void> {
   return editShared(file, async (before) => {
-    // Whole values: the text of one CA can be part of that of a bundle.
+    // Compare whole values, because one CA's text can be part of a bundle's.
     const values = new Set(before.split(/[^\w+/=]+/));
     const has = (pem: string) => values.has(base64(pem));
     if (has(credentials.caPem) ? has(credentials.certPem) : !credentials.formerCas) return before;
@@ -108,7 +107,7 @@ export async function keepKubeconfigs(
   };
   await writeKubeconfig(file, { name: contextName(dir.path, cluster?.name), server, ...credentials(admin.current) }, cluster?.owner);
   admin.onRenewed(renew);
-  // This start may have renewed it.
+  // This start may have renewed the certificate.
   await renew(admin.current).catch((error: unknown) => logger("kubun").error("Failed to update the certificate in a kubeconfig", error));
 }
 

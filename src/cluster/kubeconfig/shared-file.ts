@@ -1,5 +1,4 @@
-// Changing a file that other programs change too, and that belongs to a user for
-// whom kubun may run as root.
+// Edits a file that other programs also edit, and that belongs to a user although kubun may run as root.
 import { closeSync, existsSync, fchownSync, lstatSync, openSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -25,7 +24,7 @@ function isPlain(path: string): boolean {
 }
 
 export interface ChangeOptions {
-  /** Chooses the owner of a new file, or another for a plain one. */
+  /** Chooses the owner of a new file, or a new owner for a plain one (see `isPlain`). */
   ownerOf?: (current: Owner, text: string) => Owner;
   /** A plain file that is left with this text is deleted. */
   empty?: string;
@@ -43,9 +42,9 @@ function store(path: string, before: string | undefined, text: string, { ownerOf
 }
 
 /**
- * Replaces the file's text by what `change` makes of it; undefined stands for no file. An existing file
- * changes only its content. A new one is private, and belongs to the owner of its directory.
- * @throws UsageError with what the system says where it can't be read or written
+ * Replaces the file's text with the result of `change`, where undefined means no file. An existing file changes only
+ * its content. A new one is private, and belongs to the owner of its directory.
+ * @throws UsageError with the system's error if the file cannot be read or written
  */
 export async function changeShared(
   path: string,

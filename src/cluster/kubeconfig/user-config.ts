@@ -11,7 +11,7 @@ export interface CurrentContext {
   /** The name of its cluster entry. */
   cluster: string;
   server: string;
-  /** In base64, if the entry holds it. */
+  /** The CA in base64, if the entry embeds it. */
   ca?: string | undefined;
 }
 

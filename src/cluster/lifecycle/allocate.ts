@@ -24,9 +24,8 @@ import type { Owner } from "../model/user.ts";
 import { isSupervised } from "../processes/supervisor.ts";
 
 /**
- * Who has a port, in words; undefined where it is free. `own` is the cluster that
- * asks. Another one that starts at this moment, or crashed, has its port in name
- * only, which counts unless the user asked for this one.
+ * Describes what holds a port, or returns undefined if it is free. `own` is the calling cluster. A port that a starting
+ * or crashed cluster has only recorded counts as taken, unless the user asked for it.
  */
 function portHolder(
   own: string | undefined,
@@ -60,9 +59,9 @@ function allocateNetworks(
     return chooseNetworks(fixed, [...claims, ...avoided], familyOf(podCidr));
   }
   const ofNodes = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
-  // Routes to the pods of other machines stay with the bridge, and look like anybody's.
+  // Routes to other machines' pods stay as long as the bridge, and cannot be distinguished from foreign routes.
   const isInPlace = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
-  // Without a node it has its networks in name only.
+  // A cluster without a node does not route its CIDRs, so they cannot conflict.
   return { podCidr, serviceCidr, notes: runtime === "none" ? [] : checkNetworks(spec, isInPlace ? [] : ofNodes, claims) };
 }
 
@@ -106,9 +105,9 @@ export function allocate(
 }
 
 /**
- * Allocates, and keeps other clusters from choosing the same. A new cluster's record gets only the settings that give it its shape.
- *
- * @param newOwner undefined to keep the cluster's; root for none
+ * Allocates the CIDRs and port, and records them so that other clusters avoid them. A new cluster's record gets only
+ * its fixed settings.
+ * @param newOwner undefined keeps the cluster's owner, and root removes it
  */
 export function reserve(
   dir: DataDir,

@@ -1,4 +1,4 @@
-// What can be known about a start beforehand. None of these checks changes the cluster, which may still be running.
+// Preflight checks of a start. None of them changes the cluster, which may still be running.
 
 import { existsSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";

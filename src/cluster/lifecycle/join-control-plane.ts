@@ -1,4 +1,4 @@
-// `kubun join --control-plane`. Once its data directory is made, such a machine runs as one of `up` does.
+// `kubun join --control-plane`. Once its data directory exists, the machine starts as it would with `up`.
 
 import { readFileSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -70,7 +70,7 @@ async function followArguments({ dir, server, token, choices }: Join, stored: Cl
   process.stdout.write(`moving to the cluster at ${server}; this machine's earlier etcd data is in ${dir.file(BEFORE_RECOVERY)}\n`);
 }
 
-/** Leaves nothing of a first start that failed, least of all the CA keys, unless etcd may depend on this machine. */
+/** Removes everything that a failed first start created, above all the CA keys, unless etcd may depend on this machine. */
 async function undo(dir: DataDir): Promise<void> {
   const cluster = dir.read();
   if (!cluster || !readMembership(dir)?.joining) return;

@@ -30,7 +30,7 @@ export interface Join extends LaunchOptions {
   dir: DataDir;
   server: string | undefined;
   token: JoinToken | undefined;
-  /** Only those that the user set, so that the others stay as they are. */
+  /** Only the options that the user set. The others keep their values. */
   choices: WorkerChoices;
 }
 
@@ -73,7 +73,7 @@ async function joinFirstTime(join: Join, onReady: () => Promise<void>): Promise<
   }
 }
 
-/** Stops the main process, which has the earlier URLs. Throws a UsageError first if no API server with the cluster's CA is there. */
+/** Stops the main process, which still uses the previous URLs. Throws a UsageError first unless the new URL serves the cluster's CA. */
 async function moveTo(server: string, dir: DataDir, stored: WorkerFile): Promise<void> {
   const generation = await checkServer(server, stored.worker.ca, storedGeneration(dir.file(SERVERS_FILE)));
   await cancelRestart(dir, stored);
@@ -81,7 +81,7 @@ async function moveTo(server: string, dir: DataDir, stored: WorkerFile): Promise
   dir.write({ ...stored, server });
 }
 
-/** At the URL that the node joined by, which it may have stopped using. A service also starts while that is down. */
+/** Checks the URL that the node joined by, which it may have stopped using. A service must also start while that URL is down. */
 const hasNewerGeneration = async (dir: DataDir, { server, worker }: WorkerFile): Promise<boolean> =>
   (await fetchGeneration(server, worker.ca).catch(() => 0)) > storedGeneration(dir.file(SERVERS_FILE));
 

@@ -29,7 +29,7 @@ export function resolveOnMachine(dir: DataDir, stored: ClusterFile | undefined, 
   });
 }
 
-/** That of the last start, unless its directory is gone. */
+/** Returns the kubeconfig path of the last start, unless its directory is gone. */
 export const lastKubeconfig = (dir: DataDir, stored: ClusterFile | undefined): string =>
   stored?.kubeconfig && existsSync(dirname(stored.kubeconfig)) ? stored.kubeconfig : dir.file("admin.kubeconfig");
 
@@ -55,7 +55,7 @@ export async function runDetached(
 ): Promise<number> {
   if (isPreloaded) {
     interpretUntilReady();
-    // A failure comes up again where the code is used.
+    // A failed import is reported later, where the code is used.
     await Promise.allSettled([
       import("../start.ts"),
       import("../../store/mod.ts"),
@@ -72,7 +72,7 @@ export async function runDetached(
   return runAsDetachedChild({ dir, command, plan: plan ?? savedPlan(dir, verbosity), onReady: silently });
 }
 
-/** The error with one more line. */
+/** Appends a line to the error's message. */
 export function withLine(error: unknown, line: string): unknown {
   if (error instanceof SpecError) return new SpecError(`${error.template}\n${line}`);
   if (error instanceof Error) error.message += `\n${line}`;

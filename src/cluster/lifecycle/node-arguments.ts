@@ -5,7 +5,7 @@ import { hasNodeArguments } from "../model/spec.ts";
 
 const warn = (warning: string): void => void process.stderr.write(`${warning}\n`);
 
-/** Reads the configuration files that the arguments name: a restart does not need those. */
+/** Reads the configuration files that the arguments name, so that a restart does not need them. */
 export async function expandArguments(flags: NodeFlags): Promise<NodeFlags> {
   if (!hasNodeArguments(flags)) return flags;
   const { expandNodeArguments } = await import("../components/node.ts");

@@ -36,7 +36,7 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
   );
 }
 
-/** Chooses the networks and the port here, where the machine's are in view. Returns the port. */
+/** Chooses the CIDRs and the port outside the namespaces, where the machine's are visible. Returns the port. */
 async function prepare(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec, request: SpecValues): Promise<number> {
   if (stored?.rootless) await removeNamespaces(dir, stored);
   else if (stored) await cancelRestart(dir, stored);
@@ -51,7 +51,7 @@ function lockCreation(dir: DataDir): Disposable {
   throw alreadyStarting(dir);
 }
 
-/** After a start that failed before it had a node, `sudo kubun up` can still take the directory. */
+/** Cleans up after a start that failed before it had a node, so that `sudo kubun up` can still use the directory. */
 async function abandon(dir: DataDir, isNew: boolean): Promise<void> {
   const cluster = dir.read();
   if (!cluster || nodeHomes(dir, cluster).length > 0) return;
@@ -75,7 +75,7 @@ export async function upRootless(dir: DataDir, spec: ResolvedSpec, request: Spec
     return code;
   } finally {
     const cluster = dir.read();
-    // A command that was refused leaves them to the `up` that created them.
+    // A refused command leaves the namespaces to the `up` that created them.
     if (cluster && cluster.pid === undefined && (creates || code !== USAGE_EXIT_CODE)) {
       await removeNamespaces(dir, cluster);
       await abandon(dir, stored === undefined);

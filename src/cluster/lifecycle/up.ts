@@ -24,7 +24,7 @@ import { keepsRunning, peersOf, readAfterStart, upgradeOf } from "./version.ts";
 
 /** What a command prints. */
 export interface Reporter {
-  /** @param template as that of a SpecError */
+  /** @param template a message with field paths in braces, as in a SpecError */
   warn(template: string): void;
   ready(dir: DataDir, kubeconfig: string): Promise<void>;
 }

@@ -16,7 +16,7 @@ export const defaultRouteLink = (family: Family): string | undefined =>
     ? rowsOf("/proc/net/route").find((c) => c[1] === "00000000" && c[7] === "00000000")?.[0]
     : rowsOf("/proc/net/ipv6_route").find((c) => c[1] === "00" && c[9] !== "lo")?.[9];
 
-/** The address that other machines know this one by: that of the interface with the default route, else the first that is not loopback. */
+/** The address at which other machines reach this one: that of the default route's interface, or else the first non-loopback address. */
 export function nodeAddress(family: Family = "IPv4"): string | undefined {
   const all = networkInterfaces();
   const route = defaultRouteLink(family);

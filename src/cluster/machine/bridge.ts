@@ -28,7 +28,7 @@ export interface BridgedNode {
   podCidrs: readonly string[];
 }
 
-/** Without a prefix where the user's CNI plugin routes the pod CIDR to a link of its own. */
+/** The address has no prefix length if the user's CNI plugin routes the pod CIDR to its own link. */
 const gatewayOf = (podCidr: string, network: Cluster["network"]): string =>
   network?.name === "none" ? addressIn(podCidr, 1) : `${addressIn(podCidr, 1)}/${podCidr.split("/")[1]}`;
 

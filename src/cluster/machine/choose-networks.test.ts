@@ -42,7 +42,7 @@ describe("a new cluster's networks", () => {
     test(name, () => expect(chooseNetworks({}, claims)).toMatchObject({ podCidr, serviceCidr }));
   }
 
-  test("come with a line for each that is not the usual one", () => {
+  test("are explained in a note if they are not the defaults", () => {
     expect(chooseNetworks({}, routes("10.100.1.0/24")).notes).toEqual([
       "services get 172.16.0.0/20, because 10.96.0.0/12 holds 10.100.1.0/24, a network that tun0 of this machine leads to",
     ]);
@@ -51,11 +51,11 @@ describe("a new cluster's networks", () => {
     ]);
   });
 
-  test("are the user's own where they are free, and the others keep away from them", () => {
+  test("are the user's if those are free, and the defaults avoid them", () => {
     expect(chooseNetworks({ podCidr: "10.96.0.0/16" }, [])).toMatchObject({ podCidr: "10.96.0.0/16", serviceCidr: "10.112.0.0/16" });
   });
 
-  test("are refused with the clash and a free one where the user's own are taken", () => {
+  test("are refused with the conflict and a free alternative if the user's are taken", () => {
     expect(() => chooseNetworks({ serviceCidr: "10.96.0.0/12" }, routes("10.100.1.0/24"))).toThrow(
       "networking.serviceCIDR 10.96.0.0/12 holds 10.100.1.0/24, a network that tun0 of this machine leads to: choose another CIDR, such as 172.16.0.0/20",
     );
@@ -65,11 +65,11 @@ describe("a new cluster's networks", () => {
   });
 });
 
-describe("the networks of a cluster that was made before", () => {
+describe("an existing cluster's networks", () => {
   const own = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12" };
   const check = (claims: Claim[]) => checkNetworks(own, ["10.244.0.0/24", "10.244.1.0/24"], claims);
 
-  test("stay when a VPN came since, and what that loses is told", () => {
+  test("are kept if a VPN has appeared since, with a warning about the overlap", () => {
     expect(check(routes("10.100.1.0/24", "10.244.9.0/24"))).toEqual([]);
     expect(check(routes("10.244.0.0/23"))).toHaveLength(2);
     expect(check(routes("10.0.0.0/8"))[0]).toBe(
@@ -77,7 +77,7 @@ describe("the networks of a cluster that was made before", () => {
     );
   });
 
-  test("can't be used where its pods could not be reached", () => {
+  test("are refused if its pods would be unreachable", () => {
     expect(() => check(routes("10.244.1.0/24"))).toThrow(
       "10.244.1.0/24, where this cluster's pods are, is a network that tun0 of this machine leads to",
     );
@@ -87,8 +87,8 @@ describe("the networks of a cluster that was made before", () => {
   });
 });
 
-describe("what a machine uses", () => {
-  test("is what its routes lead to, of every table, and not what they stop", () => {
+describe("the ranges in use on a machine", () => {
+  test("include the destinations of routes in every table, but not blocked ones", () => {
     const printed = [
       { dst: "default", gateway: "192.0.2.1", dev: "eth0" },
       { dst: "100.64.0.0/10", dev: "tailscale0", table: "52" },
@@ -109,19 +109,19 @@ describe("what a machine uses", () => {
     ]);
   });
 
-  test("is also where its name servers are", () => {
+  test("include the addresses of its DNS servers", () => {
     expect(nameServers("# nameserver 10.0.0.1\nnameserver 10.96.0.53\nnameserver ::1\nsearch x\n nameserver\t10.1.1.1 \n")).toEqual([
       "10.96.0.53",
       "10.1.1.1",
     ]);
   });
 
-  test("is told without those that others hold, as nftables wants it", () => {
+  test("are listed without nested ranges, as nftables requires", () => {
     const all = ["10.1.0.0/16", "10.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12"].map(parseCidr);
     expect(outermost(all)).toEqual([all[1]!, all[3]!]);
   });
 
-  test("is read from the table of a cluster that left no note", () => {
+  test("are read from the nftables table of a cluster without networks.json", () => {
     const table = `		meta mark & 0x00004000 == 0x00004000 meta mark set meta mark ^ 0x00004000 masquerade fully-random
 		ip saddr 10.40.0.0/16 ip daddr != 10.40.0.0/16 ip daddr != 224.0.0.0/4 masquerade fully-random
 		ip daddr @cluster-ips reject

@@ -18,7 +18,7 @@ type Kind = keyof Networks;
 
 interface Range {
   within: Network;
-  /** Length of the prefixes that are taken from it. */
+  /** The prefix length of the CIDRs taken from the range. */
   bits: number;
 }
 
@@ -82,7 +82,7 @@ const networkKindsV6: Record<Kind, Source> = {
 
 const clashOf = (cidr: Network, claims: readonly Claim[]) => claims.find((c) => overlaps(c.cidr, cidr));
 
-/** "holds 10.100.1.0/24, a network that vpn0 of this machine leads to" */
+/** Describes an overlap: "holds 10.100.1.0/24, a network that vpn0 of this machine leads to". */
 function describeOverlap(cidr: Network, { cidr: other, by }: Claim): string {
   if (other.prefix === cidr.prefix) return `is ${by}`;
   return `${other.prefix < cidr.prefix ? "lies in" : "holds"} ${formatNetwork(other)}, ${by}`;
@@ -110,7 +110,7 @@ export interface Choice extends Networks {
   notes: string[];
 }
 
-/** The networks of a new cluster. `given` are the user's own; one that clashes throws a UsageError with a free one. */
+/** Chooses a new cluster's CIDRs. If one of the user's (`given`) conflicts, throws a UsageError that suggests a free one. */
 export function chooseNetworks(given: Partial<Networks>, claims: readonly Claim[], family: Family = "IPv4"): Choice {
   const sources = family === "IPv4" ? networkKinds : networkKindsV6;
   const taken = [...claims];

@@ -9,7 +9,7 @@ describe("the port", () => {
   ]);
   const holder = (port: number) => taken.get(port);
 
-  test("is the next free one where another has the usual one, and that is told", () => {
+  test("is the next free one if the default is taken, with a note", () => {
     expect(choosePort(6443, false, holder)).toEqual({
       port: 6445,
       notes: ["the apiserver gets port 6445, because haproxy, process 7 has 6443"],
@@ -19,13 +19,13 @@ describe("the port", () => {
     expect(choosePort(65_535, false, () => "x")).toMatchObject({ port: 0 });
   });
 
-  test("is refused where the user asked for one that is taken", () => {
+  test("is refused if the user asked for one that is taken", () => {
     expect(() => choosePort(6444, true, holder)).toThrow(
       "apiServer.port 6444 is in use by another process (the kubun cluster in /a): choose another port, such as 6445",
     );
   });
 
-  test("is taken by who listens on it, as the kernel tells", () => {
+  test("is reported with the process that listens on it", () => {
     const head = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n";
     const line = (address: string, state: string) =>
       `   0: ${address} 00000000:0000 ${state} 00000000:00000000 00:00000000 00000000     0        0 4711 1\n`;

@@ -1,9 +1,9 @@
 import { SpecError } from "../model/spec-error.ts";
 
-/** How many ports after the wanted one are looked at. */
+/** How many ports after the wanted one are tried. */
 const NEIGHBOURHOOD = 100;
 
-/** The wanted port if it is free, and otherwise one after it; `asked` says that only this one will do. */
+/** Returns the wanted port if it is free, and otherwise a later one. With `asked`, only the wanted port is accepted. */
 export function choosePort(
   wanted: number,
   asked: boolean,
@@ -14,7 +14,7 @@ export function choosePort(
   const last = Math.min(wanted + NEIGHBOURHOOD, 65535);
   let port = wanted + 1;
   while (port <= last && holder(port) !== undefined) port++;
-  // Any free one, where all of them are taken.
+  // If all of them are taken, any free port is used.
   if (port > last) port = 0;
   if (asked)
     throw new SpecError(

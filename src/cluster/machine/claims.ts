@@ -45,7 +45,7 @@ export function claimsOfRoutes(routes: readonly Route[]): Claim[] {
   });
 }
 
-/** Name servers of a resolv.conf. */
+/** The DNS servers in a resolv.conf. */
 export const nameServers = (resolvConf: string): string[] =>
   [...resolvConf.matchAll(/^\s*nameserver\s+(\d+\.\d+\.\d+\.\d+)\s*$/gm)].map((m) => m[1]!);
 

@@ -8,11 +8,11 @@ import { clockBehind, clockProblem, installTime, validitiesOf } from "./clock-ch
 const HOUR = 3_600_000;
 const at = (text: string) => Date.parse(`${text}Z`);
 
-test("a clock before or after the certificates is told in words", () => {
+test("a clock outside the certificates' validity is reported", () => {
   const authority = { from: at("2026-01-01T10:00"), to: at("2036-01-01T10:00") };
   const leaf = { from: at("2026-06-01T10:00"), to: at("2027-06-01T10:00") };
   expect(clockProblem(at("2026-07-01T00:00"), [authority, leaf])).toBeUndefined();
-  // A leaf that has ended is renewed.
+  // An expired leaf certificate is simply renewed.
   expect(clockProblem(at("2028-07-01T00:00"), [authority, leaf])).toBeUndefined();
   expect(clockProblem(at("2026-02-01T00:00"), [authority, leaf])).toStartWith(
     "this machine's clock says 2026-02-01 00:00 UTC, and the cluster's certificates are valid from 2026-06-01 10:00 on: set the clock",
@@ -21,7 +21,7 @@ test("a clock before or after the certificates is told in words", () => {
   expect(clockProblem(0, [])).toBeUndefined();
 });
 
-test("certificates are valid for a day before they were made, and damaged ones are left out", async () => {
+test("certificates are backdated by a day, and damaged ones are skipped", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-clock-"));
   try {
     const pki = Pki.open(dir);
@@ -36,7 +36,7 @@ test("certificates are valid for a day before they were made, and damaged ones a
   }
 });
 
-test("a clock that is older than the program is told", () => {
+test("a clock that is behind the program's install time is reported", () => {
   expect(clockBehind(Date.now(), installTime())).toBeUndefined();
   expect(clockBehind(at("1970-01-01T00:02"), installTime())).toStartWith(
     "this machine's clock says 1970-01-01 00:02 UTC, before this copy of kubun was written",

@@ -52,7 +52,7 @@ export function processOf({ inode }: Listener): string | undefined {
       if (!files.some((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`) === `socket:[${inode}]`)) continue;
       return `${readFileSync(`/proc/${pid}/comm`, "utf8").trim()}, process ${pid}`;
     } catch (error) {
-      // Another user's, or ended between the reads.
+      // The process belongs to another user, or has just exited.
       const { code = "" } = error as NodeJS.ErrnoException;
       if (!["EACCES", "EPERM", "ENOENT", "ESRCH"].includes(code)) throw error;
     }

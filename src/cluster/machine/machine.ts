@@ -6,7 +6,7 @@ import { restoreMounts } from "./shared-mounts.ts";
 import { ensureSysctl, restoreSysctls, setSysctl } from "./sysctls.ts";
 import { removeTransitTables } from "./transit.ts";
 
-/** Puts back what nodes changed, when no other cluster of this machine needs it. */
+/** Restores the settings that nodes changed, unless another cluster on this machine needs them. */
 export function restoreMachine(): void {
   if (isUsed()) return;
   restoreSysctls();

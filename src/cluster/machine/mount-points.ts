@@ -1,5 +1,5 @@
-// Empty directories that containers need on the machine to have a node's own directories mounted over them. Removing one would unmount
-// it in every container, so they stay until the last cluster stops.
+// Empty directories on the machine, over which containers mount a node's own directories. Removing one would unmount it
+// in every container, so they stay until the last cluster stops.
 
 import { appendFileSync, chmodSync, existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -68,7 +68,7 @@ export function neighbours(): Neighbour[] {
 const LOCK_EX = 2;
 const LOCK_FILE = "lock";
 
-/** Undefined for a user without a home directory. */
+/** Returns undefined for a user without a home directory. */
 function lockedDir(): string | undefined {
   if (!isMachineRoot()) return tryMakeStateDir();
   mkdirSync(SHARED_DIR, { recursive: true });
@@ -82,7 +82,7 @@ function lock(dir: string): number {
   const file = join(dir, LOCK_FILE);
   for (;;) {
     mkdirSync(dir, { recursive: true });
-    // Not the directory itself: whoever can open something can lock it, and so keep every `up` waiting.
+    // Lock a private file rather than the directory: any user who can open something can lock it, and block every `up`.
     const fd = openSync(file, "a", 0o600);
     check(libc().flock(fd, LOCK_EX), "flock");
     if (statSync(file, { throwIfNoEntry: false })?.ino === fstatSync(fd).ino) return fd;
@@ -90,7 +90,7 @@ function lock(dir: string): number {
   }
 }
 
-/** While it is held, no other `up` of this machine chooses networks or a port, so that two never take the same. */
+/** Takes the machine-wide lock on choosing CIDRs and ports, so that two clusters never get the same. */
 export function lockChoices(): Disposable | undefined {
   const dir = lockedDir();
   if (dir === undefined) return undefined;

@@ -21,7 +21,7 @@ export async function prepareForPods(dir: DataDir, cluster: ClusterFile, network
   delegateCgroupRoot();
   const inMemory = await mountRuntimeFs(dir);
   if (inMemory) progress.step({ name: "image storage", state: "ready", note: `in memory until ${remedy("down")}: ${inMemory}`, took: 0 });
-  // `down` finds a node, and what was made for it, by its directory.
+  // `down` finds a node and its resources by this directory.
   mkdirSync(nodeHome(dir, cluster, 0).dir, { recursive: true, mode: 0o700 });
 }
 

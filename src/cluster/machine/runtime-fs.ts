@@ -1,6 +1,6 @@
-// A file system for images and containers, where that of the data directory cannot hold an overlay:
-// overlayfs itself (any container), NFS, eCryptfs, shared folders of virtual machines.
-// Volumes and the API's objects stay in the data directory.
+// A file system for images and containers, where that of the data directory cannot hold an overlay: overlayfs itself
+// (any container), NFS, eCryptfs, directories shared with a virtual machine. Volumes and the API's objects stay in the
+// data directory.
 import {
   chmodSync,
   closeSync,
@@ -63,14 +63,14 @@ async function createImage(dir: DataDir): Promise<void> {
   }
 }
 
-/** Has the cluster use such a file system from now on. */
+/** Makes the cluster use such a file system from now on. */
 export const enableRuntimeFs = (dir: DataDir): void => void mkdirSync(dir.file(RUNTIME_FS), { recursive: true, mode: 0o700 });
 
-/** Mounts it, if the cluster has one and it is not mounted. Returns why it is in memory, if it is. */
+/** Mounts the cluster's image file system, if it has one. If that ends up in memory, returns the reason. */
 export async function mountRuntimeFs(dir: DataDir): Promise<string | undefined> {
   const mountPoint = dir.file(RUNTIME_FS);
   if (!existsSync(mountPoint) || mountTable().some((m) => m.mountPoint === mountPoint)) return undefined;
-  // One that holds images already is never replaced by memory.
+  // A disk image that already holds images is never replaced by a tmpfs.
   if (existsSync(imageOf(dir))) return void (await mountImage(imageOf(dir), mountPoint));
   try {
     if (!supportsDiskImage()) throw new Error(`a disk image needs ${LOOP_CONTROL} and mkfs.ext4`);

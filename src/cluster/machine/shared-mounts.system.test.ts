@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 
-/** Runs a program where mounts, and what is below /run, are its own. */
+/** Runs a program in its own mount namespace, with an empty /run. */
 async function alone(script: string): Promise<unknown> {
   const program = `import { restoreMachine } from "${join(import.meta.dir, "machine.ts")}";
     import { shareMounts } from "${join(import.meta.dir, "shared-mounts.ts")}";
@@ -17,7 +17,7 @@ async function alone(script: string): Promise<unknown> {
 }
 
 test.skipIf(lacks("root", "unshare"))(
-  "mounts of the machine are shared while clusters run, and as they were after the last one",
+  "the machine's mounts are shared while clusters run, and restored after the last one stops",
   async () => {
     const [before, meanwhile, oneLeft, after] = (await alone(`
     mkdirSync("/run/own/below", { recursive: true });

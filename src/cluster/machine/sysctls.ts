@@ -11,7 +11,7 @@ export type Sysctls = Readonly<Record<string, string>>;
 const originals = notes("sysctls.json");
 export const procFile = (key: string) => join("/proc/sys", key);
 
-/** What every host needs, also one that only forwards. */
+/** The forwarding sysctls that every host needs, even one without pods. */
 export const forwarding: Sysctls = { "net/ipv4/ip_forward": "1" };
 
 /** Enables IPv6 forwarding. A forwarding host ignores router advertisements unless accept_ra is 2, and would lose its default route. */

@@ -13,7 +13,7 @@ import { isRoot } from "../model/owner.ts";
 
 const log = logger("kubun");
 
-/** Seconds that pods get to stop at shutdown, and that `down` gets as a whole. */
+/** Seconds that pods get to stop at shutdown, and the timeout of the whole `down`. */
 const SHUTDOWN_GRACE = 30;
 const SHUTDOWN_TIMEOUT = 60;
 /** Milliseconds that systemd gets to answer, or to move this process. */
@@ -55,7 +55,7 @@ export async function leaveSession(cluster: Cluster): Promise<void> {
   }
 }
 
-/** Has systemd run `kubun down` when the machine shuts down. Logs a failure. */
+/** Makes systemd run `kubun down` when the machine shuts down. Logs a failure. */
 export async function stopAtShutdown(cluster: Cluster, dataDir: string): Promise<void> {
   if (!canManageUnits()) return;
   const unit = shutdownUnit(cluster);
@@ -81,7 +81,7 @@ export async function stopAtShutdown(cluster: Cluster, dataDir: string): Promise
       "true",
     ];
     const { code, stderr } = await run(create, { timeout: TIMEOUT });
-    // It is left from an earlier start after a crash or an upgrade.
+    // The unit is left from an earlier start, after a crash or an upgrade.
     if (code !== 0 && !existsSync(`/run/systemd/transient/${unit}`)) throw new Error(stderr.trim());
   } catch (error) {
     log.warn("Failed to create a systemd unit; running pods may delay a shutdown", { unit, err: error });

@@ -51,7 +51,7 @@ const transitBase = (links: readonly string[]): NftBase => ({
       hook: "filter hook forward priority filter",
       rules: [
         "ct state established,related accept",
-        // Services, and the ports that other programs publish.
+        // Accept traffic to Services, and to ports that other programs publish.
         "ct status dnat accept",
         ...clusterLinks.map((prefix) => `oifname "${prefix}*" accept`),
         ...links.map((link) => `iifname "${link}" drop`),

@@ -47,12 +47,12 @@ export const hostOf = (url: string): string => new URL(url).hostname.replace(/^\
 export async function chooseAddress(server: string | undefined, family: Family, before?: string): Promise<string | undefined> {
   const kept = before === undefined ? undefined : await uplinkWith(before);
   const host = server && hostOf(server);
-  // A DNS lookup can take seconds, and is not worth that to a machine that has its address.
+  // Skip the DNS lookup, which can take seconds, while the machine still has its address.
   const ip = !host || isIP(host) ? host : !kept && (await lookup(host, family === "IPv4" ? 4 : 6).catch(() => undefined))?.address;
   const { prefsrc, gateway } = ip && familyOf(ip) === family ? await routeTo(ip) : {};
   const routed = prefsrc === undefined ? undefined : await uplinkWith(prefsrc);
   if (kept) return routed && !gateway && routed.link !== kept.link ? routed.address : before;
-  // Between two leases, the only address may be that of Docker's bridge.
+  // Between two DHCP leases, the only address may be that of Docker's bridge.
   return routed?.address ?? (before === undefined || defaultRouteLink(family) ? nodeAddress(family) : undefined);
 }
 

@@ -43,6 +43,6 @@ export const backupSettings = {
   backupTo: clusterSetting("backup.to", "restart", absolute(destination)),
   backupKeep: clusterSetting("backup.keep", "restart", integer("N", 14, "number of scheduled backups to keep", [1, 100_000])),
   backupVolumes: clusterSetting("backup.volumes", "restart", bool(false, "include the contents of volumes in scheduled backups")),
-  // Not a path of the spec, which would be copied into every backup and to other control planes.
+  // This is not marked as a path, because those are copied into every backup and to other control planes.
   backupS3Config: clusterSetting("backup.s3Config", "restart", absolute(s3Config)),
 };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { checkPair, parseCidr } from "./cidr.ts";
 
-test("a network with host bits set is refused with the one that was meant", () => {
+test("a CIDR with host bits set is rejected with a suggestion", () => {
   expect(() => parseCidr("10.1.2.3/16")).toThrow("did you mean 10.1.0.0/16?");
   expect(parseCidr("10.96.0.0/12")).toEqual({ family: "IPv4", base: 0x0a600000n, prefix: 12 });
 });

@@ -1,9 +1,9 @@
-// CIDRs as `up` takes them from its user.
+// Parses and checks the CIDRs that users give to `up`.
 
 import { formatNetwork, type Network, networkOf, overlaps, parseAddress, widthOf } from "../../api/rules/ip.ts";
 import { SpecError } from "./spec-error.ts";
 
-/** Reads "10.244.0.0/16" or "fd00:10:244::/56". Throws a RangeError, also for an address in a network. */
+/** Parses "10.244.0.0/16" or "fd00:10:244::/56". Throws a RangeError if it is invalid or has host bits set. */
 export function parseCidr(text: string): Network {
   const [ip = "", prefix = "", rest] = text.split("/");
   const address = parseAddress(ip);

@@ -37,7 +37,7 @@ export interface Worker {
   ca: string;
   /** The node's address at its last start. */
   address: string;
-  /** As they were last fetched. */
+  /** The cluster's settings when they were last fetched. */
   settings: ClusterSettings;
 }
 
@@ -48,7 +48,7 @@ export interface RunState {
   startTime: string;
   server: string;
   kubeconfig: string;
-  /** Every file that a start wrote it to, for `down --purge`. */
+  /** Every file to which a start wrote the admin kubeconfig, for `down --purge`. */
   kubeconfigs?: string[];
   /** The MTU of the cluster's links. DEFAULT_MTU where absent. */
   linkMtu?: number;

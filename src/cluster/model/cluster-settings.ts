@@ -1,7 +1,7 @@
 // The part of a ClusterSpec that nodes need.
 import type { ClusterSpec } from "./spec.ts";
 
-/** The same on every node. The control plane publishes them in the cluster. */
+/** The settings that are the same on every node. The control plane publishes them in the cluster. */
 export interface ClusterSettings
   extends Pick<
     ClusterSpec,

@@ -21,14 +21,14 @@ const dir = realpathSync(mkdtempSync(join(tmpdir(), "state-")));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 const wanted = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local" };
 
-test("a cluster behind a link is the one that it leads to", () => {
+test("a symbolic link selects the cluster at its target", () => {
   symlinkSync(join(dir, "disk/later"), join(dir, "link"));
   const made = new DataDir(join(dir, "link")).create(wanted);
   expect(new DataDir(join(dir, "disk/later")).read()?.id).toBe(made.id);
   expect(new DataDir(join(dir, "link")).read()?.id).toBe(made.id);
 });
 
-test("a copy is told from the cluster that it was made of, and a moved folder is the cluster", () => {
+test("a copied data directory is rejected, and a moved one is accepted", () => {
   const [first, second] = [join(dir, "original"), join(dir, "copy")];
   const { id } = new DataDir(first).create(wanted);
   cpSync(first, second, { recursive: true });
@@ -39,7 +39,7 @@ test("a copy is told from the cluster that it was made of, and a moved folder is
   expect(new DataDir(second).read()?.id).toBe(id);
 });
 
-test("purging deletes what is the cluster's, and names what is not", async () => {
+test("purging deletes the cluster's files, and lists the others", async () => {
   const data = new DataDir(join(dir, "purged"));
   data.create(wanted);
   for (const name of ["pki/etcd", "etcd/wal", "log", "node/kubelet", "node2", "control-plane1", "notes"])
@@ -54,7 +54,7 @@ test("purging deletes what is the cluster's, and names what is not", async () =>
   expect(existsSync(plain.path)).toBe(false);
 });
 
-test.skipIf(lacks("root"))("a disk of its own can be the data folder, and stays mounted", async () => {
+test.skipIf(lacks("root"))("the data directory can be a mount point, and stays mounted", async () => {
   const disk = join(dir, "own-disk");
   mkdirSync(disk);
   mount("tmpfs", disk, "tmpfs", 0);
@@ -69,7 +69,7 @@ test.skipIf(lacks("root"))("a disk of its own can be the data folder, and stays 
   }
 });
 
-test("a folder that can't work is refused at once, and nothing is made", () => {
+test("an unusable directory is rejected at once, and nothing is created", () => {
   const deep = join(dir, ...Array.from({ length: 16 }, () => "x".repeat(200)));
   expect(() => new DataDir(deep).create(wanted)).toThrow("is too long: it has");
   expect(() => new DataDir(join(dir, "caf\uFFFD"))).toThrow("is not UTF-8: rename it, or choose another directory");
@@ -78,7 +78,7 @@ test("a folder that can't work is refused at once, and nothing is made", () => {
   expect(readdirSync(dir).filter((name) => /^(x|caf)/.test(name))).toEqual([]);
 });
 
-test("sockets go where their paths fit and the user may write", () => {
+test("sockets are placed in a writable directory with a short enough path", () => {
   const long = join(dir, "y".repeat(100));
   mkdirSync(long);
   expect(chooseSocketDir(["", long, join(dir, "missing"), "/tmp"])).toBe("/tmp");

@@ -104,7 +104,7 @@ export class DataDir {
     const saved = this.read();
     if (saved?.pid === undefined) return saved;
     const starting = readableJson<ClusterFile>(startFileOf(saved.runDir));
-    // Once more, since the start may have succeeded meanwhile.
+    // Read again, since the start may have succeeded meanwhile.
     return starting?.pid === saved.pid ? starting : this.read();
   }
 
@@ -112,7 +112,7 @@ export class DataDir {
   #checkCopy({ path, id }: ClusterFile): void {
     if (path === undefined || path === this.path) return;
     const originalFile = join(path, "cluster.json");
-    // Moved, or shown at two places by a bind mount.
+    // The directory was moved, or is visible at two paths through a bind mount.
     if (!existsSync(originalFile) || statSync(originalFile).ino === statSync(this.file("cluster.json")).ino) return;
     if ((JSON.parse(readFileSync(originalFile, "utf8")) as Partial<ClusterFile>).id !== id) return;
     throw new UsageError(
@@ -120,7 +120,7 @@ export class DataDir {
     );
   }
 
-  /** Creates the directory and its record. Throws UsageError if it holds anything but, for a machine that joins, kept volumes. */
+  /** Creates the directory and its record. Throws UsageError unless it is empty. A joining machine may have kept volumes there. */
   create(config: Omit<ClusterFile, keyof ReturnType<typeof newIdentity>>): ClusterFile {
     if (Buffer.byteLength(this.path) > MAX_PATH)
       throw new UsageError(
@@ -181,7 +181,7 @@ export class DataDir {
     if (owner === undefined || !isRoot()) return;
     using place = openWithoutLinks(this.path);
     const { uid, mode } = statSync(place.path);
-    // A directory that somebody created beforehand, for all users to enter, keeps its permissions.
+    // An existing directory that all users can enter keeps its permissions.
     if (uid === 0 && (mode & 0o001) === 0) {
       chmodSync(place.path, 0o1700);
       share(this.path, owner, Access.all);
@@ -209,7 +209,7 @@ export class DataDir {
     return isNodeDir(name) && readableNames(this.file(name)).join() === "volumes";
   }
 
-  /** The paths to delete of an entry, so that only volumes are left. */
+  /** Returns the paths to delete below an entry so that only volumes remain. */
   #withoutVolumes(name: string): string[] {
     if (!isNodeDir(name) || readableNames(this.file(name, "volumes")).length === 0) return [name];
     return readdirSync(this.file(name)).flatMap((child) => (child === "volumes" ? [] : join(name, child)));

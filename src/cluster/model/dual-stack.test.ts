@@ -3,7 +3,7 @@ import { checkIPv6, checkNodesV6, hostsV6, nodeV6, rangesOf, readPair } from "./
 
 const own = { podCidr: "fd00:10:244::/56", serviceCidr: "fd00:10:96::/112" };
 
-test("a flag has a network of IPv4, and one of IPv6 behind a comma", () => {
+test("a flag takes an IPv4 CIDR, and an IPv6 one after a comma", () => {
   expect(readPair("10.244.0.0/16")).toEqual({ primary: "10.244.0.0/16" });
   expect(readPair("10.244.0.0/16,fd00:10:0244::/56")).toEqual({ primary: "10.244.0.0/16", ipv6: "fd00:10:244::/56" });
   expect(readPair("FD00:0::/56")).toEqual({ primary: "fd00::/56" });
@@ -18,7 +18,7 @@ test("a flag has a network of IPv4, and one of IPv6 behind a comma", () => {
     expect(() => readPair(text)).toThrow(RangeError);
 });
 
-test("networks of IPv6 that a cluster can't have are refused, and what is wrong is said", () => {
+test("invalid IPv6 CIDRs are rejected with the reason", () => {
   const check =
     (change: Partial<typeof own> | { podCidr: undefined }, others: (typeof own)[] = []) =>
     () =>
@@ -33,7 +33,7 @@ test("networks of IPv6 that a cluster can't have are refused, and what is wrong 
   );
 });
 
-test("each node has a part of the pods' network, and their hosts the last one", () => {
+test("each node gets a subnet of the pod CIDR, and the hosts get the last one", () => {
   expect(nodeV6(own.podCidr, 0)).toEqual({ podCidr: "fd00:10:244::/64", address: "fd00:10:244::1" });
   expect(nodeV6(own.podCidr, 2)).toEqual({ podCidr: "fd00:10:244:2::/64", address: "fd00:10:244:2::1" });
   expect([hostsV6(own), hostsV6({ podCidr: "fd00::/64" }), hostsV6()]).toEqual(["fd00:10:244:ff::/64", undefined, undefined]);

@@ -1,12 +1,11 @@
-// The second networks of a cluster, of IPv6, which `--pod-cidr` and `--service-cidr`
-// take behind the first ones.
+// A dual-stack cluster's IPv6 CIDRs, which follow the IPv4 ones in `--pod-cidr` and `--service-cidr`.
 
 import { UsageError } from "../../api/options/usage-error.ts";
 import { addressIn, familyOf, formatNetwork, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { checkPair, parseCidr } from "./cidr.ts";
 import { SpecError } from "./spec-error.ts";
 
-/** Both where a cluster has dual stack. */
+/** Both are set in a dual-stack cluster. */
 export interface NetworksV6 {
   podCidr?: string | undefined;
   serviceCidr?: string | undefined;
@@ -40,7 +39,7 @@ export const hasIPv6 = (cluster: Pick<Ranges, "podCidr" | "ipv6">): boolean => c
 export const rangesOf = (cluster: Ranges, kind: keyof NetworksV6): string[] =>
   [cluster[kind], cluster.ipv6?.[kind]].filter((text) => text !== undefined);
 
-/** Throws a UsageError for networks of IPv6 that a new cluster can't have. `others` are those of clusters that run here. */
+/** Throws a UsageError if a new cluster cannot use these IPv6 CIDRs. `others` are those of this machine's running clusters. */
 export function checkIPv6({ podCidr, serviceCidr }: NetworksV6, others: readonly NetworksV6[]): void {
   if (podCidr === undefined && serviceCidr === undefined) return;
   if (podCidr === undefined || serviceCidr === undefined)
@@ -52,7 +51,7 @@ export function checkIPv6({ podCidr, serviceCidr }: NetworksV6, others: readonly
         throw new UsageError(`${own} overlaps ${other}, which another kubun cluster on this machine uses: choose another CIDR`);
 }
 
-/** Throws a UsageError for more nodes than the pods' network of IPv6 has parts for. The last part is the hosts'. */
+/** Throws a UsageError if the IPv6 pod CIDR has too few subnets for the nodes. The last subnet is reserved for the hosts. */
 export function checkNodesV6({ podCidr }: NetworksV6, nodes: number): void {
   if (podCidr === undefined || nodes === 1) return;
   const most = 2 ** (64 - parseNetwork(podCidr).prefix) - 1;
@@ -62,13 +61,13 @@ export function checkNodesV6({ podCidr }: NetworksV6, nodes: number): void {
     );
 }
 
-/** The n-th node's share of the pods' network, and its own address there. */
+/** The n-th node's subnet of the IPv6 pod CIDR, and its own address in it. */
 export function nodeV6(podCidr: string, index: number): { podCidr: string; address: string } {
   const share = formatNetwork(nthSubnet(parseNetwork(podCidr), 64, index));
   return { podCidr: share, address: addressIn(share, 1) };
 }
 
-/** The hosts' network: the last part of the pods'. Undefined where that has one part alone. */
+/** The hosts' IPv6 network, which is the last subnet of the pod CIDR. Undefined if that has only one subnet. */
 export function hostsV6({ podCidr }: NetworksV6 = {}): string | undefined {
   const all = podCidr === undefined ? undefined : parseNetwork(podCidr);
   return all && all.prefix < 64 ? formatNetwork(nthSubnet(all, 64, 2 ** (64 - all.prefix) - 1)) : undefined;

@@ -9,7 +9,7 @@ import { isLinux } from "../../platform/system.ts";
 /** The file is a mount point, its directory is read-only, or this user cannot give a new file its owner or attributes. */
 const cannotReplace = new Set(["EBUSY", "EACCES", "EROFS", "EPERM", "EINVAL", "ENOTSUP"]);
 
-/** Returns false if no equal file can take its place. */
+/** Replaces the file atomically. Returns false if the new file cannot have the same metadata. */
 function tryReplace(file: string, { uid, gid, mode }: Stats, text: string): boolean {
   try {
     writeDurable(file, text, 0o600, (fd) => {

@@ -5,7 +5,7 @@ import { toBytes } from "../../api/quantity.ts";
 import type { Setting } from "./setting.ts";
 import { clusterSetting } from "./setting.ts";
 
-/** In the directory of each control plane. */
+/** The history's subdirectory in each control plane's directory. */
 export const HISTORY_DIR = "history";
 
 const size: Option<string> = {
@@ -19,7 +19,7 @@ const size: Option<string> = {
 
 export const historySize: Setting<string> = clusterSetting("apiServer.historySize", "restart", size);
 
-/** For the API server. Deletes the history of a cluster that is to have none. */
+/** Returns the API server's history options. If history is disabled, deletes the existing one. */
 export function historyOptions(spec: { historySize?: string }, dir: string | undefined): { dir: string; maxBytes: number } | undefined {
   const maxBytes = toBytes(spec.historySize ?? size.fallback);
   if (dir !== undefined && maxBytes === 0) rmSync(dir, { recursive: true, force: true });

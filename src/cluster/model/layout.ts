@@ -11,7 +11,7 @@ interface Entry {
 export const NODE_DIR = "node\\d*";
 export const PLANE_DIR = "control-plane\\d+";
 
-/** By a regular expression for each component of the path. A row covers all below it, unless a later row says otherwise. */
+/** Each row has a regular expression for each path component, and covers everything below it unless a later row overrides it. */
 const layout: Readonly<Record<string, Entry>> = {
   "cluster\\.json": {},
   "membership\\.json": {},

@@ -7,13 +7,13 @@ import { restartDelay } from "../processes/back-off.ts";
 import { DataDir } from "./data-dir.ts";
 import { nodeHomes, nodeName, podCidrOf } from "./node-layout.ts";
 
-test("the first node has the machine's name, the others a number behind it", () => {
+test("the first node has the machine's name, and the others add a number", () => {
   const name = nodeNameOf(hostname());
   expect([0, 1, 9].map((index) => nodeName({}, index))).toEqual([name, `${name}-2`, `${name}-10`]);
   expect(nodeName({ nodeName: "before" }, 1)).toBe("before-2");
 });
 
-test("what a machine may be called and a node may not becomes a name that it may have", () => {
+test("a hostname that is not a valid node name is sanitized", () => {
   const names = ["Anna", "ANNAS_PC", "pc.home.arpa", "-a_-.b", "Büro", "___"].map((host) => nodeNameOf(host));
   expect(names).toEqual(["anna", "annas-pc", "pc.home.arpa", "a.b", "b-ro", "node"]);
 });
@@ -26,12 +26,12 @@ test("a host name of 64 characters gives node names that are distinct and valid 
   expect(nodeNameOf(host.slice(1))).toBe(host.slice(1));
 });
 
-test("each node has a /24 of the pod network, and too small a network is told", () => {
+test("each node gets a /24 of the pod CIDR, and a CIDR that is too small is rejected", () => {
   expect([podCidrOf("10.244.0.0/16", 0), podCidrOf("10.244.0.0/16", 255)]).toEqual(["10.244.0.0/24", "10.244.255.0/24"]);
   expect(() => podCidrOf("10.244.0.0/23", 2)).toThrow("networking.podCIDR 10.244.0.0/23 has no /24 left for node 3");
 });
 
-test("the data directory tells which nodes there were", () => {
+test("the data directory shows which nodes existed", () => {
   const path = mkdtempSync(join(tmpdir(), "kubun-nodes-"));
   try {
     for (const name of ["node", "node3", "node10", "log", "nodes", "node1x"]) mkdirSync(join(path, name));
@@ -47,6 +47,6 @@ test("the data directory tells which nodes there were", () => {
   }
 });
 
-test("a node that keeps ending is started less and less often, up to twice a minute", () => {
+test("a node that keeps exiting is restarted with a backoff of up to 30 s", () => {
   expect([0, 1, 2, 8, 9, 100].map(restartDelay)).toEqual([100, 200, 400, 25_600, 30_000, 30_000]);
 });

@@ -1,5 +1,4 @@
-// The nodes of a cluster: their names, their networks, and where each keeps its
-// things.
+// The names, CIDRs and directories of a cluster's nodes.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { addressIn, formatNetwork, nthSubnet, parseNetwork } from "../../api/rules/ip.ts";
@@ -17,7 +16,7 @@ interface Folder {
   file(...parts: string[]): string;
 }
 
-/** A node's name. It stays when the machine gets another: pods belong to a node by its name. */
+/** A node's name. It survives a change of the hostname, because pods refer to their node by name. */
 export function nodeName({ nodeName: first = nodeNameOf() }: Pick<ClusterFile, "nodeName">, index: number): string {
   const suffix = index === 0 ? "" : `-${index + 1}`;
   return shortened(first, MAX_NODE_NAME - suffix.length) + suffix;
@@ -38,7 +37,7 @@ export const firstPodCidrs = ({ podCidr, ipv6 }: Pick<ClusterFile, "podCidr" | "
   ...(ipv6?.podCidr ? [nodeV6(ipv6.podCidr, 0).podCidr] : []),
 ];
 
-/** The address of the first node: the machine's on the bridge of its pods. */
+/** The first node's address, which is the machine's address on the pod bridge. */
 export const firstNodeIp = (clusterPodCidr: string): string => addressIn(podCidrOf(clusterPodCidr, 0), 1);
 
 /** The first node's InternalIP. */
@@ -61,11 +60,11 @@ export const RUNTIME_FS = "runtime-fs";
 
 export interface NodeHome {
   index: number;
-  /** Folder of what outlives a start. */
+  /** The directory for persistent state. */
   dir: string;
   /** Directory of images and containers; the same as `dir` in most clusters. */
   runtimeDir: string;
-  /** Short folder for sockets. */
+  /** A directory with a short path, for sockets. */
   runDir: string;
   cgroupRoot: string;
 }

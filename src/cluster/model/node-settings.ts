@@ -5,7 +5,7 @@ import type { ClusterSettings } from "./cluster-settings.ts";
 import { nodeName } from "./node-layout.ts";
 import type { RuntimeKind } from "./spec.ts";
 
-/** Its own arguments take precedence over those of the cluster. Neither name a configuration file: see `expandNodeArguments`. */
+/** The node's arguments take precedence over the cluster's. Neither names a configuration file: see `expandNodeArguments`. */
 export interface NodeSettings extends Pick<ClusterFile, "kubeletArgs" | "proxyArgs"> {
   cluster: ClusterSettings;
   runtime: RuntimeKind;

@@ -33,7 +33,7 @@ function parseTaint(text: string): core.Taint {
   return { key, ...(value ? { value } : {}), effect: effect as core.TaintEffect };
 }
 
-/** Of `up` and `join`. */
+/** The node flags of `up` and `join`. */
 export const nodeFlags = {
   nodeName: machineSetting("nodes.name", "never", {
     ...optionalText("NAME", "name of this machine's node (default: the hostname)"),

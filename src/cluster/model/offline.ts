@@ -5,7 +5,7 @@ import { StatusError } from "../../api/status.ts";
 /** Milliseconds that a node which can start without the API server waits for it. */
 const OFFLINE_TIMEOUT = 5000;
 
-/** The result of a request, or `stored` if there is any and the API server does not answer. A refusal is an answer. */
+/** Returns the result of a request, or `stored` if there is one and the API server is unreachable. A rejected request still throws. */
 export async function orStored<T>(request: Promise<T>, stored: T | undefined, timeout = OFFLINE_TIMEOUT): Promise<T> {
   if (stored === undefined) return request;
   const answered = request.catch((error: unknown) => {

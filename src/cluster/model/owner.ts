@@ -25,8 +25,8 @@ export function parseOwner(text: string): Owner {
 export const Access = { search: 1, read: 4, list: 5, connect: 6, all: 7 } as const;
 
 /**
- * Gives the owner access to something of root's. Throws if any part of the path is a
- * symbolic link, or the file has a second name: a user could have put either there.
+ * Gives the owner access to a root-owned file. Throws for a symbolic link in the path or a hard-linked file, since a
+ * user could have planted either.
  */
 export function share(path: string, owner: Owner | undefined, access: number): void {
   if (owner === undefined || !isRoot()) return;
@@ -43,8 +43,7 @@ export function shareOpenFile(fd: number, owner: Owner | undefined, access: numb
 
 /**
  * Creates a directory and its missing parents, which belong to whoever owns the directory above them.
- *
- * @param user gets them instead below a shared directory, such as /tmp
+ * @param user owns them instead if they are below a shared directory, such as /tmp
  */
 export function makeDirectories(path: string, user?: Owner): void {
   if (existsSync(path)) return;
@@ -53,12 +52,12 @@ export function makeDirectories(path: string, user?: Owner): void {
   const above = statSync(parent.path);
   const isShared = above.mode & 0o002 || (above.mode & 0o020 && above.gid !== 0);
   const { uid, gid } = user && isShared ? user : above;
-  // Other users have to pass through root's, to reach what is shared with them.
+  // Other users must be able to traverse root's directories to reach the files shared with them.
   using made = parent.ensureDirectory(basename(path), uid === 0 ? 0o755 : 0o750);
   if (isRoot()) chownSync(made.path, uid, gid);
 }
 
-/** Under sudo, gives a file that this process has just created for the user to them. */
+/** Under sudo, makes the invoking user the owner of a file that this process has just created. */
 export function giveToSudoUser(fd: number): void {
   const user = sudoUser();
   try {
@@ -74,7 +73,7 @@ export async function giveTree(dir: string, user: Owner | undefined): Promise<vo
   if (user) await mustRun(["chown", "-hR", `${user.uid}:${user.gid}`, "--", dir]);
 }
 
-/** For programs and caches, which must stay root's in root's directories: `giveToSudoUser` only where that user can write. */
+/** Calls `giveToSudoUser` only in directories that the user can write to. Programs and caches in root's directories must stay root's. */
 export const giveIfUsersDirectory =
   (dir: string) =>
   (fd: number): void => {

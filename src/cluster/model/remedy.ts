@@ -24,14 +24,14 @@ export interface Subject {
   readonly isImplicit?: boolean;
 }
 
-/** What the owner of a cluster that root runs can do without sudo. */
+/** The commands that the owner of a root-run cluster can use without sudo. */
 const OWNER_MAY = /^(status|logs|image|console|config|kubeconfig|kubectl|history|flows|fault|clock|(token|machines) list)\b/;
-/** These have no --name. */
+/** The commands that have no --name flag. */
 const BY_DIRECTORY = /^(join|leave)\b/;
 
 let current: Subject | undefined;
 
-/** A process of kubun works on one cluster. Whatever selects that cluster calls this, so that no message can leave it out. */
+/** Sets the one cluster that this process works on. Code that selects a cluster calls this, so that every message names it. */
 export function setSubject(subject: Subject): void {
   current = subject;
 }
@@ -106,7 +106,7 @@ export function startRemedy(subject: Subject | undefined = current): string {
 export const stopRemedy = (id: string, dataDir: string | undefined): string =>
   remedy("down", dataDir === undefined ? { path: `/run/kubun/${id}`, name: id } : { path: dataDir });
 
-/** The ways out for a setting that is fixed when a cluster is created. */
+/** The remedies for changing a setting that is fixed when a cluster is created. */
 export const recreateRemedy = (subject: Subject | undefined = current): string =>
   subject && roleOf(storedCluster(subject)) !== "first"
     ? `leave the flag out, or run ${remedy("leave", subject)} first`

@@ -1,4 +1,4 @@
-// Parsers of the values of cluster settings. Each throws an Error that says what would be right.
+// Parsers of the values of cluster settings. Each throws an Error that describes the valid values.
 
 import { isIP } from "node:net";
 import type { Option } from "../../api/options/option.ts";
@@ -29,7 +29,7 @@ type Row<T> = Option<T> & Partial<Setting<T>>;
 
 const scalar = { type: ["string", "number", "boolean"] };
 
-/** `--apiserver-arg` and its like. The component's own tables validate the values, and are loaded only if there are any. */
+/** Parses `--apiserver-arg` and similar flags. The component's own tables validate the values, and are loaded only if there are any. */
 export const argumentsOf = (command: string, component: string, example: string): Row<readonly string[]> => ({
   flag: `${command}-arg`,
   placeholder: "FLAG=VALUE",

@@ -83,7 +83,7 @@ export function withSpec<C extends ClusterSpec, S extends ClusterSpec>(cluster: 
   return withoutUndefined({ ...cluster, ...cleared, ...spec });
 }
 
-/** "max-pods" of "max-pods=250". */
+/** The name in a list item: "max-pods" for "max-pods=250". */
 export const itemName = (item: unknown): string => String(item).split("=")[0]!;
 
 /** Whether two values of a row mean the same. In a list, only the order of items with the same name matters. */
@@ -94,7 +94,7 @@ export function isSameValue(key: SettingKey, ...values: [unknown, unknown]): boo
   return isDeepStrictEqual(a, b);
 }
 
-/** For another process. JSON would drop the rows that are reset. */
+/** Encodes the values for another process. Plain JSON would drop the rows that are reset. */
 export const encodeValues = (values: SpecValues): string => JSON.stringify(Object.entries(values));
 
 export const decodeValues = (text: string): SpecValues =>

@@ -122,7 +122,7 @@ export type SettingKey = keyof typeof specSettings;
 
 export const settingRows = Object.entries(specSettings) as readonly [SettingKey, Setting<unknown>][];
 
-/** For the template of a SpecError. */
+/** A setting's field path, for the template of a SpecError. */
 export const fieldOf = (key: SettingKey): string => `{${specSettings[key].field}}`;
 
 /**
@@ -151,13 +151,13 @@ export type RuntimeKind = "embedded" | "containerd" | "external" | "none";
 
 export type NetworkChoice = { name: "bridge" | "calico" | "none" } | { name: "flannel"; backend: "vxlan" | "host-gw" | "udp" };
 
-/** An etcd that somebody else runs. Files are absolute paths. */
+/** An external etcd. Files are absolute paths. */
 export interface EtcdSettings {
   servers: string[];
   caFile?: string;
   certFile?: string;
   keyFile?: string;
-  /** Where objects begin in it. */
+  /** The key prefix of the cluster's objects. */
   prefix: string;
 }
 
@@ -166,7 +166,7 @@ export interface ClusterSpec extends SpecSettings {
   /** This and `serviceCidr` are IPv6 in an IPv6-only cluster, and IPv4 in all others. */
   podCidr: string;
   serviceCidr: string;
-  /** With dual stack. */
+  /** Set in a dual-stack cluster. */
   ipv6?: NetworksV6;
   clusterDomain: string;
   /** How pods of different nodes reach each other. A bridge where absent. */
@@ -176,7 +176,7 @@ export interface ClusterSpec extends SpecSettings {
   runtimeEndpoint?: string;
   /** Absent for the built-in etcd. */
   etcd?: EtcdSettings;
-  /** Of the keys in the built-in etcd, where it is not the default. */
+  /** The key prefix in the built-in etcd, if it is not the default. */
   storePrefix?: string;
   /** Set by a restore or a recovery: see api/rules/generation.ts. */
   generation?: number;
@@ -197,7 +197,7 @@ export const ENCRYPTION_FILE = "pki/encryption.json";
 
 export const ENCRYPTION_ARGUMENT = "encryption-provider-config";
 
-/** The user's own EncryptionConfiguration; "" where it is switched off in so many words. */
+/** The path of the user's own EncryptionConfiguration, or "" if it is explicitly disabled. */
 export const ownEncryptionConfig = (spec: Partial<ClusterSpec> | undefined): string | undefined =>
   spec?.apiServerArgs?.findLast((argument) => argument.startsWith(`${ENCRYPTION_ARGUMENT}=`))?.slice(ENCRYPTION_ARGUMENT.length + 1);
 
@@ -214,7 +214,7 @@ export function storageOptions({
   return { storageMediaType: form, ...(storePrefix ? { storePrefix } : {}) };
 }
 
-/** The flag tables of the components are loaded only where these are true. */
+/** The components' flag tables are loaded only if these functions return true. */
 export const hasNodeArguments = (spec: SpecSettings): boolean =>
   Boolean(spec.kubeletArgs?.length || spec.proxyArgs?.length || spec.kubeletConfig || spec.proxyConfig);
 

@@ -1,4 +1,4 @@
-// Writes kubun's own directory and the index of clusters in it. state-dir.ts reads them, also where there is no Linux.
+// Writes kubun's own directory and the index of clusters in it. state-dir.ts reads them, also on other systems than Linux.
 import { accessSync, chmodSync, constants, mkdirSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readText, writeAtomic } from "../../platform/files.ts";
@@ -7,7 +7,7 @@ import { type IndexEntry, ignoreSystemError, StateSubdir, stateDir, stateDirs } 
 
 const entryFile = (id: string, state: string): string => join(state, StateSubdir.index, `${id}.json`);
 
-/** Undefined where this user can't have one. */
+/** Returns undefined if this user cannot create a state directory. */
 export function tryMakeStateDir(): string | undefined {
   try {
     makeDirectories(stateDir());

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { parentOf, procFile } from "../../platform/process-table.ts";
 import { invokingHome, type Owner } from "./user.ts";
 
-/** The words in front of the program. */
+/** Returns the command prefix that switches to the user. */
 export const becomeUser = ({ uid, gid }: Owner): string[] => ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--init-groups", "--"];
 
 /** The variables that sudo has set to root's. */

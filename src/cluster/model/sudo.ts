@@ -1,4 +1,4 @@
-// How a command that needs root tells the user to run it again.
+// The messages with which a command that needs root asks the user to run it again with sudo.
 
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ClusterFile } from "./cluster-file.ts";
@@ -7,7 +7,7 @@ import { commandLine, currentSubject, runsAsRoot, selectorOf, storedCluster } fr
 import { SpecError } from "./spec-error.ts";
 import { nameLength, typedWords } from "./typed-words.ts";
 
-/** What the user typed, with the cluster that it was taken to mean. */
+/** The user's command line, with a flag added for the cluster that was inferred. */
 function explicitWords(): readonly string[] {
   const [words, subject] = [typedWords(), currentSubject()];
   if (!subject?.isImplicit) return words;

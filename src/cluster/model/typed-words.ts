@@ -8,7 +8,7 @@ let commandName = "";
 
 export const typedWords = (): readonly string[] => typed;
 
-/** How many of them are the command's name. A flag that is inserted there is never passed on to another program. */
+/** How many of the words are the command's name. A flag that is inserted after them is never passed on to another program. */
 export const nameLength = (): number => commandName.split(" ").length;
 
 /** @param own the words of this process, which begin with the command `name` */

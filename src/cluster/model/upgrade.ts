@@ -8,7 +8,7 @@ type Versioned = Pick<ClusterSpec, "kubernetesVersion">;
 
 export const versionOf = (cluster: Versioned | undefined): KubernetesVersion => cluster?.kubernetesVersion ?? UNRECORDED_VERSION;
 
-/** Whether a kubun from before the choice of versions would mistake it for a cluster of its own version. */
+/** Whether a release from before --kubernetes-version would mistake this cluster for one of its own version. */
 export const needsVersionedFormat = (cluster: Versioned): boolean => versionOf(cluster) !== "1.35";
 
 /**

@@ -14,13 +14,13 @@ export interface NodeCredentials {
   readonly nodeName: string;
   /** PEM of the cluster's CA certificate. */
   readonly ca: string;
-  /** The API as `system:node:NAME`. */
+  /** The API, authenticated as `system:node:NAME`. */
   readonly kubelet: ApiTransport;
   /** The API as `system:kubun-agent:NAME`, for every other component of the node. */
   readonly agent: ApiTransport;
   /** The certificate of `agent`, by which the node also pulls from the cluster's registry. */
   readonly agentCertificate: RenewedCertificate;
-  /** Of the kubelet's API, for the node's name and address. */
+  /** The kubelet's serving certificate, for the node's name and address. */
   readonly serving: RenewedCertificate;
 }
 

@@ -12,7 +12,7 @@ import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
 
-/** What a host is prepared for. */
+/** The node that a host is prepared for. */
 export interface HostedNode {
   name: string;
   /** One for each IP family, IPv4 first. */
@@ -43,7 +43,7 @@ export interface Host extends NodeHome {
   prepare(node: HostedNode): Promise<Component[]>;
 }
 
-/** What all kinds of hosts take from the data directory. */
+/** The fields that all kinds of hosts derive from the data directory. */
 export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => ({
   ...nodeHome(dir, cluster, index),
   id: cluster.id,
@@ -75,11 +75,11 @@ export function namespaceHost(dir: DataDir, cluster: ClusterFile, index: number,
     address,
     uplink: { link: uplinkOf(cluster.id, index) },
     hostNetworks: [],
-    // That of the main process, which has just started this one and may end before it.
+    // This is the namespace of the main process, which has just started this one and may exit before it.
     machineNetns: `/proc/self/fd/${openSync(`/proc/${process.ppid}/ns/net`, "r")}`,
     setSysctl: (key, value) => writeFileSync(procFile(key), value),
     async prepare({ name }) {
-      // Pods on the host's network have its host name, by which their clients tell nodes apart.
+      // Host-network pods have the host's name, by which their clients distinguish nodes.
       renameHost(name);
       return [];
     },

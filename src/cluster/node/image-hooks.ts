@@ -1,4 +1,4 @@
-// What a node's kubelet does for the cluster's images.
+// The kubelet's hooks for pulling the cluster's images.
 import { parseReference } from "../../api/rules/image-reference.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import type { NodeCredentials } from "./credentials.ts";

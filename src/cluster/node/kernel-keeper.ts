@@ -26,7 +26,7 @@ export class KernelKeeper implements Component {
     this.#hasIPv6 = hasIPv6;
   }
 
-  /** Sets it, and keeps it so. */
+  /** Sets a sysctl, and restores it whenever another program changes it. */
   readonly setSysctl: Host["setSysctl"] = (key, value) => {
     this.#set(key, value);
     // A network manager that handles router advertisements itself turns this off.

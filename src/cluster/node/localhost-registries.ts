@@ -11,7 +11,7 @@ import type { NodeCredentials } from "./credentials.ts";
 
 type Dial = () => Promise<net.Socket>;
 
-/** How to reach what a port of localhost stands for; undefined if it is the node's own. */
+/** Connects to the registry behind a localhost port. Undefined if the port belongs to the node itself. */
 export type Route = (port: number) => Promise<Dial | undefined>;
 
 const log = logger("kubelet");
@@ -25,7 +25,7 @@ export const toMachine =
     return net.connect({ fd, allowHalfOpen: true } as unknown as net.NetConnectOpts);
   };
 
-/** To the registry of `up --registry`, as this node. */
+/** Connects to the registry of `up --registry`, with this node's credentials. */
 export const toClusterRegistry =
   ({ agent, agentCertificate, ca }: NodeCredentials, firstNode: string): Route =>
   async (port) => {
@@ -58,7 +58,7 @@ async function splice(client: net.Socket, port: number, dial: Dial): Promise<voi
   }
 }
 
-/** Resolves to what closes the listener. */
+/** Resolves with a function that closes the listener. */
 async function forward(port: number, route: Route): Promise<() => void> {
   const dial = await route(port);
   if (dial === undefined) return () => {};

@@ -33,8 +33,8 @@ const log = logger("machine-network");
 /** Milliseconds between syncs without an event. Changes of legacy iptables cause none. */
 const PERIOD = 15_000;
 /**
- * Milliseconds of an outage after which the Node reports it, and after which it takes no new pods. By then the probe's
- * target is NotReady if the fault is that its machine is down.
+ * Milliseconds of an outage before the Node reports it, and before it takes no new pods. If the probe's target machine
+ * is down, that node is NotReady by then.
  */
 const outageDelays = { reported: 5000, certain: 45_000 } as const;
 /** Milliseconds that the first machine has to publish its address, and between checks for it. */
@@ -60,7 +60,7 @@ export class MachineLinks implements Component {
   readonly name = "machine-network";
   readonly #options: MachineLinksOptions;
   readonly #informer: Informer<core.Node>;
-  /** On a machine that joined: the first one may be restarted with nodes in network namespaces. */
+  /** Watched on a joined machine, because the first machine may be restarted with nodes in network namespaces. */
   readonly #settings: Informer<core.ConfigMap> | undefined;
   readonly #firewall: Firewall;
   readonly #probe: NetworkProbe;
@@ -98,12 +98,12 @@ export class MachineLinks implements Component {
     );
   }
 
-  /** Whether it has anything to do. */
+  /** Whether the cluster has other machines to connect to. */
   get isActive(): boolean {
     return this.#uplink.address !== undefined || this.#trouble !== undefined;
   }
 
-  /** What the Node has to say of the machine. Undefined until the other machines are known. Read it every second. */
+  /** What the Node should report about the machine. Undefined until the other machines are known. Callers poll it every second. */
   get facts(): MachineFacts | undefined {
     if (!this.#isKnown) return undefined;
     const { address, addressV6 } = this.#uplink;
@@ -143,7 +143,7 @@ export class MachineLinks implements Component {
       if (this.#resync && deepEqual(peers, this.#peers)) return;
       this.#peers = peers;
       if (this.#resync) this.#resync.now();
-      // A first machine that is alone starts no loop, unless it had company at its last start.
+      // A first machine that is alone starts no loop, unless it had peers at its last start.
       else if (peers.length === 0 && !this.#own && this.#uplink.address === undefined) this.#known.resolve();
       else this.#startSyncing();
     };
@@ -255,12 +255,12 @@ export class MachineLinks implements Component {
     this.#opened = { rules, generation };
   }
 
-  /** As when the first node starts after others have joined a control plane without it. */
+  /** Detects a pod CIDR that two nodes share, as when the first node starts after others have joined a control plane without it. */
   #checkPodCidr(): void {
     const { nodeName, podCidrs } = this.#options;
     const other = this.#informer.lister.list().find((node) => node.metadata.name !== nodeName && podCidrsOf(node).includes(podCidrs[0]!));
     if (!other) return;
-    // Both nodes name the same one, which then registers with another pod CIDR. The first node cannot.
+    // Both nodes pick the same loser, which registers again with another pod CIDR. It is never the first node.
     const moves = [nodeName, other.metadata.name].filter((name) => name !== this.#cluster.firstNode).sort()[0];
     throw new Error(`node ${other.metadata.name} has this node's pod CIDR ${podCidrs[0]} too: run 'kubectl delete node ${moves}'`);
   }

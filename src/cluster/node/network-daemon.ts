@@ -13,7 +13,7 @@ const RETRY_INTERVAL = 2000;
 
 export interface NetworkDaemonOptions {
   make(uplink: Uplink): Component;
-  /** The host's own. */
+  /** The host's own uplink. */
   uplink: Uplink;
   /** Absent where the uplink never changes. */
   follow: ((onChange: (uplink: Uplink) => void) => Promise<Uplink>) | undefined;

@@ -37,7 +37,7 @@ export class NetworkProbe {
     return this.#problem;
   }
 
-  /** False for a node that has always been without it, as behind NAT. */
+  /** False for a node whose pod network has never reached another machine, as behind NAT. */
   get hasEverWorked(): boolean {
     return existsSync(this.#marker);
   }
@@ -49,7 +49,7 @@ export class NetworkProbe {
     void this.#run().finally(this.#first.resolve);
   }
 
-  /** The problem after the first success, or after the grace period. */
+  /** Resolves with the problem, if any, after the first success or the grace period. */
   async outcome(): Promise<string | undefined> {
     await this.#first?.promise;
     return this.#problem;

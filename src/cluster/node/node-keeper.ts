@@ -22,9 +22,9 @@ export interface NodeKeeperOptions {
   /** The node's directory. */
   dir: string;
   labels: Readonly<Record<string, string>> | undefined;
-  /** Undefined until they are known, and on a node that is not a machine. */
+  /** The machine's facts. Undefined until they are known, and for a node in a network namespace. */
   machine(): MachineFacts | undefined;
-  /** Has the kubelet register the Node, or correct its status. */
+  /** Makes the kubelet register the Node, or correct its status. */
   syncNode(): void;
   /** Called with the Node's pod CIDRs, also if they are unchanged. */
   assigned(podCidrs: readonly string[]): void;
@@ -82,7 +82,7 @@ export class NodeKeeper implements Component {
     if (!node) return;
     try {
       const patch = nodePatch(node, this.#saved, this.#machine, realClock.now());
-      // The agent may only change its Node's status, and metadata comes with that.
+      // The agent may update only its Node's status, but that subresource also carries the metadata.
       if (patch) await resource(transport, nodes).patch(nodeName, "strategic", patch, { subresource: "status" });
       else this.#save(userMetadataOf(node, this.#options.labels));
       this.#failure = undefined;

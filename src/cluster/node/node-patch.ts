@@ -1,4 +1,4 @@
-// What a node has to add to its Node object, besides what the kubelet writes. A core.
+// Computes what a node adds to its Node object, besides what the kubelet writes.
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { MACHINE_ADDRESS, MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts";
@@ -29,13 +29,13 @@ export const userMetadataOf = ({ metadata }: core.Node, flagged: Entries = {}): 
 });
 
 export interface MachineFacts {
-  /** The value of MACHINE_ADDRESS. Undefined on a machine that is alone. */
+  /** The value of MACHINE_ADDRESS. Undefined if the cluster has no other machine. */
   addresses: string | undefined;
-  /** Why pods are cut off. Only a certain outage keeps new pods away. */
+  /** Why pods are cut off. Only a confirmed outage keeps new pods away. */
   outage: { message: string; isCertain: boolean } | undefined;
 }
 
-/** In the form of a merge patch. Undefined if there are none. */
+/** Returns the changes as a merge patch, or undefined if there are none. */
 function changes(has: Entries | undefined, wanted: Entries): object | undefined {
   const changed = Object.entries(wanted).filter(([key, value]) => has?.[key] !== value);
   return changed.length > 0 ? Object.fromEntries(changed.map(([key, value]) => [key, value ?? null])) : undefined;

@@ -65,7 +65,7 @@ export async function startNode(
   shareNewFiles();
   for (const dir of new Set([host.dir, host.runtimeDir])) makePrivateDirectory(dir);
   const group = new ComponentGroup(progress);
-  // Its members are no steps of the start, and `status` shows them only if they fail.
+  // This group's members are not shown as steps of the start, and `status` lists them only if they fail.
   const background = new ComponentGroup();
   const stop = (): Promise<void> => background.stop().then(() => group.stop());
   interrupt?.addEventListener("abort", () => void stop());
@@ -123,7 +123,7 @@ async function startComponents(
   const ports = settings.runtime === "containerd" ? [hostPortPlugin] : [];
   const cniConfDir = cniConfDirOf(host);
   const connectPods = (uplink?: Uplink) => writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
-  // Without a pod network of ours, the user's plugin writes the CNI configuration and enforces policies.
+  // Without a built-in pod network, the user's plugin writes the CNI configuration and enforces policies.
   const isOurs = cluster.network?.name !== "none";
   if (isOurs && !network.daemon) connectPods();
   const own = await argumentsOf(settings);
@@ -134,7 +134,7 @@ async function startComponents(
     makeRuntime(
       { ...host, clusterId: host.id, cniConfDir, runtime: settings.runtime, externalEndpoint: settings.runtimeEndpoint },
       network.programs,
-      // The kubelet is there before the runtime, and so its pods, start.
+      // The kubelet is created before the runtime starts, and so before any pod.
       (containerId) => kubelet.expectEnd(containerId),
     ),
   ]);
@@ -160,7 +160,7 @@ async function startComponents(
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
     transport: credentials.kubelet,
     nodeName,
-    // The pods' bridge has one of IPv6 from the start; what other networks make comes later, or has none.
+    // The pod bridge has an IPv6 address from the start. Other networks' links appear later, or have none.
     nodeIP: podCidrV6 && isOurs && !network.daemon ? `${host.address},${addressIn(podCidrV6, 1)}` : host.address,
     podCIDR: podCidrs.join(),
     isPodCidrFree: isMovable ? () => isPodCidrFree(agent, podCidrs) : undefined,
@@ -179,7 +179,7 @@ async function startComponents(
     clusterDomain: cluster.clusterDomain,
     ...featuresOf(cluster),
     cgroupRoot: host.cgroupRoot,
-    // The disk is the user's, who may keep it as full as they like: no pod and no image of theirs goes for that.
+    // The user may keep the disk as full as they like, so disk pressure neither evicts pods nor deletes images.
     evictionHard: { "memory.available": "100Mi" },
     imageGCHighThresholdPercent: 100,
     connected: isOurs ? admit : undefined,
@@ -201,7 +201,7 @@ async function startComponents(
     portClaims: new PortClaims(host.id),
     routed: claimsWithin(cluster.serviceCidr, host.id),
     setSysctl: kernel.setSysctl,
-    // By upstream's ports.
+    // These use upstream's ports.
     status: {
       health: [host.address, "127.0.0.1"].map((host) => ({ host, port: 10256 })),
       status: metricsHosts.map((host) => ({ host, port: metricsPorts["kube-proxy"] })),
@@ -242,13 +242,13 @@ async function startComponents(
   await Promise.all([
     startRuntime().then(() => group.start(kubelet)),
     ...[...keepers, proxy, ...(isOurs ? [felix] : []), ...addons].map((component) => group.start(component)),
-    // It waits for the node that the kubelet registers.
+    // This waits for the Node that the kubelet registers.
     daemon && group.start(daemon),
   ]);
   return { runtimeEndpoint: runtime.endpoint, links };
 }
 
-/** What --kubelet-arg and --proxy-arg say, of the cluster and of this machine. */
+/** Combines the cluster's and this machine's --kubelet-arg and --proxy-arg. */
 async function argumentsOf(settings: NodeSettings) {
   const layers = [settings.cluster, settings];
   if (!layers.some(hasNodeArguments)) return undefined;

@@ -1,4 +1,4 @@
-// The other machines of a cluster, as their Nodes describe them, and what a firewall must let in from them. A core.
+// Derives the cluster's other machines from their Nodes, and the firewall openings that they need.
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { addressIn, formatAddress, formatNetwork, type Network, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
@@ -24,7 +24,7 @@ function addressesOf({ metadata }: core.Node): Partial<Record<"IPv4" | "IPv6", s
   return Object.fromEntries(addresses.map((address) => [address.family, formatAddress(address)]));
 }
 
-/** Oldest first. A pod CIDR outside the cluster's, or in that of this or an older node, is left out. */
+/** Returns the peers, oldest first. A pod CIDR is ignored if it is outside the cluster's, or overlaps that of this or an older node. */
 export function peersOf(
   nodes: readonly core.Node[],
   self: { name: string; podCidrs: readonly string[] },
@@ -54,16 +54,16 @@ export function peersOf(
 
 export interface Openings {
   network: BetweenMachines;
-  /** Of the names of this machine's links. */
+  /** The ID in the names of this machine's links. */
   hostId: string;
   kubeletPort: number;
-  /** The cluster's. */
+  /** The cluster's pod CIDRs. */
   podCidrs: readonly string[];
   /** The node's address, if that is in the pod network. */
   podAddress: string | undefined;
 }
 
-/** As `Firewall.open` takes them. */
+/** Returns the openings in the form that `Firewall.open` takes. */
 export function firewallOpenings(peers: readonly Peer[], { network, hostId, kubeletPort, podCidrs, podAddress }: Openings): string[] {
   if (peers.length === 0) return [];
   const fromPeers = peers.flatMap(({ address, addressV6 }) => [
@@ -75,7 +75,7 @@ export function firewallOpenings(peers: readonly Peer[], { network, hostId, kube
     // Pods on their host's network use the API and DNS there.
     ...(network.isRouted && podAddress ? [incoming({ source: address, destination: podAddress })] : []),
   ]);
-  // Remote pods get what local ones have, whose bridge is trusted.
+  // Remote pods get the same access as local ones, whose bridge is trusted.
   const fromPods = network.isRouted ? podCidrs.flatMap((source) => [source, incoming({ source })]) : [];
   return [...(network.links?.(hostId) ?? []), ...fromPods, ...fromPeers];
 }

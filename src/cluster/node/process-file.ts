@@ -10,9 +10,9 @@ export interface NodeProcessFile {
   /** Where the node reaches the API server. */
   server: string;
   settings: NodeSettings;
-  /** Of the first node: see `Host`. */
+  /** Set for the first node: see `Host`. */
   hostNetworks?: readonly string[];
-  /** Of the others: a bearer token that is bound to the node's name. */
+  /** Set for the other nodes: a bearer token that is bound to the node's name. */
   token?: string | undefined;
 }
 

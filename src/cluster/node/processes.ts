@@ -28,7 +28,7 @@ export interface NodeProcessOptions {
   /** `cluster.hostCidr` is needed where there are other nodes than the first. */
   settings: NodeSettings;
   server: string;
-  /** As an administrator. */
+  /** The API, with administrator credentials. */
   api: ApiTransport;
   verbosity: number;
 }
@@ -61,8 +61,8 @@ export class NodeProcesses implements Component {
   }
 
   /**
-   * Resolves once every node serves; rejects when one can't. Adopts those that a crash has left running.
-   * @param progress gets the steps of their starts
+   * Resolves once every node is serving, and rejects if one fails. Adopts processes that survived a crash.
+   * @param progress receives their startup steps
    */
   async start(progress?: Progress): Promise<void> {
     const { indexes } = this.#options;
@@ -104,7 +104,10 @@ export class NodeProcesses implements Component {
     this.#unwatch = keepWiring(() => wiring);
   }
 
-  /** They do not expire: a node needs its token again if the machine was off for longer than its certificates last. */
+  /**
+   * Finds the nodes' tokens. These never expire, because a node needs its token again if the machine was off until its
+   * certificates expired.
+   */
   async #findTokens(workers: readonly number[]): Promise<void> {
     const { api } = this.#options;
     const stored = await listTokens(api, true);

@@ -26,11 +26,11 @@ export const podCidrsOf = ({ spec }: core.Node): readonly string[] => spec?.podC
 
 export interface Registration extends Pick<NodeSettings, "labels" | "taints"> {
   name: string;
-  /** Those that its pods already use. */
+  /** The pod CIDRs that the node's pods already use. */
   podCidrs?: readonly string[] | undefined;
 }
 
-/** Throws a StatusError if it exists. */
+/** Throws a StatusError if the Node exists. */
 export function createNode(api: ApiTransport, { name, labels, taints, podCidrs }: Registration): Promise<core.Node> {
   const node = {
     metadata: { name, labels, annotations: { [ATTACH_DETACH]: "true" } },
@@ -48,9 +48,8 @@ export const canChangePodCidr = (host: Host, { cluster }: NodeSettings): boolean
   host.index === 0 && !host.podCidrs && cluster.network?.name !== "none";
 
 /**
- * Creates the Node unless it exists, and returns its pod CIDRs. A Node that was deleted gets those of
- * before again, unless another one has them by now.
- *
+ * Creates the Node unless it exists, and returns its pod CIDRs. A Node that was deleted gets its previous ones again,
+ * unless another Node has taken them.
  * @param reader may list all Nodes
  */
 export async function registerNode(api: ApiTransport, reader: ApiTransport, registration: Registration): Promise<readonly string[]> {
@@ -80,7 +79,7 @@ export async function registerNode(api: ApiTransport, reader: ApiTransport, regi
 
 const fileOf = ({ dir }: Pick<Host, "dir">): string => join(dir, "pod-cidrs.json");
 
-/** Those of the node's last start. */
+/** The pod CIDRs of the node's last start. */
 export const storedPodCidrs = (home: Pick<Host, "dir">): readonly string[] | undefined => readJson<string[]>(fileOf(home));
 
 /** Registers the node. While the API server is down, it keeps the pod CIDRs of its last start. */

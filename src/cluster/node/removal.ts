@@ -1,4 +1,4 @@
-// Takes nodes after the first away, from the machine and from the API.
+// Removes nodes other than the first from the machine and from the API.
 
 import type { ApiTransport } from "../../client/transport.ts";
 import { removeNode } from "../../controllers/nodejoin/removal.ts";
@@ -17,7 +17,7 @@ import { endPrograms } from "./end-programs.ts";
 import { endNodeProcesses } from "./processes.ts";
 import { removeContainers } from "./remove-containers.ts";
 
-/** Takes nodes away from the machine: processes, containers, hosts and data. */
+/** Removes nodes from the machine: their processes, containers, network namespaces and data. */
 export async function removeNodes(dir: DataDir, cluster: ClusterFile, homes: readonly NodeHome[]): Promise<void> {
   await endNodeProcesses(dir, Math.min(...homes.map((h) => h.index)));
   await endPrograms(homes, cluster);
@@ -31,7 +31,7 @@ export async function removeNodes(dir: DataDir, cluster: ClusterFile, homes: rea
   }
 }
 
-/** Deletes the Node objects of nodes that were taken away, their tokens, and their pods, which nobody runs any more. */
+/** Deletes the Node objects, tokens and orphaned pods of removed nodes. */
 export async function forgetNodes(api: ApiTransport, cluster: ClusterFile, homes: readonly NodeHome[]): Promise<void> {
   const names = homes.map(({ index }) => nodeName(cluster, index));
   for (const token of await listTokens(api, true)) if (names.includes(token.nodeName!)) await revokeToken(api, token.id);

@@ -27,6 +27,6 @@ export async function removeContainers(home: NodeHome, cluster: ClusterFile): Pr
   }
   const external = cluster.runtime === "external" ? { runtimeEndpoint: cluster.runtimeEndpoint, cgroupRoot: home.cgroupRoot } : {};
   await removeAllPods({ rootDir, ...external });
-  // No pod is left that could have one of the addresses.
+  // No pod remains that could hold one of these addresses.
   await removeTree(join(home.dir, "cni/ipam"));
 }

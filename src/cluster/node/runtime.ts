@@ -1,4 +1,4 @@
-// Which container runtime a node uses, and how it is started and taken away.
+// Selects a node's container runtime, and starts and removes it.
 
 import { join } from "node:path";
 import type { CniPrograms } from "../../network/cni.ts";
@@ -21,11 +21,11 @@ export interface NodeRuntime {
   kind: RuntimeKind;
   /** Path of the CRI socket. */
   endpoint: string;
-  /** The runtime where it runs in this process. */
+  /** The runtime's component, if it runs in this process. */
   component?: Component;
-  /** Where it pins the network namespaces of pods, unless it is external. */
+  /** Where the runtime pins pods' network namespaces. Undefined for an external runtime. */
   netnsDir?: string;
-  /** Of a runtime that does not keep its pods connected itself. */
+  /** The CNI attachments, for a runtime that does not repair them itself. */
   attachments?: AttachmentSource;
 }
 
@@ -41,7 +41,7 @@ export const containerdPaths = (spec: Pick<NodeHome, "runtimeDir" | "runDir">) =
   socket: join(spec.runDir, "containerd.sock"),
 });
 
-/** Folders of the embedded runtime of a node. */
+/** The directories of a node's embedded runtime. */
 export const embeddedPaths = (spec: Pick<NodeHome, "runtimeDir" | "runDir">) => ({
   root: join(spec.runtimeDir, "runtime"),
   runDir: join(spec.runDir, "cri"),
@@ -52,7 +52,7 @@ export const embeddedPaths = (spec: Pick<NodeHome, "runtimeDir" | "runDir">) => 
 export const runtimeSocket = (cluster: Pick<ClusterFile, "runtime">, home: Pick<NodeHome, "runtimeDir" | "runDir">): string =>
   cluster.runtime === "containerd" ? containerdPaths(home).socket : embeddedPaths(home).socketPath;
 
-/** What of a node its runtime is made of. */
+/** The node settings that its runtime needs. */
 export type RuntimeSpec = NodeHome & { clusterId: string; cniConfDir: string; runtime: RuntimeKind; externalEndpoint: string };
 
 async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void> {
@@ -61,8 +61,8 @@ async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void
 }
 
 /**
- * @param cniPrograms plugins that run in the runtime's process, where that is this one
- * @param ended is told of containers that ended by runtimes that say so outside the CRI
+ * @param cniPrograms plugins that run in this process, if the runtime does
+ * @param ended is called for container exits that a runtime reports outside the CRI
  */
 export async function makeRuntime(
   spec: RuntimeSpec,

@@ -14,7 +14,7 @@ export interface AddonProcessOptions {
   /** A key of `addonPrograms` in src/cmd/addon.ts. */
   name: string;
   dir: DataDir;
-  /** The cluster's. */
+  /** The cluster's run directory. */
   runDir: string;
   /** JSON for the program. */
   settings: object;
@@ -41,7 +41,7 @@ export class AddonProcess implements Component {
     });
   }
 
-  /** That of the program's component, once it has started. */
+  /** The address of the add-on's component, once it has started. */
   get address(): string {
     return this.#group.lastRows(0)[0]?.address ?? "";
   }

@@ -1,4 +1,4 @@
-// How one process tells another how to reach the API server.
+// The API server's address and credentials, as one process passes them to another.
 import { readFileSync } from "node:fs";
 import { HttpTransport } from "../../client/http.ts";
 import { Renewal } from "../certificates/renewal.ts";

@@ -8,7 +8,7 @@ const log = logger("kubun");
 /** Milliseconds that a process has to exit after SIGKILL. One that waits for a dead file system never does. */
 const KILL_TIMEOUT = 30_000;
 
-/** Every process for whose arguments `match` returns something. */
+/** Finds every process for whose arguments `match` returns a value. */
 export function findProcesses<T extends object>(match: (args: readonly string[]) => T | undefined): (T & { process: ProcessId })[] {
   return allPids().flatMap((pid) => {
     const args = argumentsOf(pid);

@@ -17,9 +17,9 @@ export interface Launch {
   command: GroupCommand;
   index: number;
   verbosity: number;
-  /** What stands in front of the command. */
+  /** A command prefix, for example to enter a network namespace. */
   inside: readonly string[];
-  /** Below the data directory. */
+  /** The log's path, relative to the data directory. */
   logFile: string;
 }
 

@@ -22,7 +22,7 @@ const nobody: ComponentStatus = {
 };
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-test("processes of a cluster are found by any path of its folder, and no others", async () => {
+test("a cluster's processes are found by any path to its directory, and no others are", async () => {
   for (const name of ["data", "other"]) mkdirSync(join(dir, name));
   symlinkSync("data", join(dir, "link"));
   const start = (data: string, index: number, command = "node") =>
@@ -43,7 +43,7 @@ test("processes of a cluster are found by any path of its folder, and no others"
   }
 });
 
-test("a process is started again also where that failed, and whatever it prints", async () => {
+test("a process is restarted even after a failed restart, whatever it prints", async () => {
   const data = mkdtempSync(join(dir, "group-"));
   let starts = 0;
   const { promise: again, resolve } = Promise.withResolvers<void>();
@@ -52,7 +52,7 @@ test("a process is started again also where that failed, and whatever it prints"
     command: "node",
     indexes: [0],
     name: () => "n0",
-    // The first ends, the last stays.
+    // The first process exits, and the last one keeps running.
     inside: () => ["sh", "-c", `echo 'no message'; echo '{"type":"ready"}'; ${starts < 3 ? "exit 1" : "exec sleep 60"}`],
     runDir: () => join(data, "run"),
     logFile: () => "log",
@@ -73,7 +73,7 @@ test("a process is started again also where that failed, and whatever it prints"
   }
 });
 
-test("whoever waits for a process that another start may help waits for that start", async () => {
+test("a caller waits for the retry of a start that failed transiently", async () => {
   const data = mkdtempSync(join(dir, "group-"));
   let starts = 0;
   const failed = (again: boolean) => `echo '${JSON.stringify({ type: "failed", message: "no leader", usage: false, again })}'; exit 1`;
@@ -101,7 +101,7 @@ test("whoever waits for a process that another start may help waits for that sta
   }
 });
 
-test("a process that can't be started at all says why", async () => {
+test("a process that cannot be spawned reports why", async () => {
   const data = mkdtempSync(join(dir, "group-"));
   const group = new ProcessGroup({
     dir: new DataDir(data),
@@ -122,7 +122,7 @@ test("a process that can't be started at all says why", async () => {
   }
 });
 
-test("a process that was left runs on only with the code that lies here now", async () => {
+test("a leftover process is adopted only if it runs the current code", async () => {
   const data = mkdtempSync(join(dir, "group-"));
   let pid = 0;
   const group = (code: string) =>

@@ -55,7 +55,7 @@ export interface ProcessGroupOptions {
   inside(index: number): string[];
   /** The directory of the status socket. */
   runDir(index: number): string;
-  /** Below the data directory. */
+  /** The log's path, relative to the data directory. */
   logFile(index: number): string;
   verbosity: number;
   /** Written before the start. A running process with equal settings can be adopted. */
@@ -75,11 +75,11 @@ interface Child {
   isReady?: boolean;
   /** The startup error that the process reported. */
   failure?: Extract<DetachedMessage, { type: "failed" }>;
-  /** Gets the steps of its start. */
+  /** Receives the process's startup steps. */
   progress?: Progress | undefined;
 }
 
-/** The exits of one process since it last ran for long. */
+/** The exits of one process since it was last stable. */
 interface Exits {
   count: number;
   why: string;
@@ -100,7 +100,7 @@ export class ProcessGroup {
     for (const index of options.indexes) supervised.add(keyOf(options.dir, options.command, index));
   }
 
-  /** Starts one that was not adopted; resolves once it serves, rejects when it can't. */
+  /** Starts a process that was not adopted. Resolves once it is serving, and rejects if it fails. */
   async start(index: number, progress?: Progress): Promise<void> {
     const child = this.#children.get(index) ?? this.#spawn(index);
     child.progress = progress;
@@ -338,7 +338,7 @@ export function endLeftovers(dir: DataDir): Promise<void> {
   return endProcesses(processes, GRACE_PERIOD);
 }
 
-/** Ends such processes of a cluster whose main process is gone: all, or those from index `from` on. */
+/** Terminates this command's processes when the main process is gone: all, or those from index `from` on. */
 export function endGroup(dir: DataDir, command: GroupCommand, from = 0): Promise<void> {
   const processes = processesOf(dir, command).flatMap(({ process, index }) => (index >= from ? [process] : []));
   return endProcesses(processes, GRACE_PERIOD);

@@ -4,7 +4,7 @@ import { logger } from "../../platform/log.ts";
 
 const requested = Promise.withResolvers<string>();
 
-/** For the code that runs the process. */
+/** The main process's runner waits for this. */
 export const restartRequested: Promise<void> = requested.promise.then((reason) =>
   logger("kubun").info("Restarting this process", { reason }),
 );

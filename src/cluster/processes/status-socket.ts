@@ -1,5 +1,5 @@
-// How `status` and `down` talk to a running `up`, and `up` to the processes of
-// further nodes: HTTP on a unix socket in the run directory.
+// The status socket, on which `status` and `down` reach a running `up`, and `up` its child processes. It serves HTTP in
+// the run directory.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -46,13 +46,13 @@ export interface ClusterStatus {
   nodes: NodeStatus[];
   /** Absent unless control plane machines can join. */
   members?: MemberStatus[];
-  /** Absent from a cluster that an earlier version runs. */
+  /** Absent if an earlier version runs the cluster. */
   problems?: Problem[];
 }
 
 export const controlSocket = (runDir: string) => join(runDir, "kubun.sock");
 
-/** What runs in this process for `node`. */
+/** The statuses of the components that this process runs for `node`. */
 export function componentRows(components: readonly Component[], node: string): ComponentStatus[] {
   const [memory, proportionalMemory] = [process.memoryUsage.rss(), proportionalSetSize()];
   return components.map((c) => {
@@ -120,12 +120,12 @@ async function ask(runDir: string, timeout: number, path = "status"): Promise<un
   return response.json();
 }
 
-/** Throws when nobody listens. */
+/** Throws if no process is listening. */
 export const fetchStatus = async (runDir: string, timeout = 5000) => (await ask(runDir, timeout)) as ClusterStatus;
 
-/** What runs in the process of a further node. Throws when nobody listens. */
+/** Fetches the component statuses of a child process. Throws if no process is listening. */
 export const fetchComponents = async (runDir: string, timeout = 2000) => (await ask(runDir, timeout)) as ComponentStatus[];
 
-/** As `fetchComponents`, after telling a process that has outlived the API server that it is back. */
+/** Like `fetchComponents`, but first notifies the process that the API server is back. */
 export const reconnectComponents = async (runDir: string, timeout: number) =>
   (await ask(runDir, timeout, "reconnect")) as ComponentStatus[];

@@ -40,7 +40,7 @@ async function answer(store: StoreReader, request: Request): Promise<Response> {
   }
 }
 
-/** Serves reads to the user of this process at once. It has no row in `status`. */
+/** Starts serving reads, to this process's user only. It has no row in `status`. */
 export function serveStore(runDir: string, store: StoreReader): Component {
   const unix = socketIn(runDir);
   rmSync(unix, { force: true });
@@ -71,7 +71,7 @@ function readerAt(unix: string): StoreReader {
   };
 }
 
-/** One for each control plane of a cluster on this machine that runs, or was killed. */
+/** Returns a reader for each of the cluster's control planes on this machine that runs or was killed. */
 export function storeReaders(runDir: string): StoreReader[] {
   const dirs = [runDir, ...readableNames(runDir).flatMap((name) => (/^c\d+$/.test(name) ? join(runDir, name) : []))];
   return dirs

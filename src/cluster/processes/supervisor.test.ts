@@ -77,7 +77,7 @@ test("a start that fails is repeated, and reported as a crash loop", async () =>
   await next(pid);
 });
 
-test("SIGTERM ends the main process for good", async () => {
+test("SIGTERM stops the main process without a restart", async () => {
   const { pid, processes } = await detached();
   process.kill(pid, "SIGTERM");
   await until("no process", () => processes().length === 0);

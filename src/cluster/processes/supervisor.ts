@@ -74,7 +74,7 @@ export interface Supervised extends Disposable {
   restart(): never;
 }
 
-/** Has this process restarted if it exits or hangs, until the result is disposed. To be called once the process is ready. */
+/** Arranges for this process to be restarted if it exits or hangs, until the result is disposed. Call it once the process is ready. */
 export function supervise(options: SuperviseOptions): Supervised {
   const { dir, runDir, command } = options;
   let shell: ChildProcess | undefined;
@@ -82,7 +82,7 @@ export function supervise(options: SuperviseOptions): Supervised {
   const start = (failures: number): void => {
     const again = (error?: unknown) => {
       retry = setTimeout(() => {
-        // Not at once: `down` ends the supervisor a moment before this process.
+        // Wait first, because `down` stops the supervisor a moment before this process.
         log.warn("The supervisor is not running; restarting it", { err: error });
         start(error ? failures + 1 : 0);
       }, restartDelay(failures));
@@ -154,7 +154,7 @@ export async function endMainProcess(dir: DataDir, cluster: Cluster): Promise<vo
   rmSync(restartsFile(cluster), { force: true });
 }
 
-/** For a user's `up` after a crash, which takes the place of the supervisor's. */
+/** Cancels the supervisor's restart when a user runs `up` after a crash. */
 export async function cancelRestart(dir: DataDir, cluster: ClusterFile): Promise<void> {
   if (cluster.pid === undefined) return;
   markEnding(cluster);

@@ -10,7 +10,7 @@ const TIMEOUT = 120;
 /** Milliseconds between resets of the timer. */
 const INTERVAL = 5000;
 
-/** Has the kernel kill this process if its event loop stands still for two minutes. Logs a failure. */
+/** Makes the kernel kill this process if its event loop is blocked for two minutes. Logs a failure. */
 export function armWatchdog(): void {
   if (!isBun || !isLinux) return;
   try {

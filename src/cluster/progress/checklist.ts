@@ -23,7 +23,7 @@ export class Checklist extends Progress {
 
   step(event: StepEvent): void {
     if (event.state === "waiting" && this.#out.isTTY) {
-      // Above the list, whose lines are cut to the terminal's width.
+      // Notes are printed above the list, whose lines are cut to the terminal's width.
       if (this.#drawn > 0) this.#out.write(withControls(`\x1b[${this.#drawn}A\x1b[J`));
       this.#out.write(`${event.name}: ${event.note}\n`);
       this.#drawn = 0;
@@ -39,7 +39,7 @@ export class Checklist extends Progress {
     this.#draw();
   }
 
-  /** Stops drawing; lines written afterwards stand below the list. */
+  /** Stops drawing. Later output appears below the list. */
   close(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;

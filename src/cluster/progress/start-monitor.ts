@@ -45,7 +45,7 @@ export class StartMonitor extends Progress {
     this.#problem = { text, at: this.#clock.elapsed() };
   }
 
-  /** Reports each slow step once for every reason. To be called about once a second. */
+  /** Reports each slow step once for every reason. Call it about once a second. */
   check(): void {
     const now = this.#clock.elapsed();
     for (const { event, since } of this.#steps.values()) {

@@ -16,7 +16,7 @@ export const INIT_GROUP = "node/init";
 
 /** Milliseconds for the kernel to end the processes of a cluster, with their mounts and networks. */
 const KILL_TIMEOUT = 60_000;
-/** Seconds that systemd gives them at logout and shutdown. A container's first process often ignores SIGTERM. */
+/** Seconds that systemd gives the processes at logout and shutdown. A container's first process often ignores SIGTERM. */
 const STOP_TIMEOUT = 10;
 
 /** A cgroup that an administrator has delegated to this user, as a path such as /users/jo. */
@@ -43,7 +43,10 @@ export interface Launch {
   env: Record<string, string>;
 }
 
-/** Runs a shell script, in a new scope if `scope` has its properties. Not as an argument, in which systemd-run may expand variables. */
+/**
+ * Runs a shell script, in a new scope if `scope` has its properties. The script is not passed as an argument, in which
+ * systemd-run may expand variables.
+ */
 function launchScript(script: string, scope?: readonly string[]): Launch {
   const shell = ["sh", "-ec", `eval "$${SCRIPT}"`];
   const env = { [SCRIPT]: `unset ${SCRIPT}\n${script}` };
@@ -86,7 +89,7 @@ export function moveDown(group: string, child: string, pid: number): void {
   writeFileSync(join(cgroupDir("", group)!, "cgroup.subtree_control"), names.join(" "));
 }
 
-/** Kills all that is left in a cluster's cgroup, and removes it. */
+/** Kills all processes left in a cluster's cgroup, and removes it. */
 export async function removeGroup(group: string): Promise<void> {
   await killCgroup(group, KILL_TIMEOUT);
   await removeCgroup(group, KILL_TIMEOUT);

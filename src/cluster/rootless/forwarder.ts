@@ -11,7 +11,7 @@ const keyOf = ({ from, to }: Forward): string => `${from.host} ${from.port} ${to
 
 export class Forwarder {
   readonly #runDir: string;
-  /** By holder, and by `keyOf`. */
+  /** The open listeners, by holder and then by `keyOf`. */
   readonly #open = new Map<string, Map<string, { forward: Forward; server: Server }>>();
   readonly #control = createServer((socket) => void this.#answer(socket));
   #last: Promise<unknown> = Promise.resolve();

@@ -15,7 +15,7 @@ let ports: HostPorts;
 let echo: Server;
 
 beforeEach(async () => {
-  // Not tmpdir(), which may be too long for the path of a socket.
+  // tmpdir() may be too long for a socket's path.
   dir = mkdtempSync("/tmp/kubun-ports-");
   forwarder = new Forwarder(dir);
   ports = new HostPorts(dir, HOST);
@@ -32,7 +32,7 @@ afterEach(async () => {
 const echoPort = (): number => (echo.address() as AddressInfo).port;
 const forward = (port: number, to = echoPort()) => [{ from: { host: HOST, port }, to: { host: HOST, port: to } }];
 
-/** Sends all, closes its side, and resolves with what comes back. */
+/** Sends the data, half-closes the connection, and resolves with the response. */
 async function exchange(port: number, bytes: Buffer): Promise<Buffer> {
   const socket = connect({ host: HOST, port, allowHalfOpen: true });
   socket.end(bytes);
@@ -58,7 +58,7 @@ test("a client is disconnected if the target refuses", async () => {
   expect(await exchange(port, Buffer.from("x")).catch(() => Buffer.alloc(0))).toHaveLength(0);
 });
 
-test("a new forwarder opens the ports of the one before", async () => {
+test("a new forwarder reopens its predecessor's ports", async () => {
   const port = freePort();
   await ports.publish("a", forward(port));
   forwarder.stop();

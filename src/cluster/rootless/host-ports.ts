@@ -80,7 +80,7 @@ export class HostPorts implements Component {
       if (this.#problem) this.#retry = setTimeout(changed, RETRY_INTERVAL);
     };
     const changed = () => {
-      // Until both have listed, the ports that the forwarder has from before a restart stay.
+      // Until both informers have synced, the forwarder keeps its ports from before a restart.
       if (ofServices.hasSynced && ofPods.hasSynced) this.#syncing = this.#syncing.then(sync);
     };
     for (const informer of [ofServices, ofPods]) {

@@ -17,7 +17,7 @@ export function parseRanges(text: string, owners: readonly string[]): IdRange[] 
   });
 }
 
-/** Not $USER, which su and containers leave wrong or unset. Empty for a UID without an account. */
+/** Looks up the user's name, because su and containers leave $USER wrong or unset. Empty for a UID without an account. */
 export function userName(): string {
   const { code, stdout } = runSync(["id", "-un"]);
   return code === 0 ? stdout.trim() : "";
@@ -26,7 +26,7 @@ export function userName(): string {
 export const subordinateIds = (kind: IdKind, name = userName()): IdRange[] =>
   parseRanges(readText(`/etc/sub${kind}`) ?? "", [name, String(process.getuid!())].filter(Boolean));
 
-/** As newuidmap(1) takes them: the user becomes 0, and the ranges follow without gaps. */
+/** Returns the arguments for newuidmap(1): the user becomes 0, and the ranges follow without gaps. */
 export function mapArguments(own: number, ranges: readonly IdRange[]): number[] {
   const map = [0, own, 1];
   let next = 1;
@@ -44,7 +44,7 @@ export class MappedProcess {
   readonly #closed: Promise<number | null>;
   #errors = "";
 
-  /** @param launch has to keep the process ID */
+  /** @param launch must keep the process ID */
   constructor(command: readonly string[], launch = (argv: string[]): Launch => ({ argv, env: {} })) {
     const { argv, env } = launch(["unshare", "--user", "sh", "-c", 'echo; read -r _ && exec "$@"', "sh", ...command]);
     this.#child = spawn(argv[0]!, argv.slice(1), {
@@ -82,7 +82,7 @@ export class MappedProcess {
     this.#child.stdin.write("\n");
   }
 
-  /** Lets this process end without it. One that was not released, or reads its input, exits. */
+  /** Lets this process exit before the child. A child that was not released, or that reads its input, then exits too. */
   detach(): void {
     for (const stream of this.#child.stdio) stream?.destroy();
     this.#child.unref();

@@ -51,7 +51,7 @@ function cgroupMounts(): string[] {
   return [`mount -t tmpfs -o mode=755 tmpfs ${CGROUP_ROOT}`, ...new Set(mounts)];
 }
 
-/** What the first process does in the new namespaces. It then stays, to keep them. */
+/** The script of the first process in the new namespaces. It keeps running, to hold them open. */
 function holderScript(): string {
   // The new /run is put together in a directory that is covered afterwards.
   const stage = CGROUP_ROOT;
@@ -97,11 +97,11 @@ async function connect(dir: DataDir, { runDir }: ClusterFile, cgroup: string, pi
   throw new Error(`${isRouted() ? "the port forwarder" : helper} did not start: ${lastLine}`);
 }
 
-/** Creates them, and puts them on record first, so that `down` finds them after a crash. */
+/** Creates the namespaces. They are recorded first, so that `down` finds them after a crash. */
 export async function createNamespaces(dir: DataDir): Promise<void> {
   const cluster = dir.read()!;
   mkdirSync(cluster.runDir, { recursive: true, mode: 0o700 });
-  // After the IDs are mapped, so that the files of /proc/net and /sys belong to the namespace's root.
+  // This runs after the IDs are mapped, so that the files of /proc/net and /sys belong to the namespace's root.
   const others = ["unshare", "--mount", "--net", "--ipc", "--uts", "--cgroup", "--propagation=slave", "sh", "-ec", holderScript()];
   const holder = new MappedProcess(others, (argv) => launchFirst(cluster.id, argv));
   try {
@@ -128,7 +128,7 @@ export function inNamespaces({ rootless }: ClusterFile, command: readonly string
   return { argv, env: { ...env, [ROOTLESS_VARIABLE]: "1" } };
 }
 
-/** Kills whatever runs in them. Mounts, links and firewall rules end with the namespaces. */
+/** Kills every process in the namespaces. Their mounts, links and firewall rules disappear with them. */
 export async function removeNamespaces(dir: DataDir, cluster: ClusterFile): Promise<void> {
   const { cgroup } = cluster.rootless ?? {};
   if (cgroup !== undefined && isGroupOf(cluster.id, cgroup)) await removeGroup(cgroup);

@@ -1,7 +1,10 @@
 // How a rootless cluster reaches the outside: a program on the machine turns its packets into ordinary sockets.
 import { which } from "../../platform/runtime/which.ts";
 
-/** Of the range for benchmarks (RFC 2544). slirp4netns' default is also QEMU's and VirtualBox's, and would hide their network. */
+/**
+ * A prefix from the benchmarking range (RFC 2544). slirp4netns' default is also QEMU's and VirtualBox's, and would hide
+ * their network.
+ */
 const PREFIX = "198.19.254";
 export const UPLINK_DNS = `${PREFIX}.3`;
 const LINK = "tap0";
@@ -9,7 +12,7 @@ const MTU = "65520";
 
 /** The command for the namespaces of a process. Neither lets pods reach the machine's loopback. */
 const helpers: Readonly<Record<string, (pid: string) => string[]>> = {
-  // First, because it also works while the machine is offline.
+  // This one is preferred, because it also works while the machine is offline.
   slirp4netns: (pid) => ["--configure", `--mtu=${MTU}`, `--cidr=${PREFIX}.0/24`, "--disable-host-loopback", pid, LINK],
   pasta: (pid) => [
     ...["--foreground", "--quiet", "--config-net", "--ipv4-only", "--no-map-gw", "--mtu", MTU, "--ns-ifname", LINK],

@@ -1,4 +1,4 @@
-// Leads all machines through a rotation. It stores nothing: after a kill, another run begins from the machines' state.
+// Coordinates a rotation on all machines. It stores nothing: after a kill, another run resumes from the machines' state.
 
 import { randomUUID, X509Certificate } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -50,7 +50,7 @@ export interface RotationOptions {
   print(line: string): void;
 }
 
-/** Restarts cause the others, and so does a certificate that is replaced at that moment. */
+/** Whether to retry a request. Restarts cause transient errors, and so does a certificate that is being replaced. */
 const isRetriable = (error: unknown): boolean =>
   !(error instanceof UsageError || (error instanceof StatusError && [400, 403, 422].includes(error.code)));
 
@@ -75,7 +75,7 @@ export class Rotation {
     this.#signers = pki.trusted + this.#keys.ca.cert;
   }
 
-  /** Resolves with the credentials that it has left to the user. An error says in which state the cluster is. */
+  /** Resolves with the credentials that the user must still replace. An error says which state the cluster is in. */
   async run(): Promise<string[]> {
     const external = await this.#call((api) => externalCredentials(api, this.#cluster));
     if (external.length > 0 && !this.#options.keepsExternal)
@@ -149,7 +149,7 @@ export class Rotation {
     throw new Error(`no response from ${silent.join(", ")}: start this version of kubun there${removal}`);
   }
 
-  /** By machine; undefined for one that has not answered this run. */
+  /** Returns the reports by machine, with undefined for one that has not answered this run. */
   async #readReports(api: ApiTransport): Promise<Map<string, Machine | undefined>> {
     const [{ data = {} }, records, all] = await Promise.all([this.#read(api), readRecords(api), realNodes(api)]);
     const reports = new Map<string, Machine | undefined>();
@@ -199,7 +199,7 @@ export class Rotation {
   }
 }
 
-/** Those that have a kubelet. */
+/** The nodes that have a kubelet. */
 const realNodes = async (api: ApiTransport): Promise<readonly core.Node[]> =>
   (await api.list<core.Node>(nodes)).items.filter(
     ({ metadata, status }) => status?.nodeInfo?.kubeletVersion && metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined,

@@ -11,7 +11,7 @@ import { type Stage, trustedAfter } from "./plan.ts";
 /** Rotations through which a client can keep the CA that it has loaded. Each adds a certificate to every handshake. */
 const MAX_CROSS_SIGNED = 4;
 
-/** What is accepted, and what signs. The cluster's CA comes last: a machine's state is read from it. */
+/** The files of the trusted keys and of the signing keys. The cluster's CA comes last, because a machine's state is read from it. */
 const files = [
   ["etcd", "etcd/ca.crt", "etcd/ca.key"],
   ["frontProxy", "front-proxy/ca.crt", "front-proxy/ca.key"],

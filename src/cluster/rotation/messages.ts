@@ -14,19 +14,19 @@ export const reportKey = (machine: string): string => `rotation.${machine}`;
 export const REPORT_ANNOTATION = "kubun.dev/rotation";
 
 export interface RotationRequest {
-  /** Of one run of the command. Every machine answers with a report. */
+  /** The ID of one run of the command. Every machine answers with a report. */
   id: string;
   /** Signed orders, by machine. */
   orders: Record<string, string>;
 }
 
 export interface Report extends KeyState {
-  /** Of the request. */
+  /** The ID of the request. */
   id: string;
   name: string;
   /** Names of the nodes on the machine. */
   nodes: string[];
-  /** Of the machine's process. */
+  /** The public key of the machine's process. */
   publicKey: string;
   /** Why the machine cannot go on. */
   failure?: string | undefined;
@@ -38,7 +38,7 @@ export interface Order {
   stage: Stage;
   /** PEM of the new CA certificate. */
   ca: string;
-  /** For a control plane. */
+  /** The encrypted private keys, for a control plane only. */
   keys?: { sender: string; sealed: string } | undefined;
 }
 

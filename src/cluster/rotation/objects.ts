@@ -23,7 +23,10 @@ export async function externalCredentials(api: ApiTransport, { etcd, apiServerAr
   ];
 }
 
-/** A backup has them, and they would get certificates from the new CA. The nodes of `--nodes` get others at the next start. */
+/**
+ * Revokes all join tokens: a backup has them, and they would get certificates from the new CA. The nodes of `--nodes`
+ * get new ones at the next start.
+ */
 export async function revokeJoinTokens(api: ApiTransport): Promise<void> {
   for (const isLocal of [false, true]) for (const { id } of await listTokens(api, isLocal)) await revokeToken(api, id);
 }

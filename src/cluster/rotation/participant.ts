@@ -60,7 +60,7 @@ export function workerRole(dir: DataDir, identity: WorkerIdentity): Role {
     name,
     api: identity.agent,
     trusted,
-    // The oldest, after a renewal that was interrupted.
+    // After an interrupted renewal, the oldest certificate decides.
     issuer: issuerIn(trusted, ...certificates.map(({ current }) => current.cert)) ?? trusted,
     publish: (report) =>
       identity.kubelet.patch({ ...nodes, name }, "merge", { metadata: { annotations: { [REPORT_ANNOTATION]: JSON.stringify(report) } } }),
@@ -72,7 +72,7 @@ export function workerRole(dir: DataDir, identity: WorkerIdentity): Role {
   };
 }
 
-/** To be started once the machine is ready, which its report implies. */
+/** Start this once the machine is ready, because its report implies readiness. */
 export class RotationParticipant {
   readonly name = "rotation";
   readonly #dir: DataDir;
@@ -141,7 +141,7 @@ export class RotationParticipant {
     const { name, trusted, issuer } = this.#role;
     const cluster = this.#dir.read()!;
     const nodes = nodeHomes(this.#dir, cluster).map(({ index }) => nodeName(cluster, index));
-    // With one of these, the process would not start again.
+    // With any of these problems, the process could not restart.
     const problems = [...diskProblems(this.#dir), ...stateProblems(this.#dir, cluster, true, Date.now())];
     const failure = problems.find(({ severity }) => severity === "error")?.message;
     return { id, name, nodes, publicKey, trusted: caHashesOf(trusted), issuer: caHashOf(issuer), failure };

@@ -1,19 +1,19 @@
-// The state machine of a rotation. A core.
+// The state machine of a rotation.
 //
-// Every machine passes three stages, and none enters a stage before all have finished the one before. So each
-// machine accepts at all times what any other signs with, and a new rotation can begin wherever one has stopped.
+// Every machine passes three stages, and none enters a stage before all have finished the one before. So each machine
+// accepts at all times what any other signs with, and a new rotation can begin wherever one has stopped.
 
-/** Accept the new keys as well; sign with them; accept no others. */
+/** The stages: trust the new keys as well, sign with them, and trust no others. */
 export const stages = ["trust", "switch", "retire"] as const;
 export type Stage = (typeof stages)[number];
 
-/** Workers that restart at the same time. */
+/** How many workers restart at the same time. */
 const WORKER_BATCH = 10;
 
 /** What a machine's processes run with, as hashes of the cluster's CAs. Its other keys change together with those. */
 export interface KeyState {
   trusted: readonly string[];
-  /** The CA of its own certificates. */
+  /** The CA that issued the machine's own certificates. */
   issuer: string;
 }
 

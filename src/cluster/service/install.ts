@@ -18,9 +18,9 @@ import type { Init } from "./init.ts";
 import { at, installed, LINK, PROGRAM, type Service, settingsOf, unitOf, workingDirOf } from "./service.ts";
 
 export interface Unit extends Service {
-  /** The new text of its settings file, if that changes. */
+  /** The new text of the service's settings file, if it changes. */
   settings?: string | undefined;
-  /** Of `up` and `join`, if the service is started. */
+  /** The data directory of an `up` or `join` service that is started. */
   dir?: DataDir | undefined;
   /** Whether it is started or restarted now. */
   starts: boolean;
@@ -35,7 +35,7 @@ export interface Installation {
   copyProgram(to: string): Promise<unknown>;
 }
 
-/** Gets a function for each change that takes it back. */
+/** Receives an undo function for each change. */
 type Undo = (() => void)[];
 
 function writeSettings(file: string, text: string, undo: Undo): void {
@@ -64,7 +64,7 @@ async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): 
   }
 }
 
-/** Whether `kubun` on PATH is the installed one; somebody else's file of the name stays. */
+/** Links `kubun` on PATH to the installed program, and returns whether that succeeded. Another file of that name is kept. */
 export function linkProgram(root: string): boolean {
   const link = at(root, LINK);
   const there = lstatSync(link, { throwIfNoEntry: false });
@@ -74,7 +74,7 @@ export function linkProgram(root: string): boolean {
   return true;
 }
 
-/** Throws a UsageError where the user has a service of the name. */
+/** Throws a UsageError if the user has a service with this name. */
 export function checkUnit(root: string, init: Init, service: Service): void {
   const file = init.file(unitOf(service.name));
   if (existsSync(at(root, file)) && !installed([service], root, init.file).includes(service))
@@ -91,11 +91,11 @@ function writeUnit(root: string, init: Init, service: Service, undo: Undo): void
   symlinkSync(file, at(root, link));
   const folder = at(root, workingDirOf(service.name));
   mkdirSync(dirname(folder), { recursive: true });
-  // An existing one keeps the ACL of the cluster's owner.
+  // An existing directory keeps the ACL for the cluster's owner.
   mkdirSync(folder, { recursive: true, mode: 0o700 });
 }
 
-/** Resolves once a cluster serves, or waits for other machines. OpenRC does not hear when it is ready. */
+/** Resolves once a cluster serves, or waits for other machines. OpenRC has no readiness notification. */
 async function restart(init: Init, { name, dir }: Unit): Promise<void> {
   const unit = unitOf(name);
   await init.restart(unit);
@@ -104,7 +104,7 @@ async function restart(init: Init, { name, dir }: Unit): Promise<void> {
     if (!init.runs(unit)) throw new Error(init.why(unit));
     const cluster = dir.read();
     const status = isRunning(cluster) ? await fetchStatus(cluster.runDir).catch(() => undefined) : undefined;
-    // Not `ready`: a node may wait for its control plane or for a pod network, which its service can't change.
+    // Do not wait for `ready`: a node may be waiting for its control plane or a pod network, which the service cannot change.
     return (
       status !== undefined &&
       (!status.starting || status.components.some((step) => step.name === QUORUM_STEP && !step.healthy && step.message !== "starting"))
@@ -126,13 +126,13 @@ function stateOf({ root, init }: Installation, { name, dir }: Unit): "service" |
 
 type Started = Unit & { before: ReturnType<typeof stateOf> };
 
-/** Returns a sentence about the state that it has reached. */
+/** Undoes the installation, and returns a sentence that describes the resulting state. */
 async function rollBack({ root, init }: Installation, started: readonly Started[], undo: Undo): Promise<string> {
   for (const { name } of started) {
     try {
       init.stop(unitOf(name));
     } catch (error) {
-      // An init system that could not start it may not stop it either, and the files must go back all the same.
+      // An init system that could not start the unit may fail to stop it too. The files must be restored anyway.
       process.stderr.write(`kubun: ${(error as Error).message}\n`);
     }
   }

@@ -2,7 +2,7 @@
 import type { Service } from "./service.ts";
 import { leavesPrograms, MARK, PROGRAM, settingsOf, unitOf, workingDirOf } from "./service.ts";
 
-/** Seconds that a component may take to end. `up` ends the systems that it runs one after another. */
+/** Seconds that a component may take to stop. `up` stops its components one after another. */
 const STOP = 90;
 
 /** A unit for systemd 232 or later. */

@@ -24,7 +24,7 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
   if (spec.controllerManagerArgs?.length) await controllerOptionsOf(spec, warnOf("kube-controller-manager"));
   if (spec.schedulerArgs?.length || spec.schedulerConfig) {
     const create = await schedulerFactoryOf(spec, { dataDir }, warnOf("kube-scheduler"));
-    // It checks its profiles when it is constructed, and calls the API only once it is started.
+    // The scheduler validates its profiles when it is constructed, and calls the API only once it is started.
     await naming({ name: "scheduler" }, () => create({ transport: {} as ApiTransport }));
   }
   if (hasNodeArguments(spec)) {

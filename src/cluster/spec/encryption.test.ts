@@ -35,7 +35,7 @@ test("a cluster does not start without its key, or with another one", () => {
   }
 });
 
-test("the user's own EncryptionConfiguration is dropped only in so many words", () => {
+test("the user's own EncryptionConfiguration is dropped only explicitly", () => {
   const stored = { ...plain, apiServerArgs: ["encryption-provider-config=/etc/keys.yaml"] };
   const check = (settings: Partial<ClusterSpec>) => () => checkEncryption({ ...stored, ...settings }, stored, newDir());
   expect(check({ apiServerArgs: ["anonymous-auth=false"] })).toThrow("can't read those objects without it");

@@ -85,14 +85,14 @@ export function prepareEncryption({ secretsEncryption = false, encryptionKey }: 
   return key.name;
 }
 
-/** The same for a store that is about to be written with that configuration, so that nothing has to be rewritten. */
+/** Like `prepareEncryption`, for a store that is about to be written, so that nothing has to be rewritten. */
 export function encryptFromTheStart(spec: ClusterSpec, dir: DataDir): string | undefined {
   const key = prepareEncryption(spec, dir);
   rmSync(dir.file(PENDING), { force: true });
   return key;
 }
 
-/** Secrets that are rewritten at the same time. */
+/** How many Secrets are rewritten at the same time. */
 const BATCH = 64;
 
 /** After encryption was switched on or off, stores every Secret the new way. */
@@ -109,7 +109,7 @@ export async function updateSecrets(api: ApiTransport): Promise<void> {
   for (let i = 0; i < items.length; i += BATCH) {
     const updates = items.slice(i, i + BATCH).map((secret) =>
       api.update({ ...secrets, namespace: secret.metadata.namespace, name: secret.metadata.name! }, secret).catch((error: unknown) => {
-        // Somebody else has written it meanwhile.
+        // Another client has rewritten the Secret meanwhile.
         if (!isConflict(error) && !isNotFound(error)) throw error;
       }),
     );

@@ -15,7 +15,7 @@ import { withSpec } from "../model/spec-values.ts";
 import type { ResolveFacts } from "./resolve.ts";
 import { droppedItems, resolveSpec } from "./resolve.ts";
 
-/** As the first release wrote it. */
+/** A record as the first release wrote it. */
 const released: ClusterFile = {
   format: 1,
   id: "0badcafe",
@@ -42,7 +42,7 @@ const UDP = "--network flannel --flannel-backend udp";
 const PROTOBUF = "application/vnd.kubernetes.protobuf";
 const ETCD = "--etcd-servers http://127.0.0.1:2379";
 
-test("a start without flags has the defaults, or brings the same cluster", async () => {
+test("a start without flags uses the defaults, or the existing cluster's settings", async () => {
   const shape = { runtime: "embedded", simulatedNodes: 0, controlPlanes: 1, nodeName: "host" } as const;
   expect(await up("")).toEqual({ ...shape, ...defaultNetworks, clusterDomain: "cluster.local", port: 6443, nodes: 1 });
   const networks = { podCidr: "10.9.0.0/16", serviceCidr: "10.8.0.0/16", clusterDomain: "example.org" };
@@ -139,7 +139,7 @@ test("the kubeconfig stays where it was, unless that directory is gone", () => {
   expect(lastKubeconfig(new DataDir("/data"), { ...released, kubeconfig: "/nowhere/at/all" })).toBe("/data/admin.kubeconfig");
 });
 
-test("a list that loses items says so", async () => {
+test("a list that loses items causes a warning", async () => {
   const stored = await up("--kubelet-arg max-pods=250 --kubelet-arg fail-swap-on");
   expect(droppedItems(stored, { kubeletArgs: ["max-pods=1"] })).toEqual(["{kubelet.args} no longer includes fail-swap-on"]);
 });
@@ -152,7 +152,7 @@ test("every field that an error names exists", async () => {
   expect(named.filter((name) => !settingRows.some(([, { field }]) => field === name))).toEqual([]);
 });
 
-test("what a release with format 1 would ignore raises the format", async () => {
+test("a setting that a format 1 release would ignore raises the format", async () => {
   const formatWith = async (flags: string) => formatOf(withSpec(released, await up(flags)));
   expect(await formatWith(`--nodes 2 --control-planes 3 --kubernetes-version 1.35 ${UDP} ${ETCD}`)).toBe(1);
   for (const flags of [

@@ -72,7 +72,7 @@ function checkChanges(current: SpecValues, request: SpecValues, { path, state }:
   }
 }
 
-/** Objects and containers stay where they are. */
+/** Throws for a change that would require moving objects or containers. */
 function checkTransition(stored: ClusterSpec, spec: ClusterSpec, { path, state, lostRuntime }: ResolveFacts): void {
   if (!stored.etcd !== !spec.etcd) {
     const where = stored.etcd
@@ -89,8 +89,7 @@ function checkTransition(stored: ClusterSpec, spec: ClusterSpec, { path, state, 
 }
 
 /**
- * The spec that a start uses: the request, and for all else what the cluster has.
- *
+ * Returns the spec for a start: the requested values, and the cluster's saved ones for the rest.
  * @param stored undefined for a new cluster
  * @throws SpecError for a change that is not allowed, and for settings that contradict each other
  */

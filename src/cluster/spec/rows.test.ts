@@ -1,4 +1,4 @@
-// Every row of the spec, on each way that a spec travels.
+// Sends every row of the spec through restart, join, backup and clone.
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
-// When a start writes what. What `down` needs is recorded first. The spec is saved last, so that a failed start leaves the earlier one.
+// Persists a start's state in order. What `down` needs is recorded first. The spec is saved last, so that a failed
+// start leaves the previous one.
 
 import { existsSync, rmSync } from "node:fs";
 import { writeAtomic } from "../../platform/files.ts";
@@ -14,8 +15,7 @@ import { copyInputs } from "./files.ts";
 
 /**
  * Records this process before it starts a component, and the spec for its child processes and for `down`.
- *
- * @param state what holds from now on, whether the start succeeds or not
+ * @param state is kept whether the start succeeds or not
  */
 export function beginRun<C extends ClusterFile>(dir: DataDir, cluster: C, state: Partial<ClusterFile>): C {
   const run = { ...state, pid: process.pid, startTime: processStartTime(process.pid)! };

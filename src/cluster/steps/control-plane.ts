@@ -19,7 +19,7 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   const several = cluster.controlPlanes > 1;
   // Replicas are hosts that have to reach each other.
   if (several) await firewall;
-  // The first is the one that pods are given, and stays.
+  // The first address is the one that pods are given, and never changes.
   const family = familyOf(cluster.podCidr);
   const ips = () => [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
   const links = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
@@ -44,10 +44,10 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   return plane;
 }
 
-/** Comes last: a machine that joins the control plane gets its vote only when everything else on it works. */
+/** This step comes last: a joining control plane machine gets its vote only when everything else on it works. */
 export async function admitPeers({ cluster, group, progress }: Start, { machine }: ControlPlane): Promise<void> {
   if (!machine) return;
-  // Once more, so that its DNS server is withdrawn before anything stops.
+  // Added to the group again, so that its DNS server is withdrawn before anything else stops.
   group.adopt(machine);
   await (roleOf(cluster) === "control-plane" ? progress.run("control plane membership", () => machine.start()) : machine.start());
 }

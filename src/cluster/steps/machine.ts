@@ -59,7 +59,7 @@ export async function prepareMachine(start: Start): Promise<Machine> {
   return { network, nodeIp, hosts, firewall: links.length > 0 ? openFirewall(start, network, links) : undefined };
 }
 
-/** Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports what it can't do. */
+/** Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports failures. */
 async function openFirewall({ cluster, group, progress }: Start, network: PodNetwork | undefined, links: readonly string[]): Promise<void> {
   const keeper = await firewallKeeper(cluster, links, network && firstNode(cluster));
   group.adopt(keeper);

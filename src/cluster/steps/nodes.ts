@@ -31,7 +31,7 @@ const READY_TIMEOUT = 3_600_000;
 const hasOtherMachines = async (api: ApiTransport): Promise<boolean> =>
   (await retryDropped(() => api.list(nodes, { labelSelector: MACHINE_LABEL }))).items.length > 0;
 
-/** Writes what the API must have, and deletes what it must not have, before nodes start. */
+/** Creates the API objects that nodes need and deletes obsolete ones, before the nodes start. */
 export async function prepareNodes(start: Start, machine: Machine, plane: ControlPlane, setup: Setup): Promise<void> {
   const { cluster } = start;
   const { network, firewall } = machine;
@@ -44,7 +44,7 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
   if (network) await removeSurplusNodes(start, api, setup);
   if (roleOf(cluster) === "control-plane") {
     machine.published = await fetchSettings(api);
-    // The settings are the first machine's to publish, for as long as it belongs to the cluster.
+    // The first machine publishes the settings for as long as it belongs to the cluster.
     if ((await readRecords(api)).has(machine.published.firstNode)) return;
   }
   const settings = nodeSettingsOf(start, machine).cluster;
@@ -61,7 +61,7 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
   );
 }
 
-/** Not before the API server has started with the new spec, since their data is deleted. */
+/** Call this only after the API server has started with the new spec, because it deletes the nodes' data. */
 async function removeSurplusNodes({ dir, cluster, progress }: Start, api: ApiTransport, setup: Setup): Promise<void> {
   const surplus = nodeHomes(dir, cluster).filter(({ index }) => index >= cluster.nodes);
   if (surplus.length === 0) return;
@@ -69,7 +69,7 @@ async function removeSurplusNodes({ dir, cluster, progress }: Start, api: ApiTra
   await setup("node-removal", () => forgetNodes(api, cluster, surplus));
 }
 
-/** What describes the machine on which the cluster was created, and has to be the same on all nodes. */
+/** The settings that describe the machine on which the cluster was created. They must be the same on all nodes. */
 const originOf = ({ clusterId, firstNode, hostCidr, hasNamespaces }: ClusterSettings) => ({
   clusterId,
   firstNode,
@@ -84,7 +84,7 @@ const nodeSettingsOf = ({ cluster, nodeArguments }: Start, { hosts, published }:
   runtimeEndpoint: cluster.runtime === "external" ? cluster.runtimeEndpoint! : "",
 });
 
-/** They are stopped with the cluster, and not started yet. */
+/** Creates the node processes without starting them. They are stopped with the cluster. */
 function nodeProcesses(start: Start, machine: Machine, plane: ControlPlane, indexes: readonly number[]): NodeProcesses {
   const processes = new NodeProcesses(start.dir, start.cluster, {
     indexes,
@@ -97,7 +97,7 @@ function nodeProcesses(start: Start, machine: Machine, plane: ControlPlane, inde
   return processes;
 }
 
-/** Resolves when it is Ready. Undefined for a control plane alone. */
+/** Resolves when the node is Ready. Returns undefined for a control plane without nodes. */
 export async function startFirstNode(start: Start, machine: Machine, plane: ControlPlane): Promise<NodeProcesses | undefined> {
   const { cluster, renewal, progress } = start;
   if (machine.nodeIp === undefined) return undefined;
@@ -117,7 +117,7 @@ export function runtimeEndpointOf({ dir, cluster }: Start): string {
   return runtimeSocket({ runtime }, nodeHome(dir, cluster, 0));
 }
 
-/** Resolves when they are Ready. Undefined if there are none. */
+/** Resolves when the worker nodes are Ready. Returns undefined if there are none. */
 export async function startWorkerNodes(start: Start, machine: Machine, plane: ControlPlane): Promise<NodeProcesses | undefined> {
   const { cluster, progress } = start;
   if (cluster.nodes === 1 || cluster.runtime === "none") return undefined;

@@ -53,7 +53,7 @@ export class SetupStep implements Component {
     return this.#problem;
   }
 
-  /** A step that has succeeded is nothing that runs. */
+  /** A step that has succeeded has no row, since nothing of it keeps running. */
   async rows(): Promise<ComponentStatus[]> {
     return this.#problem === undefined ? [] : componentRows([this], "");
   }
@@ -87,7 +87,7 @@ export class SetupStep implements Component {
 /** Runs a {@link SetupStep}; resolves to whether its first attempt succeeded. */
 export type Setup = (name: string, work: () => Promise<unknown>) => Promise<boolean>;
 
-/** @param retrying gets each step that goes on in the background */
+/** @param retrying receives each step that continues in the background */
 export const setupSteps =
   (progress: Progress, retrying: (step: SetupStep) => void): Setup =>
   async (name, work) => {

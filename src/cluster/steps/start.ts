@@ -30,7 +30,7 @@ export interface StartPlan {
 }
 
 export interface Start extends PlaneStart, Pick<StartPlan, "takenPort"> {
-  /** As nodes get them: see `expandNodeArguments`. */
+  /** The kubelet's and kube-proxy's arguments: see `expandNodeArguments`. */
   nodeArguments: NodeArguments;
   /** Everything that has to be stopped. */
   group: ComponentGroup;

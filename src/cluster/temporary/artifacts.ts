@@ -20,7 +20,7 @@ import type { Started } from "./protocol.ts";
 const TIMEOUT = 60_000;
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
-/** Takes a step that failed, so that the others still run. */
+/** Records a failed step, so that the others still run. */
 type Note = (what: string) => (error: unknown) => void;
 
 async function listable(api: ApiTransport, note: Note): Promise<Target[]> {
@@ -80,7 +80,7 @@ async function savePodLogs(api: ApiTransport, dir: string, note: Note): Promise<
 }
 
 async function saveState({ dataDir, kubeconfig }: Started, dir: string, note: Note): Promise<void> {
-  // Faults of the failed test would hit these requests too. A cluster that is not for testing has none, and refuses.
+  // The failed test's injected faults would hit these requests too. A cluster without fault injection rejects this call.
   using services = await connectServices({ kubeconfig });
   await services.faults.clear({}).catch(() => undefined);
   const api = new HttpTransport(await defaultConfig(kubeconfig));

@@ -7,24 +7,24 @@ import { selfCommand } from "../../platform/program.ts";
 import type { Order, Outcome, Started, ToKeeper } from "./protocol.ts";
 
 export class Keeper {
-  /** Resolves with an exit code if the cluster did not start. The keeper has said why. */
+  /** Resolves with an exit code if the cluster did not start. The keeper has printed the reason. */
   readonly started: Promise<Started | number>;
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
   readonly #exited: Promise<number>;
 
   constructor(order: Order) {
     const [program, ...args] = selfCommand("run", "--keeper");
-    // In a session of its own, so that it outlives Ctrl-C and the end of this process group.
+    // The keeper gets its own session, so that it outlives Ctrl-C and the end of this process group.
     this.#child = spawn(program!, args, { detached: true, stdio: ["pipe", "pipe", "inherit"] });
     this.#exited = new Promise((resolve, reject) => this.#child.once("error", reject).once("exit", (code) => resolve(code ?? 1)));
-    // Its exit code tells what went wrong.
+    // The keeper's exit code reports the failure.
     this.#child.stdin.on("error", () => {});
     const line = new Promise<string>((resolve) => createInterface(this.#child.stdout).once("line", resolve));
     this.started = Promise.race([line.then((text) => JSON.parse(text) as Started), this.#exited.then((code) => code || 1)]);
     this.#send(order);
   }
 
-  /** Has the command terminated if this process is killed. */
+  /** Asks the keeper to terminate the command if this process is killed. */
   runs(pid: number): void {
     const command = identify(pid);
     if (command) this.#send({ command });

@@ -1,5 +1,5 @@
-// The process that starts and deletes the cluster of `kubun run`. It deletes the cluster when its
-// standard input ends, which the kernel sees to however `kubun run` ends.
+// The process that starts and deletes the cluster of `kubun run`. It deletes the cluster when its standard input ends,
+// which happens however `kubun run` exits.
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type ProcessId, run, signal } from "../../platform/process.ts";

@@ -1,9 +1,9 @@
-// What `kubun run` and its keeper tell each other: one line of JSON each, on the keeper's standard input and output.
+// The messages between `kubun run` and its keeper: one line of JSON each, on the keeper's standard input and output.
 import type { ProcessId } from "../../platform/process.ts";
 import type { LaunchOptions } from "../lifecycle/launch-options.ts";
 
 export interface Order {
-  /** From `encodeValues`. */
+  /** The requested settings, from `encodeValues`. */
   request: string;
   options: LaunchOptions;
   /** The command line to suggest if the cluster needs root. */

@@ -34,7 +34,7 @@ export class Scratch {
       .map((name) => join(tmpdir(), name));
     return paths.flatMap((path) => {
       const stats = lstatSync(path, { throwIfNoEntry: false });
-      // A new one is not locked yet, but has no cluster either.
+      // A new directory is not locked yet, but it has no cluster either.
       if (!stats?.isDirectory() || stats.uid !== process.getuid?.() || !existsSync(join(path, "cluster/cluster.json"))) return [];
       const lock = tryLockDirectory(path);
       return lock ? [new Scratch(path, lock)] : [];

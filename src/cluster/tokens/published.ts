@@ -13,13 +13,13 @@ import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { orStored } from "../model/offline.ts";
 import { type Problem, problem } from "../model/problems.ts";
 
-/** Raised when a node of the version before could not use the settings. */
+/** The format of the published settings. Raise it when nodes of the previous version could not use them. */
 const FORMAT = 2;
 
 /** The oldest format that suffices. Versions that read only 1 would ignore `wireguard`. */
 const formatOf = ({ wireguard }: ClusterSettings): number => (wireguard ? 2 : 1);
 
-/** kubeadm's: a kubeconfig with the CA certificate and no credentials, which anybody may read. */
+/** kubeadm's cluster-info: a public kubeconfig with the CA certificate and no credentials. */
 export const clusterInfo = { namespace: "kube-public", name: "cluster-info" } as const;
 
 const RBAC = "rbac.authorization.k8s.io";
@@ -68,7 +68,7 @@ export function readSettings({ data }: core.ConfigMap): ClusterSettings {
 export const fetchSettings = async (api: ApiTransport): Promise<ClusterSettings> =>
   readSettings(await resource(api, configMaps, settingsConfigMap.namespace).get(settingsConfigMap.name));
 
-/** From the API server's cache, so that it needs no quorum. */
+/** Reads from the API server's cache, so that it needs no quorum. */
 export async function rotationProblems(api: ApiTransport): Promise<Problem[]> {
   const { namespace, name } = settingsConfigMap;
   const { items } = await resource(api, configMaps, namespace).list({ fieldSelector: `metadata.name=${name}`, resourceVersion: "0" });
@@ -76,7 +76,7 @@ export async function rotationProblems(api: ApiTransport): Promise<Problem[]> {
   return since ? [problem("RotationUnfinished", since)] : [];
 }
 
-/** For a node that starts again, also while the API server is down. */
+/** Returns the settings for a restarting node, even while the API server is down. */
 export const currentSettings = (api: ApiTransport, stored: ClusterSettings): Promise<ClusterSettings> =>
   orStored(fetchSettings(api), stored);
 

@@ -7,7 +7,7 @@ import { resource, secrets } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
 
-/** On the tokens that `up` keeps for the nodes in its network namespaces. */
+/** The label on the tokens that `up` keeps for the nodes in its network namespaces. */
 const LOCAL_LABEL = "kubun.dev/local-node";
 
 export interface StoredToken {
@@ -26,7 +26,7 @@ export interface TokenOptions {
   ttl: number;
   description?: string;
   nodeName?: string | undefined;
-  /** Besides the one that lets it join. */
+  /** Extra groups, besides the one that lets a node join. */
   groups?: readonly string[];
   isLocal?: boolean;
 }
@@ -67,7 +67,7 @@ export async function createToken(
   return read(created);
 }
 
-/** Those that users created, or with `isLocal` those of `up`. */
+/** Lists the tokens that users created or, with `isLocal`, those of `up`. */
 export async function listTokens(api: ApiTransport, isLocal = false): Promise<StoredToken[]> {
   const { items } = await inSystem(api).list({
     fieldSelector: `type=${BOOTSTRAP_TOKEN}`,

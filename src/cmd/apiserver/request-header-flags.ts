@@ -1,4 +1,4 @@
-// The flags that say how a front proxy tells who asks.
+// The --requestheader-* flags, which configure authentication by a front proxy.
 import type { ApiServerOptions } from "../../apiserver/mod.ts";
 import { list, optionalText, UsageError } from "../model/flags.ts";
 
@@ -27,7 +27,7 @@ type Given = { readonly [F in Exclude<keyof typeof requestHeaderFlags, "requesth
 export function requestHeadersOf(given: Given, clientCa: string | undefined): ApiServerOptions["requestHeaders"] {
   if (!clientCa) return undefined;
   const lists = Object.keys(requestHeaderFlags).filter((flag) => !flag.endsWith("-file")) as (keyof Given)[];
-  // An empty prefix would be that of every header.
+  // An empty prefix would match every header.
   for (const flag of lists) if (given[flag].some((value) => value.trim() === "")) throw new UsageError(`empty value in "${flag}"`);
   return {
     clientCa,

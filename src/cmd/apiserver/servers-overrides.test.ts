@@ -13,13 +13,13 @@ test("overrides name resources and their servers as upstream's flag does", () =>
   ]);
 });
 
-test("what is no override is refused in upstream's words, and Services stay with their addresses", () => {
+test("an invalid override is rejected with upstream's message, and Services stay with their allocations", () => {
   for (const text of ["events#http://e:2379", "/events", "/events#", "#http://e:2379", "/events#a#b", "/events#http://e:2379,"])
     expect(() => parse(text)).toThrow("must be of format: group/resource#servers, where servers are URLs, semicolon separated");
   expect(() => parse("/services#http://e:2379")).toThrow("/services must be stored in the same etcd");
 });
 
-test("one set of servers is opened once, in whatever order it is written; what is no URL is refused", () => {
+test("a set of servers is opened once in whatever order it is written, and an invalid URL is rejected", () => {
   const opened: (readonly string[])[] = [];
   const open = (servers: readonly string[]) => {
     opened.push(servers);

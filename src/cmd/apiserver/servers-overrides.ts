@@ -6,7 +6,7 @@ import type { Flag } from "../model/flags.ts";
 /** Servers by "group/resource". */
 export type ServersOverrides = ReadonlyMap<string, readonly string[]>;
 
-/** Kept beside the addresses and ports that are given out in the same transaction. */
+/** These resources are written in one transaction with their IP and port allocations, so they cannot move. */
 const together = ["/services", "networking.k8s.io/ipaddresses"];
 
 export const serversOverrides: Flag<ServersOverrides> = {
@@ -28,7 +28,7 @@ export const serversOverrides: Flag<ServersOverrides> = {
   },
 };
 
-/** Opens each set of servers once. Throws UsageError for what is no address of a store. */
+/** Opens each set of servers once. Throws UsageError for an invalid address. */
 export function openOverrides<C extends StoreClient>(overrides: ServersOverrides, open: (servers: readonly string[]) => C): Map<string, C> {
   const clients = new Map<string, C>();
   const byResource = new Map<string, C>();

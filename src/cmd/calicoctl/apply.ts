@@ -1,4 +1,4 @@
-// `kubun calicoctl apply -f FILE`: each resource becomes as the file has it.
+// `kubun calicoctl apply -f FILE`: creates or replaces each resource in the file.
 import { isAlreadyExists } from "../../api/status.ts";
 import { command } from "../model/flags.ts";
 import { clusterFlags, createResource, filename, openCluster, readResources, replaceResource, success } from "./common.ts";

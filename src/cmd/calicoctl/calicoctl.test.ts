@@ -11,7 +11,7 @@ import { startApiServer } from "../../testing/api-server.ts";
 
 const main = join(import.meta.dir, "../../main.ts");
 
-test("calicoctl applies, lists and deletes resources, and tells of addresses", async () => {
+test("calicoctl applies, lists and deletes resources, and shows IP allocations", async () => {
   await using cluster = await startApiServer();
   const api = cluster.api.transport({ name: "admin", groups: ["system:masters"] });
   await install(api, { podNetworks: ["10.244.0.0/16"], reserved: ["10.244.0.0/26"] });

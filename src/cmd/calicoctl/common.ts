@@ -1,4 +1,4 @@
-// What calicoctl's commands share: the way to the cluster, and resources from files.
+// Code that calicoctl's commands share: connecting to the cluster, and reading resources from files.
 import type { KubeObject } from "../../api/object.ts";
 import { CRD_V1, objectIn, V3_GROUP } from "../../api/rules/calico-groups.ts";
 import { type CalicoKind, calicoKinds } from "../../calico/ctl/kinds.ts";
@@ -24,7 +24,7 @@ export interface Named {
   object: KubeObject;
 }
 
-/** All resources of a file, those of lists too. Throws an Error that says which is none of Calico's. */
+/** Reads all resources in a file, including those in lists. Throws an Error that names any non-Calico resource. */
 export async function readResources(file: string): Promise<Named[]> {
   if (file === "") throw new UsageError("--filename FILE is required");
   const { parseDocuments } = await import("../../api/config/documents.ts");
@@ -58,13 +58,13 @@ export async function readResources(file: string): Promise<Named[]> {
   return found;
 }
 
-/** Where an object is. */
+/** The resource, namespace and name of an object. */
 export const placeOf = ({ of }: CalicoKind, name: string, namespace: string): Target & { name: string } => ({
   ...{ group: of.group, version: of.version, resource: of.resource, name },
   ...(of.namespaced ? { namespace } : {}),
 });
 
-/** A field that the cluster doesn't know would be lost without a word. */
+/** Without strict validation, the cluster would silently drop unknown fields. */
 export const strict = { fieldValidation: "Strict" } as const;
 
 export async function createResource(api: ApiTransport, { kind, object }: Named, namespace: string): Promise<void> {

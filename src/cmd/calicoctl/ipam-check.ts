@@ -1,4 +1,4 @@
-// `kubun calicoctl ipam check`: whether blocks, handles and pods say the same of addresses.
+// `kubun calicoctl ipam check`: checks that IPAM blocks, handles and pods agree.
 import { ipamBlocks, ipamHandles, ipPools } from "../../calico/ipam/model/resources.ts";
 import { checkAddresses } from "../../calico/ipam/report.ts";
 import { pods, resource } from "../../client/resources.ts";

@@ -1,4 +1,4 @@
-// `kubun calicoctl ipam show`: how full pools are, or who has an address.
+// `kubun calicoctl ipam show`: shows the usage of IP pools, or the owner of an address.
 import { formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { allocationsOf } from "../../calico/ipam/block.ts";
 import { type IpamBlock, ipamBlocks, ipPools, ipReservations } from "../../calico/ipam/model/resources.ts";

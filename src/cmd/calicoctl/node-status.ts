@@ -7,7 +7,7 @@ import { bgpOptions } from "../../calico/bgp/settings.ts";
 import { type ClusterChoice, clusterFlags, locateCluster } from "../model/find-cluster.ts";
 import { command, text } from "../model/flags.ts";
 
-/** That of the cluster's first node, where there is one with Calico; else upstream's. */
+/** The BGP control socket of the cluster's first node if it runs Calico, and otherwise upstream's path. */
 async function socketOf(choice: ClusterChoice, given: string): Promise<string> {
   if (given !== bgpOptions.controlSocket.fallback) return given;
   const { runDir } = (await locateCluster(choice)).dir.read() ?? {};

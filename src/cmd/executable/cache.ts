@@ -97,7 +97,7 @@ export class ExecutableCache {
   async #compile(hash: string): Promise<void> {
     process.stderr.write("kubun: compiling the executable, once for this version ...\n");
     const next = `${this.file}.next`;
-    // Only root can have made it for another user.
+    // Only root can have created this file for another user.
     if (mkdirSync(this.#dist, { recursive: true }) && process.getuid!() === 0) chownSync(this.#dist, this.#owner.uid, this.#owner.gid);
     for (const file of [this.#stamp, this.#failure]) rmSync(file, { force: true });
     chmodSync(this.#dist, 0o755);
@@ -131,7 +131,7 @@ export class ExecutableCache {
     renameSync(`${link}.next`, link);
   }
 
-  /** Of two first runs at once, the second waits and then finds the executable current. */
+  /** If two first runs start at once, the second waits and then finds the executable current. */
   async #lock(): Promise<Disposable> {
     for (let waited = 0; ; waited += LOCK_POLL) {
       const lock = tryLockDirectory(join(this.#root, "src"));
@@ -142,10 +142,10 @@ export class ExecutableCache {
     }
   }
 
-  /** By content, because a copy, a restored CI cache and a switch of branches change only the times. */
+  /** Hashes the content, because a copy, a restored CI cache and a branch switch change only the timestamps. */
   #hashInputs(): string {
     const sources = sourceDirectories.flatMap((dir) => sourcesIn(join(this.#root, dir)).map((name) => join(dir, name)));
-    // The size tells Bun's builds for glibc and musl apart.
+    // The size distinguishes Bun's builds for glibc and musl.
     const hash = createHash("sha256").update([bunRevision, process.platform, process.arch, statSync(process.execPath).size].join());
     for (const name of [...manifests, ...sources.sort()]) {
       const path = join(this.#root, name);
@@ -154,7 +154,7 @@ export class ExecutableCache {
     return hash.digest("hex");
   }
 
-  /** As `is_trusted` in bin/kubun, which has the last word. */
+  /** Mirrors `is_trusted` in bin/kubun, which makes the final decision. */
   #isTrusted(): boolean {
     const isProtected = (state?: Stats): boolean =>
       state !== undefined && !state.isSymbolicLink() && (state.mode & 0o022) === 0 && [0, this.#owner.uid].includes(state.uid);
@@ -177,7 +177,7 @@ export class ExecutableCache {
     return readText(this.#failure) === hash && Date.now() - statSync(this.#failure).mtimeMs < RETRY_AFTER;
   }
 
-  /** Not those of the manifests, which npm rewrites by itself, and not untracked files, which no committed source imports. */
+  /** Ignores the manifests, which npm rewrites by itself, and untracked files, which no committed source imports. */
   #hasUncommittedChanges(): boolean {
     if (!existsSync(join(this.#root, ".git")) || !which("git")) return false;
     const git = ["git", "-C", this.#root, "--git-dir=.git", "--work-tree=.", "--no-optional-locks"];

@@ -9,13 +9,16 @@ import { removeSignature } from "./mach-o.ts";
 /** The program, and the files that threads start from. */
 const entries: readonly string[] = ["main.ts", ...threadFiles].map((file) => join("src", file));
 
-/** In chunks, so that a command reads only its own. */
+/** The bytecode is split into chunks, so that a command loads only its own. */
 const bytecodeFlags: readonly string[] = ["--minify-syntax", "--minify-whitespace", "--bytecode", "--format=esm", "--splitting"];
 /** See `noAutoloadFlags` of src/platform/program.ts. */
 const noAutoloadFlags: readonly string[] = ["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"];
 /** For the imports of a user's scheduler plugin. */
 const resolverFlags: readonly string[] = ["--compile-autoload-package-json", "--compile-autoload-tsconfig"];
-/** src/platform/cbor-environment.ts disables it, and its loader would put the path of this checkout into the executable. */
+/**
+ * Leaves out cbor-x's native add-on. src/platform/cbor-environment.ts disables it, and its loader would put the path of
+ * this checkout into the executable.
+ */
 const WITHOUT_ADDON = "--external=cbor-extract";
 
 export interface CompileOptions {
@@ -25,7 +28,7 @@ export interface CompileOptions {
   target?: {
     /** Such as "linux-arm64-musl". */
     platform: string;
-    /** Path of Bun's executable for it, of the version that this process runs on. */
+    /** The path of Bun's executable for that platform, in the version that this process runs on. */
     bun: string;
   };
 }

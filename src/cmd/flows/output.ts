@@ -20,7 +20,7 @@ export function rowOf(flow: Flow): string[] {
   ];
 }
 
-/** On one line. */
+/** Formats a flow as one line of JSON. */
 export function jsonOf(flow: Flow): string {
   const end = (of: FlowEnd) => ({ ...of, kind: FlowEnd_Kind[of.kind] });
   const time = (ms: bigint) => new Date(Number(ms)).toISOString();

@@ -1,4 +1,4 @@
-// The narrowest NetworkPolicies that allow the recorded flows of a namespace. A core.
+// Computes the narrowest NetworkPolicies that allow a namespace's recorded flows.
 import type * as networkingV1 from "../../api/gen/networking/v1.ts";
 import { endText } from "../../client/flow-text.ts";
 import { type Flow, type FlowEnd, FlowEnd_Kind } from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
@@ -38,7 +38,7 @@ function portsOf({ protocol, port, destination }: Flow): Port[] | undefined {
   return port > 0 ? [{ protocol, port }] : undefined;
 }
 
-/** The ports of each peer, both by their JSON. */
+/** The allowed ports of each peer. Both are keyed by their JSON. */
 type Allowed = Map<string, Map<string, Port>>;
 
 /** One rule for all peers that have the same ports. */

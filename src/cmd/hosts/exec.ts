@@ -26,7 +26,7 @@ export default command({
     if (index === 0 && which(program[0]!) === undefined) throw new UsageError(`${program[0]}: no such program`);
     const [file, ...args] = [...inside, ...program] as [string, ...string[]];
     const child = spawn(file, args, { stdio: "inherit" });
-    // Ctrl-C is for the program, which decides itself.
+    // Ctrl-C is left to the program to handle.
     process.on("SIGINT", () => {});
     process.on("SIGTERM", () => child.kill("SIGTERM"));
     const [code, signal] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];

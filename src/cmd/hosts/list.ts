@@ -1,5 +1,4 @@
-// `kubun hosts list`: the hosts of a cluster, and what is wrong between them on
-// purpose.
+// `kubun hosts list`: lists a cluster's hosts and their injected network faults.
 import { describeFaults } from "../../cluster/hosts/faults.ts";
 import { readFaults } from "../../cluster/hosts/hosts.ts";
 import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
@@ -21,7 +20,7 @@ export default command({
     const rows = hosts.map(({ index, name, address }) => ({
       name,
       address: address ?? "",
-      /** As `ip netns` knows it; empty for the machine itself. */
+      /** The name in `ip netns`. Empty for the machine itself. */
       namespace: index === 0 ? "" : hostNamespace(cluster.id, index),
       faults: describeFaults(faults, index, nameOf),
     }));

@@ -1,4 +1,4 @@
-// `kubun hosts partition`: no packet gets from some hosts to others.
+// `kubun hosts partition`: drops all packets between two groups of hosts.
 import { partition } from "../../cluster/hosts/faults.ts";
 import { changeFaults } from "../../cluster/hosts/hosts.ts";
 import { clusterFlags } from "../model/find-cluster.ts";

@@ -19,7 +19,7 @@ const kubun = (program: string, ...args: string[]) => {
   const { status, stdout, stderr } = spawnSync(program, args, { encoding: "utf8", cwd: "/" });
   return { status, output: stdout + stderr };
 };
-/** All files below the root but the program's own. */
+/** Lists the files below the root, except the program's own. */
 const files = () =>
   readdirSync(root, { recursive: true, encoding: "utf8" })
     .filter((name) => !statSync(join(root, name), { throwIfNoEntry: false })?.isDirectory())
@@ -76,7 +76,7 @@ test("what is installed into a file system is gone after its end, and what the u
   );
 
   if (which("systemd-analyze")) {
-    // It looks for what units want, and for the programs that they run.
+    // systemd-analyze checks the units' dependencies and the programs that they run.
     cpSync("/lib/systemd/system", join(root, "lib/systemd/system"), { recursive: true, verbatimSymlinks: true });
     const units = ["kubun", "kubun-store"].map((unit) => join(root, `etc/systemd/system/${unit}.service`));
     const { stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", `--root=${root}`, ...units], { encoding: "utf8" });
@@ -105,7 +105,7 @@ test("a unit of that name that the user wrote stays", () => {
   expect(readFileSync(own, "utf8")).toBe("#!/sbin/openrc-run\n");
 });
 
-test("each service has a unit and a script whose shell can be read", () => {
+test("each service has a systemd unit and a valid OpenRC script", () => {
   for (const service of services) {
     expect(systemdUnit(service)).toContain(`ExecStart=${PROGRAM} ${service.name} --config=/etc/kubun/`);
     const { status, stderr } = spawnSync("sh", ["-n"], { input: openrcScript(service), encoding: "utf8" });
@@ -113,7 +113,7 @@ test("each service has a unit and a script whose shell can be read", () => {
   }
 });
 
-test("flags that an install is told join what the user wrote into the settings", async () => {
+test("install merges its flags with the user's edits of the settings file", async () => {
   const flags = await flagsIn(withConfigFlag(up), [
     "--nodes",
     "3",

@@ -62,7 +62,7 @@ async function* fetchBytes(url: string): AsyncGenerator<Uint8Array> {
 
 const withoutPassword = (url: string): string => url.replace(/\/\/[^/]*@/, "//");
 
-/** The file gets its name only after its checksum has matched. */
+/** The file is renamed into place only after its checksum has matched. */
 async function download(url: string, file: string): Promise<void> {
   const published = Buffer.concat(await Array.fromAsync(fetchBytes(`${url}.sha256`))).toString();
   const expected = /^[0-9a-f]{64}\b/i.exec(published.trim())?.[0].toLowerCase();
@@ -99,11 +99,10 @@ export async function installedKubectl(version: string): Promise<{ path: string;
 }
 
 /**
- * The path of a kubectl: an earlier download, one on PATH within one minor version, or a new download.
- * If that fails, any kubectl on PATH is better than none.
- *
+ * The path of a kubectl: an earlier download, one on PATH within one minor version, or a new download. If that fails,
+ * any kubectl on PATH is better than none.
  * @param version of the cluster, such as "v1.35.0"
- * @param note gets lines for the user
+ * @param note receives messages for the user
  */
 export async function findKubectl(version: string, note: (line: string) => void): Promise<string> {
   const fallback = await installedKubectl(version);

@@ -1,5 +1,5 @@
-// Which lines of a cluster's log are a component's. Names are those of `kubun status`
-// and of the commands; a component's parts, and earlier releases, log under other names too.
+// Maps components to their lines in a cluster's log. Names are those of `kubun status` and of the commands. A
+// component's parts, and earlier releases, also log under other names.
 import { componentNames } from "../../cluster/model/component-names.ts";
 
 export const components: Readonly<Record<string, readonly string[]>> = {

@@ -23,7 +23,7 @@ test("a record has its component, its time in the last year that fits, and the l
   expect(new Date(old!.time).getFullYear()).toBe(2025);
 });
 
-test("logs of several processes are one, by time", async () => {
+test("the logs of several processes are merged by time", async () => {
   const both = () => merged([MAIN, NODE].map((text) => records(lines(text), now)));
   const words = (texts: string[]) => texts.map((text) => /\] (last|\w+)/.exec(text)![1]!);
   expect(words(await all(both()))).toEqual(["last", "one", "two", "three", "four", "five"]);

@@ -37,7 +37,7 @@ export async function* records(lines: AsyncIterable<string>, now: Date): AsyncGe
   if (last) yield last;
 }
 
-/** Records of several logs as one, by time; those of one log keep their order. */
+/** Merges the records of several logs by time. Each log's records keep their order. */
 export async function* merged(logs: readonly AsyncGenerator<LogRecord>[]): AsyncGenerator<LogRecord> {
   const heads = await Promise.all(logs.map(async (log) => ({ log, next: await log.next() })));
   for (;;) {

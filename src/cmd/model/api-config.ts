@@ -11,7 +11,7 @@ import { type ClusterChoice, chosenCluster, clusterFlags, locateCluster, whyMiss
 import { text, UsageError } from "./flags.ts";
 import { clusterConfig } from "./shared-flags.ts";
 
-/** A flag decides. Without one it is the cluster that `kubun status` shows if that runs, and otherwise kubectl's. */
+/** A flag takes precedence. Otherwise uses the cluster that `kubun status` shows if it is running, or else kubectl's. */
 export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
   const isDirGiven = choice.name !== undefined || choice["data-dir"] !== undefined;
   if (kubeconfig && isDirGiven) throw new UsageError(`--kubeconfig and --${choice.name ? "name" : "data-dir"} cannot be used together`);
@@ -54,7 +54,7 @@ export const userKubeconfig = text(
   "kubeconfig file, whose user's permissions apply (default: $KUBECONFIG, kubectl's current context, or the cluster's admin)",
 );
 
-/** $KUBECONFIG comes before a cluster that was not named, since it says who the user is. */
+/** $KUBECONFIG takes precedence over an inferred cluster, because it says who the user is. */
 export function userConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
   const isChosen = kubeconfig || choice.name || choice["data-dir"] || process.env.KUBUN_CLUSTER;
   return !isChosen && process.env.KUBECONFIG ? kubectlConfig() : apiConfig(kubeconfig, choice);

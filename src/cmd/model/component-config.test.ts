@@ -18,7 +18,7 @@ import { parseFlags } from "./flags.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-config-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-/** As the command has it: with the fields of its system's settings. */
+/** The kubelet's configuration format as the command uses it, including the fields of its settings. */
 const completeKubeletConfig = { ...kubeletConfig, flags: { ...kubeletConfig.flags, ...flagsByField(kubeletOptions) } };
 
 const read = (text: string, of: ConfigKind = completeKubeletConfig, flags = kubelet.flags) => {
@@ -27,7 +27,7 @@ const read = (text: string, of: ConfigKind = completeKubeletConfig, flags = kube
   return readConfig(file, of, flags);
 };
 
-test("a file as kubeadm writes it for the kubelet says what flags say", async () => {
+test("kubeadm's kubelet configuration is equivalent to flags", async () => {
   const { values, warnings } = await read(`apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 authentication:
@@ -69,7 +69,7 @@ staticPodPath: /etc/kubernetes/manifests
   expect(warnings).toEqual([expect.stringContaining("tracing.endpoint of")]);
 });
 
-test("files of --config-dir are merged into it by their names: maps by their keys, lists as a whole", async () => {
+test("--config-dir files are merged in name order: maps by key, and lists as a whole", async () => {
   const head = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n";
   const [file, more] = [join(dir, "main.yaml"), join(dir, "conf.d")];
   mkdirSync(join(more, "30-more"), { recursive: true });
@@ -99,7 +99,7 @@ reservedMemory: [{ numaNode: 0, limits: { memory: 1Gi, hugepages-2Mi: 4Mi } }, {
   expect(kubeletOptions.reservedMemory.parse("0:memory=1Gi,hugepages-2Mi=4Mi;1:memory=2Gi")).toEqual(wanted);
 });
 
-test("what pods have when the machine shuts down is said for each priority, or for all", async () => {
+test("shutdown grace periods are set by priority, or for all pods", async () => {
   const file = (fields: string) => read(`apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n${fields}\n`);
   const byPriority = "[{ priority: 0, shutdownGracePeriodSeconds: 20 }, { priority: 1000, shutdownGracePeriodSeconds: 5 }]";
   const { values, warnings } = await file(`shutdownGracePeriodByPodPriority: ${byPriority}`);
@@ -110,7 +110,7 @@ test("what pods have when the machine shuts down is said for each priority, or f
   expect(warnings).toEqual([]);
 });
 
-test("a file as kubeadm writes it for kube-proxy says nothing that is ignored", async () => {
+test("kubeadm's kube-proxy configuration has no ignored field", async () => {
   const text = `apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 bindAddress: 0.0.0.0
@@ -143,19 +143,19 @@ winkernel: { enableDSR: false, forwardHealthCheckVip: false, networkName: "" }
   });
 });
 
-test("a file of another kind, or that asks for what can't be, is refused", async () => {
+test("a file of another kind, or with an unsupported value, is rejected", async () => {
   await expect(read("kind: KubeletConfiguration\napiVersion: v1")).rejects.toThrow("must be a KubeletConfiguration of kubelet");
   await expect(read("")).rejects.toThrow("must be a KubeletConfiguration");
   await expect(read("a: [")).rejects.toThrow("--config");
 });
 
-test("what a scheduler's file says of profiles is no flag", async () => {
+test("a scheduler configuration's profiles do not become flags", async () => {
   const scheduler = "kind: KubeSchedulerConfiguration\napiVersion: kubescheduler.config.k8s.io/v1\n";
   const { values, warnings } = await read(`${scheduler}profiles: [{ schedulerName: mine }]\nparallelism: 4`, SCHEDULER);
   expect([values.size, warnings]).toEqual([0, [expect.stringContaining("parallelism of")]]);
 });
 
-test("feature gates of a file are added to by the flag's, which count more", async () => {
+test("--feature-gates is merged with the file's gates, and takes precedence", async () => {
   const file = join(dir, "gates.yaml");
   writeFileSync(
     file,

@@ -38,13 +38,13 @@ export interface ClusterChoice {
 }
 
 export interface Located {
-  /** May hold no cluster. */
+  /** The data directory, which may not hold a cluster. */
   dir: DataDir;
-  /** As it was asked for. */
+  /** The name that the user gave. */
   name?: string;
   /** Set if the cluster still runs but its data directory is gone. */
   orphan?: ClusterFile;
-  /** Set if the user did not choose it: the flag that would. */
+  /** If the cluster was inferred, the flag that would select it explicitly. */
   inferred?: string;
 }
 
@@ -71,7 +71,7 @@ function atPath(path: string): Located {
   return { dir, orphan: knownClusters().find((c) => c.state === "orphaned" && c.path === dir.path)?.cluster };
 }
 
-/** With both flags, the directory must not be another name's. */
+/** If both flags are given, the directory must not belong to a cluster with another name. */
 function resolveChoice({ name, "data-dir": path }: ClusterChoice): Located {
   if (name === undefined) return atPath(path ?? dataDir.fallback);
   const known = byName(knownClusters(), name);
@@ -85,7 +85,7 @@ function resolveChoice({ name, "data-dir": path }: ClusterChoice): Located {
   return { ...located, name: known ? known.name : name };
 }
 
-/** Makes it the cluster that printed commands name. */
+/** Records the cluster as the one that printed commands name. */
 function selected(located: Located, isImplicit: boolean): Located {
   setSubject({ path: located.dir.path, name: located.orphan?.id ?? (storedCluster(located.dir) ? undefined : located.name), isImplicit });
   return located;
@@ -118,7 +118,7 @@ export async function locateCluster(choice: ClusterChoice, { stops = false, dele
   return found ? selected({ ...locatedAt(found), inferred: flagFor(found) }, true) : chosen;
 }
 
-/** Why there is no usable cluster at what was located, and what to do. */
+/** Explains why the located directory has no usable cluster, and what to do. */
 export function whyMissing({ dir, name, orphan }: Located): string {
   if (!orphan) return noClusterMessage(name ? `no cluster named ${name}` : `no cluster in ${dir.path}`, knownClusters());
   const down = remedy("down");

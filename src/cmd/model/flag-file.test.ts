@@ -31,7 +31,7 @@ const read = (content: string, argv: string[] = [], of: AnyCommand = up) => {
   return withFile(of, parseFlags(of, ["--config", file, ...argv]));
 };
 
-test("a file says what flags say, in YAML's words for lists and sets", async () => {
+test("a flag file is equivalent to flags, with YAML lists and maps", async () => {
   const { values, given } = await read(`# my cluster
 nodes: 3
 data_dir: /srv/cluster
@@ -44,7 +44,7 @@ feature-gates: { ImageVolume: false, HostnameOverride: true }
   expect([...given].sort()).toEqual(["data-dir", "detach", "feature-gates", "names", "nodes"]);
 });
 
-test("flags that are given win, and gates add up", async () => {
+test("command-line flags take precedence, and feature gates are merged", async () => {
   const { values } = await read("nodes: 3\nnames: a\nfeature-gates: { ImageVolume: false }", [
     "--nodes=2",
     "--names=c",
@@ -53,7 +53,7 @@ test("flags that are given win, and gates add up", async () => {
   expect(values).toMatchObject({ nodes: 2, names: ["c"], "feature-gates": { ImageVolume: false, HostnameOverride: true } });
 });
 
-test("an empty file says nothing", async () => {
+test("an empty file sets nothing", async () => {
   expect((await read("# nodes: 3\n")).given.size).toBe(0);
 });
 
@@ -69,15 +69,15 @@ const wrong: [content: string, message: string][] = [
   ["nodes: [", "flags.yaml:1: "],
 ];
 for (const [content, message] of wrong)
-  test(`${JSON.stringify(content)} is refused with the line and what is right`, async () => {
+  test(`${JSON.stringify(content)} is rejected with its line and the valid values`, async () => {
     await expect(read(content)).rejects.toThrow(message);
   });
 
-test("a file that is not there is named", async () => {
+test("a missing file is named in the error", async () => {
   await expect(withFile(up, parseFlags(up, ["--config=/nowhere.yaml"]))).rejects.toThrow("/nowhere.yaml");
 });
 
-test("a component reads a file of its kind itself, which one of flags may name", async () => {
+test("a component reads its own kind of configuration file, which a flag file may name", async () => {
   const of = withConfigFlag(kubelet);
   const own = "kind: KubeletConfiguration\napiVersion: kubelet.config.k8s.io/v1beta1\nmaxPods: 20";
   expect((await read(own, [], of)).values.config).toBe(file);

@@ -63,7 +63,7 @@ describe("parseFlags", () => {
     expect(parseFlags(c, ["--on", "--", "--port"]).args).toEqual(["--port"]);
   });
 
-  test("finds the home folder in --file=~/x, which shells leave as it is", () => {
+  test("expands the home directory in --file=~/x, which shells leave unexpanded", () => {
     const files = { name: "demo", flags: { file: text("FILE", "", ""), name: text("NAME", "", "") } };
     expect(parseFlags(files, ["--file=~/x", "--name=~/x"]).values).toEqual({ file: join(homedir(), "x"), name: "~/x" });
   });
@@ -74,7 +74,7 @@ describe("parseFlags", () => {
   });
 });
 
-test("help tells defaults as upstream prints them, and none that say nothing", () => {
+test("help shows defaults as upstream does, and omits zero values", () => {
   const flags = {
     "resync-period": duration(43_200_000, "resync"),
     timeout: duration(300_000, "timeout"),
@@ -118,7 +118,7 @@ test("help tells defaults as upstream prints them, and none that say nothing", (
   ]);
 });
 
-test("the settings of a system are flags of its command, which can't declare them again", () => {
+test("a component's settings are flags of its command, which cannot redeclare them", () => {
   const settings = { maxPods: integer("N", 110, "pods") };
   const make = (flags: FlagTable) => command({ name: "demo", summary: "", flags, settings, run: async () => {} });
   expect(parseFlags(make({}), ["--max-pods=5"]).values).toEqual({ "max-pods": 5 });

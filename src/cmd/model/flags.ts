@@ -16,7 +16,7 @@ export type Flag<T> = Option<T>;
 export type FlagTable = Record<string, Flag<unknown>>;
 export type FlagValues<F extends FlagTable> = { [K in keyof F]: F[K] extends Flag<infer T> ? T : never };
 
-/** What was written for each flag, once for each time that it was given. */
+/** The raw values of each flag, one for each time that it was given. */
 export type FlagTexts = ReadonlyMap<string, readonly string[]>;
 
 /** `--v` and `-v`: how much is logged, as in every Kubernetes component. */
@@ -42,12 +42,12 @@ export interface Command<F extends FlagTable> {
   readonly name: string;
   readonly summary: string;
   readonly flags: F;
-  /** Settings of the system that it runs, which are flags too. */
+  /** The settings of the component that the command runs, which are flags too. */
   readonly settings?: Options;
   /** Names of positional arguments for the help text: "DIR -t NAME". */
   readonly usage?: string;
   readonly maxArguments?: number;
-  /** All from the first argument on is for another command. With "flags too", an unknown flag counts as that argument. */
+  /** Everything from the first argument on is passed to another command. With "flags too", an unknown flag counts as that argument. */
   readonly passesOn?: true | "flags too";
   /** The progress message: "stopping the cluster". */
   readonly working?: string;
@@ -74,7 +74,7 @@ export type AnyCommand = Command<FlagTable>;
 export const command = <F extends FlagTable>({ settings, ...c }: Command<F>): AnyCommand =>
   ({ ...c, flags: withSettings(c.name, c.flags, settings) }) as unknown as AnyCommand;
 
-/** The flags of a command and of its system's settings. Throws where both declare one. */
+/** Merges a command's flags with its component's settings. Throws if both declare the same flag. */
 export function withSettings(command: string, flags: FlagTable, settings: Options = {}): FlagTable {
   const options = flagsOf(settings);
   const twice = Object.keys(flags).filter((name) => name in options);
@@ -157,7 +157,7 @@ export function parseFlags(
 
 function unknownFlag(c: Pick<AnyCommand, "name" | "flags" | "suggestions">, arg: string, written: string): UsageError {
   const known = Object.entries(c.flags).flatMap(([name, flag]) => (flag.hidden ? [] : [name]));
-  // One letter is too little to guess from, unless it begins a single flag.
+  // A single letter is too little for a suggestion, unless only one flag begins with it.
   const begun = known.filter((name) => name.startsWith(written));
   const name = written.length > 1 ? nearest(written, known) : begun.length === 1 ? begun[0] : undefined;
   const meant = c.suggestions?.[arg] ?? (name && `--${name}`);

@@ -1,4 +1,4 @@
-// What becomes of all the flags that the originals have.
+// Checks how each of upstream's flags is handled.
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -32,7 +32,7 @@ describe("flags of Kubernetes 1.35", () => {
     });
   }
 
-  // As kubeadm writes them into its manifests, but for the files.
+  // The flags that kubeadm writes into its manifests, except for file paths.
   const kubeadm: [name: string, flags: string][] = [
     [
       "apiserver",
@@ -51,14 +51,14 @@ describe("flags of Kubernetes 1.35", () => {
     ["scheduler", "--authentication-kubeconfig=f --authorization-kubeconfig=f --bind-address=127.0.0.1 --kubeconfig=f --leader-elect=true"],
   ];
   for (const [name, line] of kubeadm) {
-    test(`that kubeadm writes for ${name} are taken`, async () => {
+    test(`that kubeadm writes for ${name} are accepted`, async () => {
       const found = await commands.find((c) => c.name === name)!.load();
       expect(parseFlags(found, line.split(" ")).given.size).toBe(line.split(" ").length);
     });
   }
 });
 
-test("a flag without use is passed over with a word, silently where it asks for nothing else, or refused", () => {
+test("an unimplemented flag causes a warning, is ignored if it has its default, or is rejected", () => {
   const unused = {
     "a-period": tunes("it is always a minute", "1m"),
     ...each("b c", toggles("there is none", "false")),

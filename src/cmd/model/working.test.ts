@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { whileWorking } from "./working.ts";
 
-test("work that takes long says so on a terminal, and nothing where it is quick or nobody watches", async () => {
+test("slow work prints progress on a terminal, but quick work and pipes get none", async () => {
   const lines: string[] = [];
   const said = Promise.withResolvers<void>();
   const write = (text: string) => {

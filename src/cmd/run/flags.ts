@@ -4,10 +4,10 @@ import type { SpecValues, specSettings } from "../../cluster/model/spec.ts";
 import { bool, type FlagTable, optionalText } from "../model/flags.ts";
 import { allFlags, type flags } from "../up/flags.ts";
 
-/** These say where a cluster lives and how its process runs, which `run` decides. */
+/** The flags for a cluster's location and process, which `run` sets itself. */
 const DECIDED = /^(name|data-dir|kubeconfig|detach|detached-child|preload|request|control-plane-only)$/;
 
-/** Where `run` has another default. */
+/** Help texts for the flags whose default differs in `run`. */
 const help: Readonly<Record<string, string>> = {
   nodes: "number of nodes that run containers (default: none)",
   "simulated-nodes": "number of simulated nodes, whose pods report Running without containers (default: 1 without --nodes)",

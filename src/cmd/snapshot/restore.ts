@@ -1,4 +1,4 @@
-// `kubun store snapshot restore`: the way in for the data of a real etcd, with etcdutl's flags.
+// `kubun store snapshot restore`: imports an etcd snapshot, with etcdutl's flags.
 import { storeOptions } from "../../store/member/settings.ts";
 import { BootstrapError } from "../../store/membership/bootstrap.ts";
 import { bool, command, integer, list, optionalText, text, UsageError } from "../model/flags.ts";
@@ -28,7 +28,7 @@ export default command({
   async run(values, args) {
     const path = onlyFile("restore", args);
     const { name } = values;
-    // What clients saw between the snapshot's revision and the new one is nowhere: they have to list again.
+    // The revisions between the snapshot's and the new one no longer exist, so clients must relist.
     if (values["mark-compacted"] !== values["bump-revision"] > 0)
       throw new UsageError("--mark-compacted required if --bump-revision > 0, and not without it");
     const dataDir = values["data-dir"] ?? `${name}.etcd`;

@@ -1,6 +1,5 @@
-// `kubun store snapshot save`: takes a snapshot of a running store, ours or a
-// real etcd, or of a data directory of ours that nobody runs. The file gets its
-// name once it is whole and on the disk.
+// `kubun store snapshot save`: takes a snapshot of a running etcd (kubun's or upstream's), or of a stopped member's
+// data directory. The file is renamed into place once it is complete and synced.
 import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { giveToSudoUser } from "../../cluster/model/owner.ts";
@@ -44,7 +43,7 @@ export default command({
   },
 });
 
-/** Writes pieces of a snapshot, of which the last 32 bytes, however they are cut, are the hash of all before. */
+/** Writes a snapshot's chunks. The last 32 bytes, however they are split, are the hash of all earlier ones. */
 async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<void> {
   const target = realPath(path);
   if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new UsageError(`${path} is not a regular file`);
@@ -67,7 +66,7 @@ async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<v
   process.stdout.write(`Snapshot saved at ${path}\n`);
 }
 
-/** What the flags say of whom to ask. */
+/** The flags that select the server. */
 interface Asked {
   endpoints: string;
   cacert: string | undefined;

@@ -1,4 +1,4 @@
-// `kubun store snapshot status`: what etcdutl tells of a snapshot, in its formats.
+// `kubun store snapshot status`: describes a snapshot in etcdutl's output formats.
 
 import { boxed } from "../../platform/text-table.ts";
 import type { SnapshotStatus } from "../../store/backup/status.ts";

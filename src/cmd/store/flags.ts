@@ -121,7 +121,7 @@ const renamed = Object.fromEntries(
   Object.entries(renamedFlags).map(([old, now]) => [old, { ...settings[now]!, hidden: true }]),
 ) satisfies FlagTable;
 
-/** Became a feature gate. */
+/** A flag that became a feature gate. */
 const hidden = {
   "experimental-initial-corrupt-check": { ...bool(false, "compare data with the other members before serving"), hidden: true },
   "experimental-peer-skip-client-san-verification": { ...used["peer-skip-client-san-verification"], hidden: true },
@@ -129,6 +129,6 @@ const hidden = {
 };
 
 const flags = { ...used, ...hidden };
-/** All that the command takes. */
+/** All flags of the command. */
 export const table: FlagTable = { ...unusedFlags(unused), ...renamed, ...settings, ...flags };
 export type Values = FlagValues<typeof flags>;

@@ -1,4 +1,4 @@
-// From the flags to what the store is told.
+// Converts the flags to the store's options.
 import { settingsOf } from "../../api/options/settings.ts";
 import { notEnforced } from "../../cluster/components/model/unused-flags.ts";
 import type { TokenOptions } from "../../store/auth/options.ts";
@@ -17,9 +17,9 @@ import { advertised, type ListenUrl, listensAnywhere, parseListenUrls, parseUrls
 export interface Plan {
   readonly store: StoreOptions;
   readonly clients: readonly ListenUrl[];
-  /** Where HTTP alone is served. */
+  /** The URLs that serve only HTTP. */
   readonly http: readonly ListenUrl[];
-  /** Of the client URLs, for those of `http` that are https://. */
+  /** The client TLS settings, for the https:// URLs in `http`. */
   readonly tls: Tls;
 }
 
@@ -63,7 +63,7 @@ export async function plan({ values, given }: Settings, warnings: string[]): Pro
   return { store, clients, http, tls };
 }
 
-/** What clients are told; empty for the URLs that it listens on, whose port may not be known yet. */
+/** The advertised client URLs. Empty means the listen URLs, whose ports may not be known yet. */
 function clientUrlsOf(v: Values, given: ReadonlySet<string>, listen: readonly ListenUrl[]): readonly string[] {
   const urls = v["advertise-client-urls"];
   parseUrls("advertise-client-urls", urls);
@@ -73,7 +73,7 @@ function clientUrlsOf(v: Values, given: ReadonlySet<string>, listen: readonly Li
   return [];
 }
 
-/** What the flags say of other members. */
+/** Derives the cluster's membership from the flags. */
 async function clusterOf(v: Values, dataDir: string, gates: ReadonlyMap<string, boolean>): Promise<ClusterOptions> {
   const settings = settingsOf(storeOptions, v);
   const { name } = settings;

@@ -1,4 +1,4 @@
-// Where `kubun store` takes its settings from, and what it makes of all of etcd's flags.
+// Tests where `kubun store` reads its settings from, and how it handles each of etcd's flags.
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -32,7 +32,7 @@ const refusal = (line: string, env: Record<string, string> = {}) =>
     },
   );
 
-test("without flags it listens and is found where an etcd is", async () => {
+test("without flags, it listens on and advertises etcd's default URLs", async () => {
   const { store, warnings } = await planned("");
   expect(store).toMatchObject({
     name: "default",
@@ -48,14 +48,14 @@ test("without flags it listens and is found where an etcd is", async () => {
   expect(warnings).toEqual([]);
   expect((await planned("--enable-grpc-gateway=false")).store.gateway).toBe(false);
   expect((await planned("--name x")).store).toMatchObject({ dataDir: "x.etcd", initialCluster: "x=http://localhost:2380" });
-  // What is listened at is told, whatever port that will be.
+  // The listen URL is advertised, whichever port it gets.
   expect((await planned("--listen-client-urls http://127.0.0.1:0")).store.advertiseClientUrls).toEqual([]);
   expect(await refusal("--listen-client-urls http://0.0.0.0:2379")).toBe(
     "--advertise-client-urls is required when --listen-client-urls is set explicitly",
   );
 });
 
-/** Of kubeadm's static pods, 1.27 to 1.35. */
+/** The flags of kubeadm's static pods, 1.27 to 1.35. */
 const kubeadm = `
   --advertise-client-urls=https://10.0.0.1:2379 --client-cert-auth=true --data-dir=/var/lib/etcd --initial-advertise-peer-urls=https://10.0.0.1:2380
   --initial-cluster=m=https://10.0.0.1:2380 --listen-client-urls=https://127.0.0.1:2379,https://10.0.0.1:2379
@@ -94,7 +94,7 @@ test("the flags of kubeadm's manifests mean here what they mean to etcd", async 
   }
 });
 
-test("ETCD_ variables count where a flag is not given, and never together with it", async () => {
+test("an ETCD_ variable applies if its flag is not given, and conflicts with it otherwise", async () => {
   const env = { ETCD_NAME: "v", ETCD_HEARTBEAT_INTERVAL: "50", ETCD_PRE_VOTE: "false", ETCD_NOTHING: "1", ETCDCTL_API: "3", OTHER: "1" };
   const { store, warnings } = await planned("--election-timeout 500", env);
   expect(store).toMatchObject({ name: "v", dataDir: "v.etcd", heartbeatInterval: 50, electionTimeout: 500 });
@@ -106,11 +106,11 @@ test("ETCD_ variables count where a flag is not given, and never together with i
     'conflicting environment variable "ETCD_NAME" is shadowed by corresponding command-line flag (either unset environment variable or disable flag)',
   );
   expect(await refusal("", { ETCD_HEARTBEAT_INTERVAL: "abc" })).toStartWith('invalid value "abc" for ETCD_HEARTBEAT_INTERVAL: must be');
-  // An empty one is as none, as in Go.
+  // An empty variable counts as unset, as in Go.
   expect((await planned("--name x", { ETCD_NAME: "" })).store.name).toBe("x");
 });
 
-test("a configuration file counts alone, with etcd's sections, lists and nanoseconds", async () => {
+test("a configuration file overrides all other sources, with etcd's sections, lists and nanoseconds", async () => {
   const file = join(dir, "etcd.yaml");
   writeFileSync(join(dir, "cert"), "-----BEGIN CERTIFICATE-----\n");
   writeFileSync(
@@ -158,7 +158,7 @@ peer-transport-security:
   expect(await refusal("--config-file /none.yaml")).toStartWith("--config-file /none.yaml: ENOENT");
 });
 
-test("what is not there is refused where somebody may rely on it, and ignored aloud where it only tunes", async () => {
+test("an unimplemented flag is rejected if users may rely on it, and causes a warning if it only tunes", async () => {
   const refused = [
     "--client-crl-file x",
     "--client-cert-allowed-hostname x",
@@ -168,7 +168,7 @@ test("what is not there is refused where somebody may rely on it, and ignored al
     "--proxy on",
   ];
   for (const line of refused) expect(await refusal(line)).toContain("is not supported: ");
-  // As etcd's own files and manifests name what is the default anyway.
+  // etcd's own files and manifests set these to their defaults.
   const silent =
     "--proxy off --enable-v2=false --discovery-fallback exit --pre-vote --metrics basic --host-whitelist * --enable-pprof=false";
   expect((await planned(silent)).warnings).toEqual([]);
@@ -182,7 +182,7 @@ test("what is not there is refused where somebody may rely on it, and ignored al
   expect(await refusal("--listen-peer-urls http://some.where:1")).toContain("expected IP in URL for binding (http://some.where:1)");
 });
 
-/** Where our default is another one than Debian's 3.4.23's, and why. */
+/** The flags whose default differs from that of Debian's 3.4.23, with the reason. */
 const otherDefaults: Record<string, string> = {
   "data-dir": "NAME.etcd, which is what we do",
   "snapshot-count": "10 000 since 3.6",

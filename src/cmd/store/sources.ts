@@ -23,8 +23,7 @@ const noVariable = new Set(["v", "version"]);
 const variableOf = (flag: string) => `ETCD_${flag.toUpperCase().replaceAll("-", "_")}`;
 
 /**
- * What the command line, the environment or the configuration file say.
- *
+ * Reads the settings from the command line, the environment or the configuration file.
  * @throws UsageError
  */
 export async function readSettings(line: Record<string, unknown>, given: ReadonlySet<string>, env: NodeJS.ProcessEnv): Promise<Settings> {

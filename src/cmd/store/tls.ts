@@ -1,4 +1,4 @@
-// What the flags say of TLS, for clients ("") and for other members ("peer-").
+// The TLS flags for clients ("") and for peers ("peer-").
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -34,7 +34,7 @@ function pair(v: Values, certFlag: keyof Values & string, keyFlag: keyof Values 
   return cert && key ? { cert: readPem(certFlag, cert), key: readPem(keyFlag, key) } : undefined;
 }
 
-/** Reads and checks it; throws UsageError. */
+/** Reads and validates the TLS files. Throws UsageError. */
 export function readTls(v: Values, prefix: "" | "peer-"): Tls {
   const limits = versions(v);
   const served = pair(v, `${prefix}cert-file`, `${prefix}key-file`);
@@ -87,7 +87,7 @@ export function selfSigned(dir: string, urls: readonly ListenUrl[], years: numbe
   return made;
 }
 
-/** The server's side of URLs; throws UsageError where they and the certificates don't fit. */
+/** Returns the server's TLS settings for these URLs. Throws UsageError if the URLs and the certificates do not match. */
 export async function serverTls(
   flag: string,
   prefix: "" | "peer-",

@@ -1,4 +1,4 @@
-// Flags of etcd that have nothing to do here.
+// etcd's flags that kubun does not implement.
 import { refuses, refusesOn, restricts, toggles, tunes, type UnusedFlags } from "../../cluster/components/model/unused-flags.ts";
 
 const NO_BBOLT = "data is kept in memory and in the WAL, not in bbolt";

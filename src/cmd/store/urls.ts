@@ -52,7 +52,7 @@ function defaultHost(): string | undefined {
   try {
     routes = readFileSync("/proc/net/route", "utf8");
   } catch {
-    // Not on Linux.
+    // The routing table is unavailable on other systems than Linux.
     return undefined;
   }
   const device = /^(\S+)\t00000000\t/m.exec(routes)?.[1];

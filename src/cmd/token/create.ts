@@ -1,4 +1,4 @@
-// `kubun token create`: the line that adds another machine to the cluster.
+// `kubun token create`: prints the command that adds another machine to the cluster.
 
 import { duration } from "../../api/options/option.ts";
 import { familyOf, joinHostPort } from "../../api/rules/ip.ts";
@@ -37,7 +37,7 @@ const note = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /**
  * The API server's URL at an address of this machine that others can reach.
- * @param preferred URLs, of which the first with such an address counts
+ * @param preferred candidate URLs; the first with such an address is used
  */
 function ownServer(cluster: ClusterFile, { server }: RestConfig, preferred: readonly (string | undefined)[] = []): string {
   if (cluster.bindAddress === "127.0.0.1")

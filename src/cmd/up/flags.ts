@@ -28,7 +28,7 @@ export const flags = {
   ),
   detach: bool(false, "run the cluster in the background, and return when it is ready"),
   v: verbosity,
-  // Set by --detach for the process that stays.
+  // --detach sets this for the background process.
   "detached-child": { ...bool(false, ""), hidden: true },
   preload: { ...bool(false, ""), hidden: true },
   // Set by `upCommand`.

@@ -1,4 +1,4 @@
-// From flags and a ClusterSpec file to the values of settings, and from errors about fields back to flags and lines.
+// Converts flags and a ClusterSpec file to setting values, and maps errors about fields back to flags and lines.
 
 import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";

@@ -30,7 +30,7 @@ export async function withAbsoluteArguments(texts: FlagTexts): Promise<FlagTexts
 
 export async function flagsForService(texts: FlagTexts): Promise<FlagTexts> {
   const [config] = texts.get("config") ?? [];
-  // What an earlier installation saved, and its defaults, would take precedence over the file.
+  // Flags that an earlier installation saved, and its defaults, would otherwise take precedence over the file.
   const inFile = config ? [...(await readSpecFile(config)).places.keys()] : [];
   return new Map([...inFile.map((key) => [flagOf(key), []] as const), ...(await withAbsoluteArguments(texts))]);
 }

@@ -44,7 +44,7 @@ test.each([
   [`${HEAD}kubelet: { config: a.yaml }\n`, "must be the fields of a KubeletConfiguration"],
   ["apiVersion: kind.x-k8s.io/v1alpha4\nkind: Cluster\n", 'cluster.yaml:2: kind: must be ClusterSpec, not "Cluster"'],
   ["apiVersion: kubun.dev/v2\nkind: ClusterSpec\n", "cluster.yaml:1: apiVersion: this version of kubun reads kubun.dev/v1alpha1"],
-])("%j is refused with its place", async (text, message) => {
+])("%j is rejected with its file and line", async (text, message) => {
   await expect(readSpecFile(save(text))).rejects.toThrow(message);
 });
 
@@ -87,7 +87,7 @@ test("flags take precedence, and a later error about a field names its line", as
   await expect(failing("{nodes.count} 2: too many")).rejects.toThrow(/^nodes.count 2/);
 });
 
-test("a flag file is still one, also with the word kind in a comment or a value", async () => {
+test("a flag file is recognized even with the word kind in a comment or a value", async () => {
   const file = save('# like kind: three nodes\nnodes: 3\nnode-label: { kind: small }\napiserver-arg: ["anonymous-auth=false"]\n');
   const { values } = await withFile(up, parseFlags(up, ["--config", file]));
   expect(values).toMatchObject({ config: undefined, nodes: 3, "node-label": ["kind=small"], "apiserver-arg": ["anonymous-auth=false"] });

@@ -17,9 +17,9 @@ import { allFlags, flagOf } from "./flags.ts";
 import { API_VERSION, KIND, schemaOf } from "./schema.ts";
 
 export interface SpecFile {
-  /** With absolute paths, and the defaults of the rows that a file resets. */
+  /** The file's values, with absolute paths and the defaults of the rows that it resets. */
   readonly values: SpecValues;
-  /** "cluster.yaml:7: nodes.count", for the rows that the file has. */
+  /** The position of each row in the file, such as "cluster.yaml:7: nodes.count". */
   readonly places: ReadonlyMap<SettingKey, string>;
 }
 

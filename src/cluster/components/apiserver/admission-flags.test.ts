@@ -8,7 +8,7 @@ import { apiServerOptions } from "../../../apiserver/model/settings.ts";
 import type { AdmissionRequest } from "../../../apiserver/registry/registry.ts";
 import { admissionFlags, openAdmission, pluginNames } from "./admission-flags.ts";
 
-test("a plugin that is switched off changes and refuses nothing", async () => {
+test("a disabled plugin neither mutates nor rejects", async () => {
   const object = { apiVersion: "v1", kind: "Pod", metadata: { name: "a", namespace: "n" }, spec: { containers: [] } };
   const request = { operation: "create", kind: { group: "", kind: "Pod" }, object, context: {} } as unknown as AdmissionRequest;
   const source = { get: async () => undefined, metrics: new AdmissionMetrics() } as unknown as AdmissionSource;
@@ -20,7 +20,7 @@ test("a plugin that is switched off changes and refuses nothing", async () => {
   expect(object).toEqual(before);
 });
 
-test("plugins are those of upstream, and all are here but those whose features are off", async () => {
+test("all of upstream's plugins exist, except those of disabled features", async () => {
   const parse = admissionFlags["enable-admission-plugins"].parse;
   expect(parse("NodeRestriction,ServiceAccount")).toEqual(["NodeRestriction", "ServiceAccount"]);
   expect(() => parse("Nonsense")).toThrow('enable-admission-plugins plugin "Nonsense" is unknown');

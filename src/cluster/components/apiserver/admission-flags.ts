@@ -5,7 +5,7 @@ import { list, type Option, optionalText } from "../../../api/options/option.ts"
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { PluginConfigurations } from "../../../apiserver/admission/model/configuration.ts";
 
-/** All that any supported version knows. */
+/** The plugins of all supported versions. */
 export const pluginNames: ReadonlySet<string> = new Set(
   (
     "AlwaysAdmit AlwaysDeny AlwaysPullImages CertificateApproval CertificateSigning CertificateSubjectRestriction ClusterTrustBundleAttest " +
@@ -34,10 +34,10 @@ export const admissionFlags = {
   "admission-control-config-file": optionalText("FILE", "AdmissionConfiguration file that configures admission plugins"),
 };
 
-/** Those that can't do anything before they are told what. */
+/** Plugins that require a configuration. */
 const needy = ["EventRateLimit", "ImagePolicyWebhook"] as const;
 
-/** What the plugins are told. Throws a UsageError where a name is in both lists, or a plugin lacks its configuration. */
+/** Returns the admission settings. Throws a UsageError if a name is in both lists, or a plugin lacks its configuration. */
 export async function openAdmission(
   enabled: readonly string[],
   disabled: readonly string[],

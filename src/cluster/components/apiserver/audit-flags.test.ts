@@ -26,7 +26,7 @@ test("the audit log takes a policy and a path, and has upstream's defaults", asy
   expect(said).toEqual(["--audit-log-path has no effect without --audit-policy-file"]);
 });
 
-test("a policy that can't be read ends the command with its name", async () => {
+test("an unreadable policy fails the command with the file's name", async () => {
   await expect(read(`--audit-policy-file=${folder}/none`)).rejects.toThrow(`--audit-policy-file=${folder}/none: ENOENT`);
   const file = join(folder, "wrong.yaml");
   writeFileSync(file, "apiVersion: v1\nkind: Policy");

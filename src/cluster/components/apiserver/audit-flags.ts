@@ -1,4 +1,4 @@
-// The apiserver's flags for its audit log, and what they say together.
+// The API server's audit flags.
 
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import { bool, choice, duration, integer, optionalText } from "../../../api/options/option.ts";
@@ -11,7 +11,7 @@ import { readTextFile } from "../../../platform/text-file.ts";
 const MOST = 2 ** 31 - 1;
 const DAY = 86_400_000;
 const MEBIBYTE = 1024 * 1024;
-/** Of a file, where the flag says 0. */
+/** The log file size that applies when the flag is 0. */
 const DEFAULT_SIZE = 100;
 
 export const auditFlags = {
@@ -64,7 +64,7 @@ export const auditFlags = {
   ),
 };
 
-/** Undefined where nothing is to be kept. Throws a UsageError for a policy that is none. */
+/** Returns undefined if auditing is off. Throws a UsageError for an invalid policy. */
 export async function auditOptions(
   o: Settings<typeof auditFlags>,
   warn: (text: string) => void,

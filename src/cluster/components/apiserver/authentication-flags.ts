@@ -1,5 +1,4 @@
-// The apiserver's flags for users that others know: issuers of OpenID Connect
-// and webhooks, and for the tokens that nodes join with.
+// The API server's flags for OIDC, webhook and bootstrap token authentication.
 
 import { bool, choice, duration, list, optionalText, text } from "../../../api/options/option.ts";
 import type { Settings } from "../../../api/options/settings.ts";
@@ -36,7 +35,7 @@ const signingAlgorithms = ["ES256", "ES384", "ES512", "PS256", "PS384", "PS512",
 
 type Values = Settings<typeof authenticationFlags>;
 
-/** The same as the file would say it. */
+/** Converts the --oidc-* flags to a JWT authenticator of an AuthenticationConfiguration. */
 function issuerOf(o: Values, certificateAuthority: string | undefined) {
   const { "oidc-issuer-url": url, "oidc-client-id": client, "oidc-username-claim": name, "oidc-username-prefix": prefix } = o;
   if (!url && !client) return undefined;
@@ -60,9 +59,9 @@ function issuerOf(o: Values, certificateAuthority: string | undefined) {
 }
 
 /**
- * Undefined where nobody else knows users. Throws a UsageError for what can't be used.
- * @param own issuers that this server is itself
- * @param read the text of the file of a flag
+ * Returns undefined if no external authenticator is configured. Throws a UsageError for invalid settings.
+ * @param own this server's own token issuers
+ * @param read reads the file that a flag names
  */
 export async function openAuthentication(
   o: Values,

@@ -1,4 +1,4 @@
-// The apiserver's flags for who decides what users may do, where a file or a webhook does.
+// The API server's flags for authorization by a configuration file or a webhook.
 
 import { choice, duration, optionalText } from "../../../api/options/option.ts";
 import type { Settings } from "../../../api/options/settings.ts";
@@ -28,7 +28,7 @@ export const authorizationFlags = {
 
 type Values = Settings<typeof authorizationFlags>;
 
-/** Undefined where --authorization-mode says all. Throws a UsageError for what can't be used. */
+/** Returns undefined if --authorization-mode is all that is needed. Throws a UsageError for invalid settings. */
 export async function openAuthorization(
   o: Values,
   modes: readonly AuthorizationMode[],

@@ -5,7 +5,7 @@ import type { ApiServerOptions } from "../../../apiserver/mod.ts";
 import { naming, resolveArguments, type Warn } from "../model/arguments.ts";
 import { apiServerFlags, openAccessControl, readFlagFile } from "./flags.ts";
 
-/** What the cluster decides, and arguments can add to or override. */
+/** The options that the cluster sets. Arguments can extend or override them. */
 export type ApiServerBase = Pick<
   ApiServerOptions,
   "kubernetesVersion" | "featureGates" | "serviceAccount" | "enabledAdmission" | "bootstrapTokens"

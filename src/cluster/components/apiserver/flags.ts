@@ -19,7 +19,7 @@ import { authenticationFlags, openAuthentication } from "./authentication-flags.
 import { authorizationFlags, openAuthorization } from "./authorization-flags.ts";
 import { encryptionFlags, openEncryption } from "./encryption-flags.ts";
 
-/** Containers may always be privileged here. */
+/** Privileged containers are always allowed. */
 const allowPrivileged: Option<boolean> = {
   ...bool(true, "allow privileged containers; false is not supported"),
   parse: (s) => {
@@ -120,7 +120,7 @@ export function readFlagFile(flag: string, path: string, load: (path: string) =>
   }
 }
 
-/** For files that people edit, as opposed to keys and certificates. */
+/** Reads a file that people edit, as opposed to a key or certificate. */
 const readConfig = (flag: string, path: string): string => readFlagFile(flag, path, readTextFile);
 
 function readTokens(path: string): ApiServerOptions["tokens"] {

@@ -15,7 +15,7 @@ import { gateWarnings } from "./gate-warnings.ts";
 import { checkUnused, notEnforced, refuses, type Unused, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
 
 export interface ComponentFlags<F extends Options = Options, S extends Options = Options> {
-  /** Of its command, and of `--NAME-arg`. */
+  /** The name of the component's command, and of `--NAME-arg`. */
   readonly name: string;
   /** Those flags of its command that also work inside a cluster. */
   readonly flags: F;
@@ -47,7 +47,7 @@ export function tableOf({ flags, settings, unused, managed, config }: ComponentF
   };
 }
 
-/** Runs `work`, and puts the field of its arguments in front of what is wrong. */
+/** Runs `work`, and prefixes its errors with the ClusterSpec field of the component's arguments. */
 export async function naming<T>({ name }: Pick<ComponentFlags, "name">, work: () => Promise<T> | T): Promise<T> {
   try {
     return await work();
@@ -106,7 +106,7 @@ export async function expandConfig(c: ComponentFlags, args: readonly string[], i
 export interface Resolved<F extends Options, S extends Options> {
   values: Settings<F>;
   given: ReadonlySet<string>;
-  /** Those that were given, and the version and feature gates. */
+  /** The settings that were given, plus the version and feature gates. */
   settings: Partial<Settings<S>>;
 }
 

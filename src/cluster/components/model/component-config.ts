@@ -13,7 +13,7 @@ export interface ConfigKind {
   apiVersion: string;
   /** Flags by the path of their field, where that does not spell the flag: "authentication.anonymous.enabled". */
   flags: Readonly<Record<string, string>>;
-  /** Fields that no flag stands for, and that the command reads itself, by `parseConfig`. */
+  /** Fields without a flag, which the command reads itself with `parseConfig`. */
   own?: readonly string[];
   /** The command takes --config-dir. */
   dropIns?: boolean;

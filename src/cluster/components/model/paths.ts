@@ -27,7 +27,7 @@ export function mapPaths(c: ComponentFlags, args: readonly string[], replace: (p
   });
 }
 
-/** Below the data directory. */
+/** Returns the path of a file's copy, relative to the data directory. */
 export const copyOf = (path: string): string =>
   join(COPIES, `${createHash("sha256").update(path).digest("hex").slice(0, 8)}-${basename(path)}`);
 
@@ -37,6 +37,6 @@ export function locatePath(path: string, use: PathUse, dataDir: string): string 
   return use === "input" && !existsSync(original) && existsSync(copy) ? copy : original;
 }
 
-/** The same for the paths in arguments. */
+/** Applies `locatePath` to the paths in arguments. */
 export const locatePaths = (c: ComponentFlags, args: readonly string[], dataDir: string): string[] =>
   mapPaths(c, args, (path, use) => locatePath(path, use, dataDir));

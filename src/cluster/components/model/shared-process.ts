@@ -1,4 +1,4 @@
-// Flags of the controller manager and the scheduler that only a process of their own can have.
+// Flags of the controller manager and the scheduler that work only when they run as separate processes.
 import { managed, verbosityIsShared } from "./arguments.ts";
 import { each, tunes, type UnusedFlags } from "./unused-flags.ts";
 

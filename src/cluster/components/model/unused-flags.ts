@@ -8,7 +8,7 @@ export interface Unused {
   /** The values that cause no warning: what kubun does anyway, or upstream's default. */
   readonly silent: readonly string[];
   readonly boolean?: true;
-  /** Ends the program where another value is given. */
+  /** Any other value is a fatal error. */
   readonly refused?: true;
   readonly restricts?: true;
   readonly why: string;

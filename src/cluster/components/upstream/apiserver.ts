@@ -1,4 +1,4 @@
-// kube-apiserver's flags that have nothing to do here.
+// kube-apiserver's flags that kubun does not implement.
 import { each, refuses, restricts, toggles, tunes, type UnusedFlags } from "../model/unused-flags.ts";
 import { common, serving, versioned } from "./common.ts";
 

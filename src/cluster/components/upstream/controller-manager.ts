@@ -1,4 +1,4 @@
-// kube-controller-manager's flags that have nothing to do here.
+// kube-controller-manager's flags that kubun does not implement.
 import { each, refuses, restricts, toggles, tunes, type UnusedFlags } from "../model/unused-flags.ts";
 import { client, common, delegated, leader, serving, versioned } from "./common.ts";
 

@@ -1,4 +1,4 @@
-// kube-proxy's flags that have nothing to do here.
+// kube-proxy's flags that kubun does not implement.
 import type { ConfigKind } from "../model/component-config.ts";
 import { each, refuses, refusesOn, toggles, tunes, type UnusedFlags } from "../model/unused-flags.ts";
 import { client, common } from "./common.ts";

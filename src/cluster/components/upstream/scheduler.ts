@@ -1,4 +1,4 @@
-// kube-scheduler's flags that have nothing to do here.
+// kube-scheduler's flags that kubun does not implement.
 import type { ConfigKind } from "../model/component-config.ts";
 import { refuses, type UnusedFlags } from "../model/unused-flags.ts";
 import { client, common, delegated, leader, serving, versioned } from "./common.ts";

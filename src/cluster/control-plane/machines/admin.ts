@@ -27,7 +27,7 @@ export function adminApi(dir: DataDir, cluster: ClusterFile, servers: readonly s
   return Object.assign(api, { [Symbol.dispose]: () => pool[Symbol.dispose]() });
 }
 
-/** Undefined unless the built-in etcd is open to peers. This machine's member is asked first. */
+/** Returns undefined unless the built-in etcd accepts peers. This machine's member is tried first. */
 export function etcdMembersOf(dir: DataDir, records: MachineRecords): EtcdMembers | undefined {
   const { ports, joining } = readMembership(dir) ?? {};
   if (!ports) return undefined;
@@ -44,7 +44,7 @@ export function storedPeers(dir: DataDir): Record<string, string> {
   return Object.fromEntries(servers.map((server) => [new URL(server).hostname, server] as const).filter(([host]) => !isOwnAddress(host)));
 }
 
-/** This machine's API server first. */
+/** Returns the known API servers, this machine's first. */
 export const knownServers = (dir: DataDir, { port = 0 }: ClusterFile): string[] => [
   httpsUrl("127.0.0.1", port),
   ...Object.values(storedPeers(dir)),

@@ -22,13 +22,13 @@ export const CONTROL_PLANE_GROUP = "system:bootstrappers:kubun:control-plane";
 export interface Bundle {
   /** Its paths are relative to the data directory. */
   spec: ClusterSpec;
-  /** Of every API server. */
+  /** The port of every API server. */
   port: number;
   /** Contents in base64, by path below the data directory. */
   files: Record<string, string>;
 }
 
-/** In hexadecimal. */
+/** Returns a random key in hexadecimal. */
 export const newBundleKey = (): string => randomBytes(KEY_BYTES).toString("hex");
 
 /** An earlier kubun would join with an API server of the wrong version, so it must not find the bundle. */

@@ -37,7 +37,7 @@ test("the DNS server of a machine whose API server has lost its lease is not rea
   });
 });
 
-test("the slices of former machines go, that of the first is emptied, and a user's stays", () => {
+test("slices of removed machines are deleted, the first machine's is emptied, and a user's is kept", () => {
   const users = {
     ...slices[1],
     metadata: { namespace: "kube-system", name: "mine", labels: { "kubernetes.io/service-name": "kube-dns" } },

@@ -10,7 +10,7 @@ export const SLICE_SELECTOR = `${SERVICE_NAME_LABEL} in (kubernetes,${DNS})`;
 
 export interface SliceChanges {
   create: Slice[];
-  /** With the resourceVersion that the decision was based on. */
+  /** Each update carries the resourceVersion that the decision was based on. */
   update: Slice[];
   remove: Slice[];
 }

@@ -21,7 +21,7 @@ export class EtcdMembers {
     this.#tls = tls;
   }
 
-  /** As a quorum confirms them. */
+  /** Lists the members with a linearizable read. */
   async list(): Promise<EtcdMember[]> {
     return (await this.#call((c) => c.memberList({ linearizable: true }, options))).members;
   }
@@ -34,7 +34,7 @@ export class EtcdMembers {
     await this.#call((c) => c.memberUpdate({ ID: id, peerURLs: [peerUrl] }, options));
   }
 
-  /** Succeeds also if it is gone already. */
+  /** Also succeeds if the member is already gone. */
   async remove(id: bigint): Promise<void> {
     await this.#call((c) => c.memberRemove({ ID: id }, options)).catch((error: unknown) => {
       if (!(error instanceof RpcError && error.code === Code.NotFound)) throw error;

@@ -48,7 +48,7 @@ export async function findSuccessor(dir: DataDir, cluster: ClusterFile): Promise
   return newer.find((server) => records?.values().some((record) => record.server === server) ?? true);
 }
 
-/** So that this machine stays fenced while its successor is down. */
+/** Records the successor, so that this machine stays fenced while the successor is down. */
 async function recordSuccessor(dir: DataDir, cluster: ClusterFile): Promise<string | undefined> {
   let supersededBy: string | undefined;
   try {
@@ -60,7 +60,7 @@ async function recordSuccessor(dir: DataDir, cluster: ClusterFile): Promise<stri
   return supersededBy;
 }
 
-/** Throws UsageError, with the ways to go on. */
+/** Throws a UsageError that lists the remedies if this machine is superseded. */
 export async function checkNotSuperseded(dir: DataDir, cluster: ClusterFile): Promise<void> {
   const successor = await recordSuccessor(dir, cluster);
   if (!successor) return;

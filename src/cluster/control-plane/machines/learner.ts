@@ -1,4 +1,4 @@
-// Gets a joining machine a place in etcd as a learner, which has no vote and so cannot cost the quorum.
+// Adds a joining machine to etcd as a learner, which has no vote and so cannot break the quorum.
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { logger } from "../../../platform/log.ts";
 import { type Clock, realClock, wait } from "../../../platform/time/clock.ts";
@@ -58,7 +58,7 @@ export async function addLearner(api: MembersApi, joiner: Joiner, signal: AbortS
       const members = await api.list();
       const learner = members.find((member) => member.isLearner);
       const isOwn = learner?.peerURLs.includes(joiner.peerUrl) ?? false;
-      // One that has a name has run, and acknowledged entries that this machine no longer has.
+      // A member with a name has run before, and has acknowledged entries that this machine no longer has.
       if (isOwn && learner?.name === "") return members;
       await checkVoters(api, members, joiner);
       if (!learner) await api.addLearner(joiner.peerUrl);

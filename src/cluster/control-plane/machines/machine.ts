@@ -1,5 +1,5 @@
-// What makes the control plane of `up` one of several. It lies dormant until membership.json appears, which
-// `kubun token create --control-plane` writes, and then admits peers without a restart.
+// Lets the control plane of `up` become one of several. It is dormant until `kubun token create --control-plane` writes
+// membership.json, and then admits peers without a restart.
 
 import { setTimeout as delay } from "node:timers/promises";
 import { deepEqual } from "../../../api/equal.ts";
@@ -43,13 +43,13 @@ export interface MachineOptions extends MemberPlace {
   endpoint: string;
   /** PEM of the cluster's CA certificate. */
   ca: string;
-  /** As an administrator. */
+  /** The API, with administrator credentials. */
   api: ApiTransport;
   client: StoreClient;
   /** A built-in etcd that started alone, or one that started as a member. Neither with an external etcd. */
   store: { alone?: Store; member?: StoreMember };
   fence: Fence;
-  /** Of Kubernetes. */
+  /** The Kubernetes version. */
   version: string;
   /** Makes the controllers and the scheduler depend on leader election. Idempotent. */
   standForElection(identity: string): Promise<void>;
@@ -69,7 +69,7 @@ export class ControlPlaneMachine implements Component {
     this.#member = options.store.member;
   }
 
-  /** Only while it is dormant. */
+  /** Changes the machine's address. Allowed only while it is dormant. */
   useAddress(address: string): void {
     this.#options = { ...this.#options, address };
   }
@@ -160,7 +160,7 @@ export class ControlPlaneMachine implements Component {
     }, POLL_INTERVAL).unref();
   }
 
-  /** The record comes last, and no machine can join before it is there: two controller managers are never active at once. */
+  /** The record is published last, and no machine can join before that, so two controller managers are never active at once. */
   async #admitPeers(membership: Membership): Promise<void> {
     if (this.#keeper) return;
     const { name, api, store, fence, standForElection } = this.#options;
@@ -177,7 +177,7 @@ export class ControlPlaneMachine implements Component {
     await this.#keeper.start();
   }
 
-  /** For the times without a quorum, and for commands while this machine is stopped. */
+  /** Saves the peers for use without a quorum, and by commands while this machine is stopped. */
   #savePeers(records: MachineRecords): void {
     const { dir, name } = this.#options;
     const { [name]: _, ...peers } = Object.fromEntries(Array.from(records, ([machine, { server }]) => [machine, server]));

@@ -25,7 +25,7 @@ test.each([
   expect(memberProblems(membersOf(members), hasQuorum).map(({ code }): string => code)).toEqual(codes);
 });
 
-test("messages say how far the quorum is", () => {
+test("messages say how many members the quorum needs", () => {
   const messageOf = (members: string, hasQuorum: boolean) => memberProblems(membersOf(members), hasQuorum)[0]!.message;
   expect(messageOf("a b c!", true)).toEndWith("one more failure loses the quorum");
   expect(messageOf("a b c d e!", true)).toEndWith("does not respond: timeout");

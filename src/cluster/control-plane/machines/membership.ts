@@ -22,19 +22,19 @@ export interface Membership {
    * so that the machine need not wait for its own leases to expire.
    */
   id: string;
-  /** Of its etcd member. Absent until they are chosen, and with an external etcd. */
+  /** The ports of this machine's etcd member. Absent until they are chosen, and with an external etcd. */
   ports?: { client: number; peer: number };
   /** The other control plane machines as last seen: the URLs of their API servers, by name. Absent until this one is listed with them. */
   peers?: Record<string, string>;
   /** The URL that it joined by. */
   joinedBy?: string;
-  /** Set once it has learned of a newer generation of its cluster, and no longer serves: the URL of an API server of that. */
+  /** The URL of an API server of a newer generation of the cluster. Once it is set, this machine no longer serves. */
   supersededBy?: string;
   /** Set until the join is complete, and the etcd member votes. */
   joining?: {
     /** The URL of the API server that it joins through. */
     server: string;
-    /** Client URLs of the members that were there. */
+    /** The client URLs of the members that existed before the join. */
     endpoints: string[];
   };
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { askPeers } from "./peer-versions.ts";
 
-test("a slow API server is asked again with more time, one that is down is not, and a silent one is reported", async () => {
+test("a slow API server is retried with a longer timeout, one that is down is not, and a silent one is reported", async () => {
   const needs: Record<string, number> = { fast: 10, slow: 5000, frozen: Number.POSITIVE_INFINITY, down: Number.POSITIVE_INFINITY };
   const asked: string[] = [];
   const { versions, silent } = await askPeers(Object.keys(needs), {

@@ -20,7 +20,7 @@ export interface RecordKeeperOptions {
   record: MachineRecord;
   /** Whether the machine of a record still belongs to the control plane. */
   isMember(name: string): boolean;
-  /** Gets all records, after each pass in which this machine's is among them. */
+  /** Called with all records after each sync that finds this machine's among them. */
   onListed(records: MachineRecords): void;
 }
 
@@ -40,7 +40,7 @@ export class RecordKeeper {
     this.#slices = new Informer(options.api, endpointSlices, { labelSelector: SLICE_SELECTOR });
   }
 
-  /** As last seen, also without a quorum. */
+  /** The last known records. They remain available without a quorum. */
   get records(): MachineRecords {
     return recordsIn(this.#records.lister.list()[0]);
   }
@@ -55,7 +55,7 @@ export class RecordKeeper {
     for (const informer of [this.#records, this.#slices]) informer.on({ add: sync, update: sync, delete: sync });
   }
 
-  /** Before a stop, so that queries go to the other machines. */
+  /** Withdraws this machine's DNS endpoint before a stop, so that queries go to the other machines. */
   async withdrawDns(): Promise<void> {
     if (this.records.size < 2) return;
     this.#record = { ...this.#record, dns: undefined };
@@ -74,7 +74,7 @@ export class RecordKeeper {
       await this.#write();
       this.#failure = undefined;
     } catch (error) {
-      // Another machine was first.
+      // Another machine made the change first.
       const isRace = isConflict(error) || isAlreadyExists(error) || isNotFound(error);
       const { message } = error as Error;
       if (!isRace && message !== this.#failure)

@@ -18,7 +18,7 @@ export interface MachineRecord {
   endpoint: string;
   /** The client URL of its etcd member. Absent with an external etcd. */
   etcd?: string;
-  /** Of Kubernetes, such as "1.36". Earlier releases publish none. */
+  /** The Kubernetes version, such as "1.36". Earlier releases publish none. */
   version?: string;
   /** Its DNS server, and the name of the EndpointSlice for it. */
   dns?: { slice: string; host: string; port: number };
@@ -33,7 +33,7 @@ function parseRecord(text: string): MachineRecord | undefined {
     const record = JSON.parse(text) as MachineRecord;
     return new URL(record.server).protocol === "https:" ? record : undefined;
   } catch {
-    // Edited by hand. Its machine writes it again.
+    // The entry was edited by hand. Its machine will rewrite it.
     return undefined;
   }
 }

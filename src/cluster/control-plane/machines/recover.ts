@@ -1,4 +1,4 @@
-// The way back from a lost quorum: one member's data becomes a new etcd cluster of one.
+// Recovers from a lost quorum: one member's data becomes a new single-member etcd cluster.
 
 import { randomUUID } from "node:crypto";
 import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
@@ -15,7 +15,7 @@ import type { DataDir } from "../../model/data-dir.ts";
 import { readMembership, writeMembership } from "./membership.ts";
 import { SERVERS_FILE } from "./server-list.ts";
 
-/** Nodes may have seen revisions that this member never got. Above all of them, every watch starts over with a list. */
+/** Nodes may have seen revisions that this member never received. Skipping past them makes every watcher relist. */
 const REVISION_BUMP = 1_000_000_000;
 
 export const BEFORE_RECOVERY = "etcd.before-recovery";
@@ -66,7 +66,7 @@ export async function recoverStore(dir: DataDir): Promise<void> {
       lock.release();
     }
   }
-  // While there is no store, so that the machine never serves one generation's data as that of another.
+  // This is done while there is no store, so that the machine never serves one generation's data as another's.
   startGeneration(dir);
   renameSync(rebuilt, store);
   syncDirectory(dir.path);

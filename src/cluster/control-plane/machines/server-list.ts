@@ -12,7 +12,7 @@ const log = logger("failover");
 export const SERVERS_FILE = "servers.json";
 
 interface Stored {
-  /** Those of the control plane machines, when they were last seen. */
+  /** The last known API servers of the control plane machines. */
   members: string[];
   /** The URL that the machine joined by, such as a DNS name. Dropped once it turns out to be that of a member, which may leave. */
   seed?: string | undefined;
@@ -20,7 +20,10 @@ interface Stored {
   generation?: number | undefined;
 }
 
-/** A worker has the URL that it joined by. A control plane machine has its own API server, and stays in the generation of that. */
+/**
+ * A worker starts from the URL that it joined by. A control plane machine starts from its own API server, and stays in
+ * that server's generation.
+ */
 type Origin = { seed: string; local?: undefined } | { seed?: undefined; local: string; generation: number };
 
 const serversOf = ({ seed, members }: Stored): string[] => (seed === undefined ? members : [seed, ...members]);
@@ -32,7 +35,7 @@ export const storedGeneration = (file: string): number => readJson<Stored>(file)
 
 const store = (file: string, stored: Stored): void => writeDurable(file, `${JSON.stringify(stored)}\n`);
 
-/** Gives a stopped worker one server in place of all that it knew. */
+/** Replaces a stopped worker's list of servers with this one. */
 export const resetServers = (file: string, seed: string, generation: number): void => store(file, { members: [], seed, generation });
 
 export class ServerList {

@@ -69,7 +69,7 @@ class Machine {
   }
 }
 
-/** A store as `up` opens it, with a key in it, whose ports are then opened while it runs. */
+/** Opens a store as `up` does, writes a key, and then opens its peer ports while it runs. */
 async function firstMachine(): Promise<Machine> {
   const machine = new Machine("a");
   const alone = new Store({ dataDir: machine.dir.file("etcd"), name: "kubun", unattended: true, ...timing });

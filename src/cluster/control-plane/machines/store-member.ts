@@ -37,25 +37,25 @@ const wasRemoved = (): string =>
 
 export interface MemberPlace {
   dir: DataDir;
-  /** Of the machine's node. */
+  /** The name of the machine's node. */
   name: string;
-  /** At which other machines reach this one. */
+  /** The address at which other machines reach this one. */
   address: string;
   renewal: Renewal;
   progress?: Progress;
-  /** In place of etcd's defaults. */
+  /** Overrides etcd's default timing. */
   timing?: Pick<StoreOptions, "heartbeatInterval" | "electionTimeout">;
 }
 
 const clientSpec = { name: "client", commonName: "root" };
 
-/** For commands on a control plane machine. */
+/** The TLS credentials with which commands on a control plane machine reach etcd. */
 export function etcdClientTls(dir: DataDir): TlsClientOptions {
   const pki = Pki.open(dir.file("pki/etcd"));
   return { ...pki.leaf(clientSpec), ca: pki.trusted };
 }
 
-/** etcd's own ports, unless another program has them. Chosen once. */
+/** Returns etcd's standard ports, or free ones if those are taken. The choice is made once. */
 async function portsOf({ dir, address }: MemberPlace): Promise<NonNullable<Membership["ports"]>> {
   const membership = readMembership(dir)!;
   if (membership.ports) return membership.ports;
@@ -191,7 +191,7 @@ export class StoreMember implements Component {
       const known = membership.get(id);
       if (!known || known.peerUrls.join() === peerUrls.join()) return;
       const others = membership.members.filter((other) => other.id !== id && !membership.isLearner(other.id));
-      // A leader of an earlier version sends its messages to the old address, so it has to be asked from outside.
+      // A leader of an earlier version sends its messages to the old address, so the update is sent to it as a client.
       if (others.length > 0 && member.consensus.leader === 0n)
         await this.#remote(others.flatMap((other) => other.clientUrls)).update(id, peerUrls[0]!);
       else await member.propose({ type: "memberUpdate", id, peerUrls });
