@@ -6,7 +6,7 @@ import { type Collection, Resource } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 
 export interface ConnectOptions extends KubeconfigOptions {
-  /** Path of a kubeconfig; absent, the first file of $KUBECONFIG, the pod's service account, or ~/.kube/config. */
+  /** The path of a kubeconfig. Defaults to the first file of $KUBECONFIG, the pod's service account, or ~/.kube/config. */
   kubeconfig?: string;
 }
 

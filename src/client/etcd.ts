@@ -162,6 +162,6 @@ export interface StoreClient {
 /** A store whose values may be in an outdated form, such as encrypted with an old key. */
 export interface RenewingStore extends StoreClient {
   isOutdated(key: Uint8Array): Promise<boolean>;
-  /** Tries again on pairs that have a `decryptionError`. */
+  /** Retries decrypting the pairs that have a `decryptionError`. */
   decrypt(kvs: readonly KeyValue[]): Promise<KeyValue[]>;
 }

@@ -59,7 +59,7 @@ const MAX_RETRY_DELAY = 10_000;
 const STOP_GRACE = 500;
 const MAX_QUEUED = 1000;
 
-/** Events that are written at the same time. */
+/** How many events are written concurrently. */
 const LANES = 16;
 
 interface Lane {
@@ -128,7 +128,7 @@ abstract class Writer {
     return Promise.all(this.#lanes.map(({ busy }) => busy));
   }
 
-  /** Resolves when all recorded so far is written or dropped. */
+  /** Resolves when every event recorded so far has been written or dropped. */
   async flush(): Promise<void> {
     await this.#allWritten();
   }

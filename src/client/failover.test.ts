@@ -68,7 +68,7 @@ test.each<State>(["hung", "no quorum"])("with a server that is %s, reads and wat
   expect(await watch).toStartWith("switched from the API server https://a:6443 to https://b:6443");
 });
 
-test("a write gets ten more seconds on a server that was left, and then fails", async () => {
+test("a write gets ten more seconds on the previous server after a failover, and then fails", async () => {
   const { api, pool, requests, pass: advance } = clientOf({ a: "hung", b: "ready" });
   let failure: string | undefined;
   api.update(target, {}).catch((error: Error) => {
@@ -96,7 +96,7 @@ test("while no server is ready, the one in use is kept with its watches", async 
   expect([pool.current, isOpen]).toEqual([urlOf("b"), false]);
 });
 
-test("a single server is never probed, and is left once it is no longer a member", async () => {
+test("a single server is never probed, and is dropped once it is no longer a member", async () => {
   const states: Record<string, State> = { a: "ready" };
   const { api, pool, probes, pass: advance } = clientOf(states);
   await api.get(target);

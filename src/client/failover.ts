@@ -157,7 +157,7 @@ export class ServerPool implements Disposable {
         )
       : "it is no longer a member of the cluster";
     if (reason === undefined) return;
-    // If none is ready, the fault may be here, and the server in use is as good as any.
+    // If no server is ready, the fault may be local, so keep the current one.
     const next = await Promise.any(this.#others.map((server) => this.#probe(server))).catch(() => undefined);
     if (next === undefined || this.#closed) return;
     const old = this.#session;

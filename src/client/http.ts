@@ -36,7 +36,7 @@ export interface RestConfig {
   proxyUrl?: string;
   /** Name to expect in the server's certificate instead of the host's. */
   tlsServerName?: string;
-  /** With one group at most: more are refused. */
+  /** The user to impersonate, with at most one group. */
   impersonate?: { user: string; groups?: string[]; uid?: string };
   /** The context's namespace, for tools; the transport ignores it. */
   namespace?: string;

@@ -183,7 +183,7 @@ test("reports when the API server is down, and when it is back", async () => {
   expect(f.trouble).toBeUndefined();
 });
 
-test("whatever happens to the objects, the cache ends up as the apiserver is", async () => {
+test("the cache converges to the API server's state after any sequence of changes", async () => {
   const step = fc.record({ name: fc.constantFrom("a", "b", "c", "d"), op: fc.constantFrom("create", "patch", "delete"), value: fc.nat(9) });
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 60 }), async (steps) => {

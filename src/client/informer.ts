@@ -180,7 +180,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         const { onForbidden } = this.#options;
         if (onForbidden && isForbidden(error)) onForbidden(error as StatusError);
         else if (isGone(error)) this.#log.info("Watch expired; will list again", { resource: this.#target.resource, err: message }, 2);
-        // Its CRD was deleted.
+        // The resource's CRD was deleted.
         else if (this.#hasSynced && isNotFound(error))
           this.#log.info("Resource is no longer served; will retry", { resource: this.#target.resource }, 2);
         else this.#log.warn(`Failed ${operation}; will retry`, { err: message, in: `${Math.round(delay)}ms` });

@@ -34,9 +34,9 @@ function readObjects(file: string): KubeObject[] | undefined {
   }
 }
 
-/** One collection. Its objects are those that the informers hold anyway. */
+/** The copy of one collection. It refers to the objects that the informers already hold. */
 class Mirror {
-  /** One for each informer. */
+  /** The number of informers that use the collection. */
   readonly users = new Set<AbortSignal>();
   readonly objects = new Map<string, KubeObject>();
   readonly #file: string;
@@ -65,7 +65,7 @@ class Mirror {
       writeAtomic(this.#file, text, 0o600);
     } catch (error) {
       log.info("Failed to save a copy of API objects", { file: this.#file, err: error }, 1);
-      // Without a copy, the kernel keeps its policies. An outdated one would replace them.
+      // Without a stored copy, the kernel keeps its current policies, whereas an outdated copy would replace them.
       void rm(this.#file, { force: true }).catch((cause: unknown) => log.error("Failed to delete an outdated copy of API objects", cause));
     }
   }

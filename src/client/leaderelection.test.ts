@@ -98,7 +98,7 @@ test("a leader whose requests hang stops before another may take over", async ()
   await Promise.all([a.run, b.run]);
 });
 
-test("a leader that was too busy to renew in time goes on, unless another has taken over", async () => {
+test("a leader that was too busy to renew in time continues, unless another has taken over", async () => {
   class BusyClock extends SimulatedClock {
     until = 0;
     override after(ms: number, fn: () => void) {

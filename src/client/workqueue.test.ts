@@ -28,7 +28,7 @@ test("duplicate keys are processed once, and again only if added during processi
   expect(worked).toEqual(["a", "a"]);
 });
 
-test("works on no more keys at a time than it has workers, and never twice on one", async () => {
+test("processes at most as many keys at a time as it has workers, and never one key concurrently", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.constantFrom("a", "b", "c", "d", "e"), { maxLength: 40 }),
@@ -122,7 +122,7 @@ test("the earliest of several delayed adds wins", async () => {
   expect(worked.length).toBe(1);
 });
 
-test("nothing is worked on after it has stopped", async () => {
+test("no key is processed after the queue has stopped", async () => {
   const clock = new SimulatedClock();
   let worked = 0;
   const q = new WorkQueue("test", () => void worked++, { clock });

@@ -31,7 +31,7 @@ test("durations, sizes and sets have the types of a KubeletConfiguration", () =>
   });
 });
 
-test("what a KubeletConfiguration has no field for is left out, and no duration is a number", () => {
+test("settings without a KubeletConfiguration field are omitted, and durations are strings", () => {
   const found = configuration({ nodeIP: "10.0.0.1", nodeLabels: { a: "b" } });
   for (const name of ["transport", "rootDir", "nodeIP", "nodeLabels", "memorySwapBehavior", "reservedSystemCPUs"])
     expect(found).not.toHaveProperty(name);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type MessageSchema, messageSchema } from "../api/schema.ts";
 import { volumePlugins } from "./volumes/plugins.ts";
 
-/** By message, or by "message.field": why no source here has to name it. */
+/** The fields that the kubelet need not mention, by message or "message.field", with the reason. */
 const elsewhere: Record<string, string> = {
   Affinity: "the scheduler's; the node's part is a rule of api/rules",
   "PodSpec.schedulerName": "the scheduler's",
@@ -62,7 +62,7 @@ test("each pod spec field is handled by the kubelet or listed as exempt", () => 
     if (own in elsewhere) return void used.add(own);
     for (const { json, inline, message: inner } of message.fields) {
       const name = `${own}.${json}`;
-      // Other kinds of volumes are refused by their name.
+      // Other volume types are rejected by name.
       if (own === "VolumeSource" && !plugins.has(json)) continue;
       if (name in elsewhere) used.add(name);
       else if (!inline && !words.has(json)) forgotten.push(name);

@@ -32,7 +32,7 @@ export function plan(rotated: readonly string[], maxFiles: number): { remove: st
 
 async function compress(path: string): Promise<void> {
   const half = `${path}.tmp`;
-  // A link that somebody puts in its place is not written through.
+  // The flags prevent writing through a symbolic link that was put in its place.
   await pipeline(createReadStream(path), createGzip(), createWriteStream(half, { flags: "wx", mode: 0o640 }));
   await rename(half, `${path}.gz`);
   await rm(path);

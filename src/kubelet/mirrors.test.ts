@@ -26,7 +26,7 @@ async function eventually<T>(look: () => Promise<T | undefined>): Promise<T> {
   }
 }
 
-test("a mirror that the apiserver refuses to make or to delete once is made or deleted at the next try", async () => {
+test("a failed create or delete of a mirror pod is retried", async () => {
   const api = new MemoryApi();
   const statuses = new StatusManager(api, log);
   const keeper = new MirrorKeeper(new MirrorPods(api, () => undefined, log), statuses, "n1");

@@ -29,7 +29,7 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, 
   /** Where the node's volumes of the default StorageClass are, wherever they were created. */
   localVolumesDir?: string;
   serving?: Serving;
-  /** Asked before a missing Node is created. If false, it gets no `podCIDR`, and the controller assigns another. */
+  /** Called before a missing Node is created. If it returns false, the Node gets no `podCIDR`, and the controller assigns another. */
   isPodCidrFree?: () => Promise<boolean>;
   /** A pod's sandbox has its addresses; its containers start when this resolves. */
   connected?: (pod: coreV1.Pod, addresses: readonly string[]) => Promise<void>;

@@ -21,7 +21,7 @@ function sortedPods(source: PodSource): coreV1.Pod[] {
   return source.pods.sort((a, b) => (a.metadata.uid! < b.metadata.uid! ? -1 : 1));
 }
 
-/** Sends the difference to what the client has, so a slow client skips states and nothing queues up for it. */
+/** Sends only the difference from the client's state, so a slow client skips states and nothing queues up. */
 async function* watch(source: PodSource, signal: AbortSignal) {
   let changed = Promise.withResolvers<void>();
   const wake = () => changed.resolve();

@@ -1,4 +1,4 @@
-// Undoes what kubelets did: for `kubun down`, also after a crash.
+// Removes a kubelet's pods and files for `kubun down`, also after a crash.
 
 import { join } from "node:path";
 import { namesIn } from "../platform/files.ts";

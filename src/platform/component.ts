@@ -34,7 +34,7 @@ export interface ComponentStatus {
   memory: number;
   /** The PSS of its process, in bytes. */
   proportionalMemory?: number | undefined;
-  /** On the first component of a process that keeps exiting: how often, and why. */
+  /** Set on the first component of a process that keeps exiting: how often it did, and why. */
   crashLoop?: string;
 }
 

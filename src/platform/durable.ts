@@ -19,7 +19,7 @@ export function fdatasyncSync(fd: number): void {
   flush(fd);
 }
 
-/** On the thread pool, so that the event loop does not wait for megabytes. On macOS it still waits for the drive's cache. */
+/** Runs on the thread pool, so that large writes do not block the event loop. On macOS it also waits for the drive's cache. */
 export async function fdatasync(fd: number): Promise<void> {
   await new Promise<void>((resolve, reject) => nodeFdatasync(fd, (error) => (error ? reject(error) : resolve())));
   flush(fd);

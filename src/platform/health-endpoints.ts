@@ -33,7 +33,7 @@ export function healthEndpoints(component: Monitored): (path: string) => Respons
     if (withheld) return new Response(`${withheld}\n`, { status: 403 });
     if (path === "/metrics" && component.metrics) return metricsResponse(component.metrics());
     if (path === "/metrics/slis" && component.metrics) {
-      // Upstream has results because the kubelet probes its pods. Nothing may be probing this process.
+      // Upstream has results only because the kubelet probes its pods. Nothing may be probing this process, so the checks run here.
       check("/healthz");
       return metricsResponse(results.text());
     }

@@ -10,7 +10,7 @@ export const sourcesIn = (directory: string): string[] =>
 /** A fingerprint of the code that a new process would run. The version number would miss edited sources and replaced executables. */
 export function codeOnDisk(sources: string = sourceFile("")): string {
   if (isExecutable) {
-    // Not its ctime, which changes when the runtime links it into an image.
+    // The executable's ctime is not used, because it changes when the runtime links the file into an image.
     const { ino, mtimeMs, size } = lstatSync(process.execPath, { throwIfNoEntry: false }) ?? {};
     return `${process.execPath} ${ino} ${mtimeMs} ${size}`;
   }

@@ -22,7 +22,7 @@ export const lacksRequire = isDeno && !isBundled;
 export const sourceFile = (name: string): string =>
   join(libraryDirectory ? join(libraryDirectory, "../../src") : join(import.meta.dirname, ".."), name);
 
-/** Beside the executable that bin/kubun runs: a link to the Bun that compiled it. */
+/** The link, beside the executable that bin/kubun runs, to the Bun that compiled it. */
 export const BUN_LINK = ".bun";
 
 /** Whether this is an executable without a package around it, as in a release or after `kubun install`. */

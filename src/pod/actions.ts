@@ -1,6 +1,5 @@
-// What has to be done so that a runtime holds what a pod asks for. A pure
-// function of the pod, the runtime's state and the probes' verdicts (upstream's
-// computePodActions, pkg/kubelet/kuberuntime).
+// Computes the actions that bring the runtime in line with a pod's spec. It is a pure function of the pod, the
+// runtime's state and the probe results (upstream's computePodActions, pkg/kubelet/kuberuntime).
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isSidecar } from "../api/rules/pods.ts";
@@ -15,7 +14,7 @@ export type KillReason = "LivenessProbe" | "StartupProbe" | "Changed" | "Unknown
 export interface Kill {
   container: RuntimeContainer;
   spec?: coreV1.Container;
-  /** Of the Killing event. */
+  /** The message of the Killing event. */
   message: string;
   reason: KillReason;
 }
@@ -32,7 +31,7 @@ export interface PodActions {
   ephemeralContainers: coreV1.EphemeralContainer[];
   containers: coreV1.Container[];
   kill: Kill[];
-  /** To kill and remove in this order, for a restart of all containers. Nothing else is done then. */
+  /** The containers to kill and remove, in order, for a restart of all containers. No other action is taken then. */
   reset?: RuntimeContainer[];
 }
 
@@ -77,7 +76,7 @@ function sandboxDecision(pod: coreV1.Pod, rt: RuntimePod): SandboxDecision {
 /** Whether every init container has run, seen from what the runtime holds. */
 export function hasInitialized(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts): boolean {
   const inits = pod.spec.initContainers ?? [];
-  // A regular container that exists proves it, when the init containers are long gone.
+  // An existing regular container proves it, even after the init containers were garbage collected.
   if (pod.spec.containers.some((c) => findContainer(rt, c.name))) return true;
   for (const c of inits) {
     const status = findContainer(rt, c.name);

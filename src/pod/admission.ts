@@ -47,7 +47,7 @@ export interface Place {
   closed?(): Refusal | undefined;
 }
 
-/** Why a pod is refused, as its status and its event say it. */
+/** Why a pod is rejected, as its status and event report it. */
 export interface Refusal {
   reason: string;
   message: string;

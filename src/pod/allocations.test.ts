@@ -20,7 +20,7 @@ const asks = (cpu: string, status?: coreV1.PodStatus): coreV1.Pod => ({
 });
 const given = (pod: coreV1.Pod) => pod.spec.containers[0]!.resources?.requests?.cpu;
 
-describe("a pod that asks for more", () => {
+describe("a pod that is resized to more resources", () => {
   const cases: [title: string, cpu: string, others: coreV1.Pod[], has: string, pending?: { reason: string; message: string }][] = [
     ["gets it where the node has room", "1500m", [asks("500m")], "1500m"],
     [
@@ -46,7 +46,7 @@ describe("a pod that asks for more", () => {
       expect([given(settled.pod), settled.pending as unknown]).toEqual([has, pending]);
     });
 
-  test("is given it once the others are gone", () => {
+  test("gets them once the other pods are gone", () => {
     const allocations = new Allocations();
     allocations.take(asks("1"));
     expect(allocations.settle(asks("2"), [asks("1")], place).pending?.reason).toBe("Deferred");

@@ -134,8 +134,8 @@ export class Allocations {
   }
 
   /**
-   * Whether to ask the scheduler again about a resize that it found room for, and the node did not. Only once for the same
-   * shortage until `forgetDisputes`, or the two would answer each other without a pause for as long as they disagree.
+   * Whether to ask the scheduler again about a resize that it found room for, and the node did not. Only once for the
+   * same shortage until `forgetDisputes`, or the two would loop for as long as they disagree.
    */
   disputes(pod: coreV1.Pod, { message }: PendingResize): boolean {
     if (!evaluationOf(pod) || !message.startsWith(SHORTAGE)) return false;

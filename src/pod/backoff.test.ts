@@ -21,7 +21,7 @@ test("the delay starts over after twice the maximum without a failure", () => {
   expect(b.get("k")).toBe(10);
 });
 
-test("a container that fails again and again is restarted less and less often, though it lives longer than the longest wait", () => {
+test("a crash-looping container backs off, even if it runs longer than the maximum delay", () => {
   const b = new Backoff(10, 300);
   const waits: number[] = [];
   let now = 0;

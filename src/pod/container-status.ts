@@ -86,7 +86,8 @@ function one(
 ): coreV1.ContainerStatus {
   const newest = findContainer(rt, c.name);
   const ended = rt.containers.filter((x) => x.name === c.name && x.id !== newest?.id && x.state === "exited");
-  // A restart counts once the container has started: clients take a waiting one's last state for that of the counted run.
+  // A restart counts only once the container has started, because clients attribute a waiting container's last state to
+  // the counted run.
   const isRestarting = newest?.state === "created" && ended.length > 0 && !over;
   const [current, previous] = isRestarting ? ended : [newest, ended[0]];
   const waitDefault: WaitReason = {

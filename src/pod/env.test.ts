@@ -88,7 +88,7 @@ describe("environment", () => {
     expect(got).toEqual({});
   });
 
-  test("refuses what is missing, in upstream's words", async () => {
+  test("rejects missing references with upstream's messages", async () => {
     expect(env({ envFrom: [{ configMapRef: { name: "none" } }] })).rejects.toThrow('configmaps "none" not found');
     expect(env({ env: [{ name: "X", valueFrom: { secretKeyRef: { name: "s", key: "z" } } }] })).rejects.toThrow(
       "couldn't find key z in Secret ns/s",
@@ -108,7 +108,7 @@ describe("environment", () => {
     expect(got).toEqual({ CPU: "4", REQUEST: "1", MEMORY: "64" });
   });
 
-  test("gives a limit that is not set as that of the pod as a whole, where it has one", async () => {
+  test("gives an unset limit as the pod-level limit, if there is one", async () => {
     const names = ["cpu", "memory", "ephemeral-storage"];
     const container: coreV1.Container = {
       name: "a",
@@ -162,7 +162,7 @@ describe("a variable from a file in a volume", () => {
   });
 });
 
-test("variables and arguments are limited in total, however they come about", async () => {
+test("the total size of variables and arguments is limited, however they are built", async () => {
   const large = { name: "L", value: "x".repeat(100_000) };
   const copies = Array.from({ length: 30 }, (_, i) => ({ name: `C${i}`, value: "$(L)" }));
   expect(Object.keys(await env({ env: [large, ...copies.slice(0, 15)] }))).toHaveLength(16);

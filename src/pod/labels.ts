@@ -19,7 +19,7 @@ const POD_GRACE_ANNOTATION = "io.kubernetes.pod.terminationGracePeriod";
 const PRE_STOP_ANNOTATION = "io.kubernetes.container.preStopHandler";
 /** The resources that a container was created with. Upstream has no such annotation. */
 const RESOURCES_ANNOTATION = "kubun.dev/resources";
-/** The pod-level limits at that time, which hold for a container without its own. */
+/** The pod-level limits when the container was created, which apply if it has none of its own. */
 const POD_LIMITS_ANNOTATION = "kubun.dev/pod-limits";
 /** The devices that a container was given. */
 const DEVICES_ANNOTATION = "kubun.dev/devices";
@@ -30,7 +30,7 @@ const portFields = ["name", "hostPort", "containerPort", "protocol", "hostIP"];
 /** A sidecar's index in start order. Upstream has no such annotation. */
 const SIDECAR_ANNOTATION = "kubun.dev/sidecar";
 
-/** Which kubelet made a sandbox: its root directory. Several may share one runtime. */
+/** The root directory of the kubelet that created a sandbox. Several kubelets may share one runtime. */
 export const OWNER_ANNOTATION = "kubun.dev/kubelet-root";
 
 /** Where a pod comes from: "api" unless a file says otherwise. */
@@ -40,7 +40,7 @@ export const CONFIG_HASH_ANNOTATION = "kubernetes.io/config.hash";
 
 export const isStaticPod = (pod: coreV1.Pod) => (pod.metadata.annotations?.[CONFIG_SOURCE_ANNOTATION] ?? "api") !== "api";
 
-/** Whether a pod is one that the node, or the cluster, can't do without (upstream's IsCriticalPod). */
+/** Whether a pod is node-critical or cluster-critical (upstream's IsCriticalPod). */
 export const isCritical = (pod: coreV1.Pod) => isStaticPod(pod) || isMirrorPod(pod) || (pod.spec.priority ?? 0) >= SYSTEM_CLUSTER_CRITICAL;
 
 export function sandboxLabels(pod: coreV1.Pod): Record<string, string> {
@@ -152,9 +152,8 @@ const hashOf = (text: string) => fnv32a(text).toString(16);
 const identity = (c: { name: string; image?: string }) => `{"image":${JSON.stringify(c.image ?? "")},"name":${JSON.stringify(c.name)}}`;
 
 /**
- * What must change for a running container to be replaced: its name or image
- * (upstream's pickFieldsToHash). Upstream hashes the bytes as Go prints them,
- * and so do we, that one kubelet can take over from another.
+ * Hashes the fields whose change replaces a running container: its name and image (upstream's pickFieldsToHash). The
+ * bytes are formatted as Go prints them, so that either kubelet can take over from the other.
  */
 export const containerHash = (c: { name: string; image?: string }): string =>
   hashOf(`([]uint8)[${new TextEncoder().encode(identity(c)).join(" ")}]`);

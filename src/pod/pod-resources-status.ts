@@ -5,7 +5,7 @@ import { fromMilli, fromValue } from "../api/quantity.ts";
 import { type Amounts, podRequests } from "../api/rules/resources.ts";
 import { PAGE, podTotals, reportedLimits } from "./resources.ts";
 
-/** Up to these milli-CPUs the kernel has its minimum, which says nothing of the pod. */
+/** The kernel's minimum weight covers requests up to these milli-CPUs, so it reveals nothing about the pod. */
 const MIN_REQUEST = 2;
 const MIN_LIMIT = 10;
 

@@ -86,7 +86,7 @@ export interface PodTotals {
   memoryLimit?: number;
 }
 
-/** A pod's CPU or memory is limited if it says so as a whole, or if that of each of its containers is. */
+/** A pod's CPU or memory is limited if it has a pod-level limit, or if all of its containers have one. */
 function completeLimits(spec: coreV1.PodSpec): Amounts {
   const limits = podLimits(spec);
   const all = initAndRegularContainers(spec);

@@ -6,7 +6,7 @@ import { findContainer, type RuntimeContainer, type RuntimePod } from "./runtime
 
 export const RESTARTING_CONDITION = "AllContainersRestarting";
 
-/** In the status of a container that was removed for it. */
+/** The state that a container reports after it was removed for the restart. */
 export const removedForRestart = {
   reason: "RestartingAllContainers",
   message: "The container is removed because RestartAllContainers in place",

@@ -48,7 +48,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host?.[Symbol.asyncDispose]();
   });
 
-  test("a pod gets an address, and its containers its name, resolver and network", async () => {
+  test("a pod gets an address, and its containers share its hostname, resolver and network", async () => {
     const pod = await runPod(host, { dnsConfig: { servers: ["10.96.0.10"], searches: ["svc.test"], options: ["ndots:5"] } } as never);
     const { status } = await host.runtime.podSandboxStatus({ podSandboxId: pod.id });
     expect(status?.state).toBe(PodSandboxState.SANDBOX_READY);
@@ -113,7 +113,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("volumes of an image can be written where its root can't, and begin with what it has there", async () => {
+  test("an image's volumes are writable with a read-only root, and start with the image's content", async () => {
     const file = join(host.dir, "volumes.tar");
     const layer = await tarOf([
       { name: "data/", mode: 0o1777, uid: 7 },
@@ -142,7 +142,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("an image is mounted as a volume, whole or a part of it, and nothing in it can be run or changed", async () => {
+  test("an image, or a part of it, is mounted as a read-only, noexec volume", async () => {
     const pod = await runPod(host);
     const image = { image: BUSYBOX };
     const mounts = [
@@ -252,7 +252,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
   });
 
   test.each([true, false])(
-    "a container that takes too much memory is killed, and says OOMKilled; told by its monitor: %p",
+    "a container that exceeds its memory limit is OOMKilled (with conmon's marker: %p)",
     async (told) => {
       const pod = await runPod(host);
       const config = {
@@ -365,7 +365,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("a log is written on after it was renamed", async () => {
+  test("a log is reopened after it was renamed", async () => {
     const pod = await runPod(host);
     const containerId = await startContainer(host, pod, "echo one; while [ ! -e /tmp/go ]; do sleep 0.02; done; echo two");
     const { logPath } = await statusOf(host, containerId);
@@ -523,7 +523,7 @@ describe.skipIf(lacks(...containers))("after kill -9", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test("a pod whose record a power cut has emptied is taken away, with its links and its address", async () => {
+  test("a pod whose record a power cut has emptied is removed, with its links and its address", async () => {
     await using host = await new TestHost().up();
     await host.busybox();
     const pod = await runPod(host);
@@ -553,7 +553,7 @@ describe.skipIf(lacks(...containers))("after kill -9", () => {
     const pod = await runPod(host);
     await startContainer(host, pod, "sleep 1000");
     await startContainer(host, await runPod(host), "sleep 1000");
-    // By name, since others make and remove links of their own meanwhile.
+    // Compare by name, because other tests create and delete their own links meanwhile.
     const links = await host.podLinks();
     expect(links.length).toBe(2);
     server.kill("SIGKILL");

@@ -1,4 +1,4 @@
-// What containers can't do to the machine unless they are privileged.
+// Tests what unprivileged containers cannot do to the machine.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { readText } from "../platform/files.ts";
@@ -18,7 +18,7 @@ describe.skipIf(lacks(...containers))("the machine is safe from containers that 
     await host?.[Symbol.asyncDispose]();
   });
 
-  test("its settings and groups are read-only for them, though the caller names no path", async () => {
+  test("its sysctls and cgroups are read-only for them, even if the caller lists no read-only path", async () => {
     const pod = await runPod(host);
     const id = await startContainer(host, pod, "cat /proc/self/mounts");
     await ended(host, id);
@@ -37,7 +37,7 @@ describe.skipIf(lacks(...containers))("the machine is safe from containers that 
   });
 
   const apparmor = readText("/sys/module/apparmor/parameters/enabled")?.startsWith("Y") ?? false;
-  test.skipIf(lacks(["AppArmor in the kernel", apparmor]))("AppArmor keeps them from mounts, but not from their own work", async () => {
+  test.skipIf(lacks(["AppArmor in the kernel", apparmor]))("AppArmor denies mounts, but allows ordinary work", async () => {
     const pod = await runPod(host);
     const script = `cat /proc/self/attr/current; echo mine > /tmp-file && cat /tmp-file; ls /sys/fs/cgroup >/dev/null && echo sees
       mkdir /m; mount -t tmpfs none /m 2>&1; sleep 9 & kill $! && echo signals; wait; exit 0`;

@@ -1,4 +1,4 @@
-// Where PID 1 reaps nobody, as in a container that was started without an init.
+// Tests the runtime where PID 1 reaps no orphans, as in a container that was started without an init.
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -40,7 +40,7 @@ function leader(host: TestHost, id: string): number | undefined {
 }
 
 test.skipIf(lacks(...containers))(
-  "a container ends though nobody waits for a command in it any more",
+  "a container exits even if an exec'd command in it has lost its parent",
   async () => {
     await using host = new TestHost();
     await using _ = await serveUnderIdler(host);

@@ -114,9 +114,8 @@ function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<strin
 }
 
 /**
- * Removes all of a cluster's containers and sandboxes with all that they had.
- * Idempotent. Throws for what can't be deleted, such as where the user has
- * mounted something.
+ * Removes all of a cluster's containers and sandboxes, with their resources. Idempotent. Throws if something cannot be
+ * deleted, such as a user's mount.
  */
 export async function removeAll(given: RemoveAllOptions): Promise<void> {
   const options = { ...given, root: realPath(given.root), runDir: realPath(given.runDir) };
@@ -147,7 +146,7 @@ export async function removeAll(given: RemoveAllOptions): Promise<void> {
   }
 }
 
-/** Removes what `removeAll` leaves: images, and the root itself unless others have something there. */
+/** Removes what `removeAll` leaves: the images, and the root directory unless it has other files. */
 export async function removeImages(given: layout.RuntimePaths): Promise<void> {
   const paths = { ...given, root: realPath(given.root) };
   await removeTree(layout.images(paths));

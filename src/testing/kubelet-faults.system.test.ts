@@ -86,7 +86,7 @@ describe.skipIf(lacks(...containers))("containers of other pods keep running", (
     await untouched();
   });
 
-  test("while one has variables that double 40 times, also after a restart of the kubelet", async () => {
+  test("while one has variables that double in size 40 times, also after a kubelet restart", async () => {
     const env = Array.from({ length: 40 }, (_, i) => ({ name: `V${i}`, value: i === 0 ? "x".repeat(100) : `$(V${i - 1})$(V${i - 1})` }));
     await node.run("doubling", FOREVER, { env });
     await node.until("doubling", "is refused", (pod) => container(pod)?.state?.waiting?.message?.includes("exceed the limit of 2 MiB"));

@@ -1,4 +1,4 @@
-// Asks the cluster for a node's certificate, by a CertificateSigningRequest.
+// Requests a node's certificate with a CertificateSigningRequest.
 import type { CertificateSigningRequest } from "../../api/gen/certificates/v1.ts";
 import { certificateSigningRequests, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -7,7 +7,7 @@ import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { newRequest } from "../../platform/crypto/certificate-request.ts";
 import { logger } from "../../platform/log.ts";
 
-/** Milliseconds that somebody has to approve it. */
+/** Milliseconds to wait for the request's approval. */
 const PATIENCE = 900_000;
 
 const refusalOf = ({ status }: CertificateSigningRequest) => status?.conditions?.find((c) => c.type === "Denied" || c.type === "Failed");
@@ -15,9 +15,9 @@ const refusalOf = ({ status }: CertificateSigningRequest) => status?.conditions?
 export interface CertificateRequest {
   subject: { commonName: string; organizations: string[] };
   signerName: string;
-  /** Names and addresses of a server; without them the certificate is a client's. */
+  /** The names and addresses of a serving certificate. Without them, a client certificate is requested. */
   hosts?: readonly string[] | undefined;
-  /** Of the CertificateSigningRequest. */
+  /** Labels for the CertificateSigningRequest. */
   labels?: Record<string, string>;
 }
 
@@ -38,7 +38,7 @@ export const kubeletRequest = (nodeName: string, hosts?: readonly string[]): Cer
   hosts,
 });
 
-/** Throws where the request is refused, or not answered in time. */
+/** Throws if the request is denied or times out. */
 export async function requestCertificate(
   transport: ApiTransport,
   { subject, signerName, hosts, labels }: CertificateRequest,

@@ -8,7 +8,7 @@ export interface PreparedDevice {
   PoolName: string;
   DeviceName: string;
   ShareID: string | null;
-  /** Requests of the claim that it is for; all of them if empty. */
+  /** The claim's requests that the device satisfies. Empty means all. */
   RequestNames: readonly string[] | null;
   CDIDeviceIDs: readonly string[] | null;
 }
@@ -24,7 +24,7 @@ export interface PreparedClaim {
   ClaimUID: string;
   ClaimName: string;
   Namespace: string;
-  /** Go's way to write a set. */
+  /** A set, as Go encodes it in JSON. */
   PodUIDs: Record<string, object>;
   DriverState: Record<string, DriverState>;
 }

@@ -66,7 +66,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-test("a driver prepares a claim for the first pod that uses it, and takes it back after the last", async () => {
+test("a driver prepares a claim for its first pod, and unprepares it after the last", async () => {
   const [a, b] = [podWith("a", "shared"), podWith("b", "shared")];
   await claim("shared", a, b);
   const m = manager();

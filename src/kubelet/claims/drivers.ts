@@ -45,7 +45,7 @@ const CONNECTION_CHECK_PERIOD = 5000;
 
 export class DeviceDrivers implements PluginHandler {
   readonly #o: DriversOptions;
-  /** By driver: while one is replaced there are two. The newest is the last. */
+  /** The plugins of each driver, oldest first. There are two while a driver is being replaced. */
   readonly #plugins = new Map<string, Plugin[]>();
   /** Timers that delete the ResourceSlices of disconnected drivers. */
   readonly #pendingWipes = new Map<string, ReturnType<typeof setTimeout>>();

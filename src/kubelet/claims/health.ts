@@ -35,7 +35,7 @@ export class DriverHealth {
     return this.#reports.get(`${pool}/${device}`);
   }
 
-  /** @param services those that the driver registered with. One that names none may still have the older service. */
+  /** @param services the gRPC services that the driver registered. A driver that names none may still have the older one. */
   async watch(channel: Channel, services: readonly string[]): Promise<void> {
     const { signal } = this.#stop;
     const client = services.includes(DRAResourceHealth.typeName)

@@ -15,7 +15,7 @@ export interface ClaimManagerOptions {
   rootDir: string;
   transport: ApiTransport;
   drivers: Pick<DeviceDrivers, "get">;
-  /** DRAOptionalNodeOperations */
+  /** Whether the DRAOptionalNodeOperations feature gate is on. */
   skipsNodeOperations?: boolean;
   log: Logger;
 }
@@ -141,7 +141,7 @@ export class ClaimManager {
       this.#claims.set(key, now);
       if (!this.#ready.has(uid!)) open.push(now);
     }
-    // Whatever happens next, the next kubelet knows what may be prepared.
+    // Checkpoint first, so that after a crash the next kubelet knows what may be prepared.
     this.#save();
     for (const [driver, mine] of byDriver(open, "NodePrepareResources")) {
       const { claims } = await this.#o.drivers.get(driver).nodePrepareResources({ claims: mine.map(described) }, { timeout: TIMEOUT });
@@ -191,7 +191,7 @@ export class ClaimManager {
   }
 }
 
-/** A driver's answer for each of the claims. Throws an Error where one failed or is missing. */
+/** Validates a driver's result for each claim. Throws if one failed or is missing. */
 function checked<R extends { error: string }>(call: string, asked: readonly PreparedClaim[], answers: Readonly<Record<string, R>>): R[] {
   const unknown = Object.keys(answers).find((uid) => !asked.some((c) => c.ClaimUID === uid));
   if (unknown !== undefined) throw new Error(`${call} returned result for unknown claim UID ${unknown}`);
@@ -206,7 +206,7 @@ interface PodClaim {
   /** The claim's name in the pod spec. */
   pod: string;
   name: string;
-  /** Made for this pod alone. */
+  /** Whether the claim was created from a template for this pod alone. */
   isOwn: boolean;
 }
 
@@ -239,7 +239,7 @@ type Operation = (typeof operations)[number];
 const skips = ({ skipNodeOperations: skipped = [] }: Pick<DriverState, "skipNodeOperations">, operation: Operation): boolean =>
   skipped.includes("*") || skipped.includes(operation);
 
-/** By driver, before it has prepared anything. */
+/** The initial state of each driver, before it has prepared anything. */
 function driverStates({ status }: resource.ResourceClaim): PreparedClaim["DriverState"] {
   const grouped = Map.groupBy(status?.allocation?.devices?.results ?? [], ({ driver }) => driver);
   const states = Array.from(grouped, ([driver, results]): [string, DriverState] => {
@@ -249,7 +249,7 @@ function driverStates({ status }: resource.ResourceClaim): PreparedClaim["Driver
   return Object.fromEntries(states);
 }
 
-/** By driver, the claims for which it gets this call. */
+/** Groups the claims that need this call by driver. */
 function byDriver(claims: readonly PreparedClaim[], operation: Operation): Map<string, PreparedClaim[]> {
   const found = new Map<string, PreparedClaim[]>();
   for (const claim of claims)

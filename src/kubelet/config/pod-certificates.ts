@@ -8,7 +8,7 @@ import { encodePem, pemBlocks } from "../../platform/crypto/x509/pem.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import type { ObjectCache } from "./objects.ts";
 
-/** PEM. */
+/** A key and its certificate chain, in PEM. */
 export interface Credentials {
   readonly key: string;
   readonly chain: string;
@@ -22,13 +22,13 @@ export interface PodCertificatesOptions {
   clock?: Clock;
 }
 
-/** Of one projection. Times are milliseconds since the epoch. */
+/** The state of one projection. Times are milliseconds since the epoch. */
 interface State {
   issued?: Credentials & { readonly refreshAt: number; readonly notAfter: number; readonly warned: Set<string> };
   pending?: { readonly key: string; readonly name: string; readonly abandonAt: number; isSeen: boolean };
-  /** Why the signer refused. That is final. */
+  /** Why the signer denied the request. A denial is final. */
   refusal?: string;
-  /** When to look again even if no request changes. */
+  /** When to check again even if no request changes. */
   dueAt: number;
 }
 

@@ -3,7 +3,7 @@ import { Code, RpcError } from "../../rpc/model/types.ts";
 import { metrics } from "../model/metrics.ts";
 import { streamingRuntime } from "./list-streaming.ts";
 
-/** A runtime whose stream has two responses, and then ends with `code`. */
+/** A runtime whose stream sends two responses, and then ends with `code`. */
 function runtime(code?: Code) {
   const calls: unknown[] = [];
   const client = streamingRuntime({
@@ -20,13 +20,13 @@ function runtime(code?: Code) {
   return { client, calls, ids };
 }
 
-test("a list is all responses of its stream", async () => {
+test("a list combines all responses of its stream", async () => {
   const { calls, ids } = runtime();
   expect(await ids()).toEqual(["a", "b", "c"]);
   expect(calls).toEqual([{ podSandboxId: "s" }]);
 });
 
-test("a runtime without the streaming calls is asked for one only once", async () => {
+test("a runtime without the streaming calls is probed for them only once", async () => {
   const fallbacks = () => metrics.listStreams.get({ operation_type: "list_containers", result: "fallback" });
   const before = fallbacks();
   const { client, calls, ids } = runtime(Code.Unimplemented);

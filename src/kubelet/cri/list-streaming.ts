@@ -8,7 +8,7 @@ import { metrics } from "../model/metrics.ts";
 type Runtime = Client<typeof pb.RuntimeService>;
 type Images = Client<typeof pb.ImageService>;
 
-/** Makes the lists of one service. Once it lacks a streaming call, none of them is tried again, as upstream. */
+/** Creates the list function of one service. As upstream, once a streaming call is unimplemented, none is tried again. */
 function lister() {
   let isSupported = true;
   return async <Batch, Response>(
@@ -33,7 +33,7 @@ function lister() {
   };
 }
 
-/** The client, with the lists that the kubelet asks for replaced. */
+/** Wraps the client so that the kubelet's list calls stream. */
 export function streamingRuntime(client: Runtime): Runtime {
   const list = lister();
   return {

@@ -48,7 +48,7 @@ const podSandboxStatus = { id: "s1", metadata: { uid: "u1" }, labels, state: Pod
 const running: Partial<ContainerStatus> = { id: "c1", state: ContainerState.CONTAINER_RUNNING };
 const started = { containerId: "c1", containerEventType: ContainerEventType.CONTAINER_STARTED_EVENT, podSandboxStatus };
 
-test("an event that has the pod's state is enough to know it", async () => {
+test("an event with the pod's state needs no CRI call", async () => {
   const { pod, asked } = await follow([{ ...started, containersStatuses: [running] }]);
   expect(pod.sandboxes).toMatchObject([{ id: "s1", ready: true, ips: ["10.0.0.2"] }]);
   expect(pod.containers).toMatchObject([{ id: "c1", sandboxId: "s1", state: "running" }]);

@@ -16,7 +16,7 @@ const LIST_PERIOD = 1000;
 const LIST_PERIOD_WITH_EVENTS = 60_000;
 const RETRY_PERIOD = 1000;
 const FIRST_POLL_DELAY = 15;
-/** Milliseconds that the first list may fail: a runtime that has just started may answer some calls before others. */
+/** Milliseconds for which the first list is retried, because a runtime that has just started may answer some calls before others. */
 const START_TIME = 20_000;
 const START_PERIOD = 50;
 /** Consecutive failures that indicate a problem with the runtime rather than with one pod. */
@@ -37,7 +37,7 @@ export interface PlegOptions {
 const fingerprint = ({ sandboxes, containers }: Pick<RuntimePod, "sandboxes" | "containers">): string =>
   [...sandboxes.map((s) => `${s.id} ${s.ready}`), ...containers.map((c) => `${c.id} ${c.state}`)].sort().join();
 
-/** The same, from a list. */
+/** Computes the same fingerprint from a list result. */
 const listedFingerprint = (sandboxes: readonly pb.PodSandbox[], containers: readonly pb.Container[]): string =>
   [
     ...sandboxes.map((s) => `${s.id} ${s.state === PodSandboxState.SANDBOX_READY}`),
@@ -59,7 +59,7 @@ export class Pleg {
   readonly #options: PlegOptions;
   readonly #pods = new Map<string, RuntimePod>();
   readonly #seen = new Map<string, string>();
-  /** Exited containers don't change: their statuses are asked for once. */
+  /** The statuses of exited containers, which never change and so are fetched once. */
   readonly #exited = new Map<string, RuntimeContainer>();
   readonly #reads = new Map<string, { now: Promise<RuntimePod>; next?: Promise<RuntimePod> }>();
   readonly #expected = new Set<string>();
@@ -159,10 +159,7 @@ export class Pleg {
     this.#options.trouble(undefined);
   }
 
-  /**
-   * Reads one pod. The answer is from after this call; reads of one pod follow
-   * each other, so that an older one never overwrites a newer.
-   */
+  /** Reads one pod's state as of this call or later. Reads of a pod are serialized, so that an older one never overwrites a newer. */
   refresh(uid: string): Promise<RuntimePod> {
     const running = this.#reads.get(uid);
     if (!running) return this.#reading(uid, this.#fetch(uid));
@@ -287,14 +284,14 @@ export class Pleg {
     again();
   }
 
-  /** As `expect`, for the pod of a container or sandbox; unknown ones are passed over. */
+  /** Like `expect`, for the pod of a container or sandbox. Unknown IDs are ignored. */
   expectEnd(id: string): void {
     for (const pod of this.#pods.values()) {
       if (pod.containers.some((c) => c.id === id) || pod.sandboxes.some((s) => s.id === id)) return this.expect(pod.uid);
     }
   }
 
-  /** Follows the runtime's events for as long as it gives them. */
+  /** Follows the runtime's event stream until it ends. */
   async #follow(): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {

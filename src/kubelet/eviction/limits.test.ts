@@ -17,13 +17,13 @@ const stored = (scratch: number, a: number, total: number) => ({
   total: total * MIB,
 });
 
-test("a pod stays while it keeps within each of its limits", () => {
+test("a pod within all of its limits is not evicted", () => {
   expect(hasStorageLimits(pod)).toBe(true);
   expect(hasStorageLimits(makePod())).toBe(false);
   expect(storageExcess(pod, stored(10, 20, 20))).toBeUndefined();
 });
 
-test("the limit of a volume, of all containers and of one are told apart", () => {
+test("the limits of a volume, of the pod and of a container are distinguished", () => {
   expect(storageExcess(pod, stored(11, 0, 11))?.message).toBe('Usage of EmptyDir volume "scratch" exceeds the limit "10Mi". ');
   expect(storageExcess(pod, stored(9, 0, 21))?.message).toBe(
     "Pod ephemeral local storage usage exceeds the total limit of containers 20Mi. ",

@@ -6,7 +6,7 @@ import { containerLimits } from "../../api/rules/resources.ts";
 
 const RESOURCE = "ephemeral-storage";
 
-/** Bytes. */
+/** A pod's disk usage, in bytes. */
 export interface Stored {
   /** By the volume's name. */
   volumes: ReadonlyMap<string, number>;

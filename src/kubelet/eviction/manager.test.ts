@@ -13,7 +13,7 @@ import { EvictionManager } from "./manager.ts";
 const rootDir = mkdtempSync(`${tmpdir()}/kubun-eviction-`);
 afterAll(() => rmSync(rootDir, { recursive: true }));
 
-/** More than any machine has, so that it always holds. */
+/** A threshold above any machine's memory, so that it is always met. */
 const ENDLESS = "1000Pi";
 
 function node(pods: coreV1.Pod[], thresholds: Threshold[]) {

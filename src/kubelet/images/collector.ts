@@ -1,5 +1,4 @@
-// Deletes images that no container uses when the file system of images runs
-// full (upstream's image garbage collection: from 85 %, down to 80 %).
+// Image garbage collection: deletes unused images when the image file system is over 85% full, until it is at 80%.
 
 import type { Logger } from "../../platform/log.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";

@@ -102,7 +102,7 @@ export function authOf(entry: AuthEntry): Auth {
   };
 }
 
-/** The credentials that fit an image, the most specific first. */
+/** Returns the credentials that match an image, the most specific first. */
 export function credentialsFor(image: string, configs: readonly DockerConfig[]): Credential[] {
   const { domain: host, path } = parseReference(image);
   const found: { key: string; credential: Credential }[] = [];

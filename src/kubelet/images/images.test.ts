@@ -23,24 +23,24 @@ describe("credentials", () => {
   const users = (image: string, registries: string[]) =>
     credentialsFor(image, [held(Object.fromEntries(registries.map((r) => [r, auth(r.replace(":", "_"))])))]).map((c) => c.auth.username);
 
-  test("fit by host, port and path, the most specific first", () => {
+  test("match by host, port and path, the most specific first", () => {
     expect(
       users("reg.example.com/team/app:1", ["reg.example.com", "reg.example.com/team", "reg.example.com/other", "example.com"]),
     ).toEqual(["reg.example.com/team", "reg.example.com"]);
     expect(users("reg.example.com:5000/app", ["reg.example.com", "reg.example.com:5000"])).toEqual(["reg.example.com_5000"]);
   });
-  test("fit by globs over one label", () => {
+  test("match by globs over one label", () => {
     expect(users("a.example.com/app", ["*.example.com"])).toEqual(["*.example.com"]);
     expect(users("a.b.example.com/app", ["*.example.com"])).toEqual([]);
   });
-  test("of Docker Hub fit images without a registry", () => expect(users("library/app", ["https://index.docker.io/v1/"]).length).toBe(1));
+  test("for Docker Hub match images without a registry", () => expect(users("library/app", ["https://index.docker.io/v1/"]).length).toBe(1));
   test("keep colons in passwords", () =>
     expect(credentialsFor("r.io/a", [held({ "r.io": auth("u") })])[0]?.auth).toMatchObject({
       username: "u",
       password: "p:w",
       serverAddress: "",
     }));
-  test("come from both kinds of secret, and say which is malformed", () => {
+  test("are read from both Secret types, and a malformed one is named", () => {
     const data = (key: string, text: string) => ({ [key]: Buffer.from(text).toString("base64") });
     const secret = (type: string, d: Record<string, string>) => ({ metadata: { uid: "u", namespace: "n", name: "s" }, type, data: d });
     expect(dockerConfig(secret("kubernetes.io/dockerconfigjson", data(".dockerconfigjson", '{"auths":{"r.io":{}}}')))).toEqual(

@@ -81,7 +81,7 @@ export class ImageManager {
   readonly #errors = new Map<string, string>();
   /** Pulls under way, so that two pods don't pull the same image twice. */
   readonly #pulls = new Map<string, Promise<Pulled>>();
-  /** Who may use which image. */
+  /** The pull records, which say which credentials may use which image. */
   readonly records: PullRecords;
   /** When each image was last used by a container, for the garbage collector. */
   readonly lastUsed = new Map<string, number>();

@@ -1,4 +1,4 @@
-// Who may use an image that is on the node already.
+// Tests which pods may use an image that is already on the node.
 import { afterAll, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -79,16 +79,16 @@ async function start(image: string, secrets: DockerConfig[] = [], imagePullPolic
   return [outcome, [...runtime.pulls]];
 }
 
-test("a private image that one pod has pulled needs credentials of the next", async () => {
+test("a private image that one pod has pulled requires credentials from the next", async () => {
   const image = "reg.test/private:1";
   expect(await start(image, [secret("a", "right")])).toEqual(["there", [`${image} right`]]);
   expect(await start(image)).toEqual(["ErrImagePull", [`${image} -`]]);
   expect(await start(image, [secret("b", "wrong")])).toEqual(["ErrImagePull", [`${image} wrong`]]);
   expect(await start(image, [secret("b", "wrong")], "Never")).toEqual(["ErrImageNeverPull", []]);
-  // The same secret, one that holds the same, and the first with a new password.
+  // The same Secret, another with the same content, and the first with a new password.
   for (const known of [secret("a", "right"), secret("c", "right"), secret("a", "right too")])
     expect(await start(image, [known])).toEqual(["there", []]);
-  // Another secret that the registry lets in is remembered as well.
+  // Another Secret that the registry accepts is remembered too.
   expect(await start(image, [secret("d", "right 2")])).toEqual(["there", [`${image} right 2`]]);
   expect(await start(image, [secret("d", "right 2")])).toEqual(["there", []]);
 });
@@ -121,14 +121,14 @@ test("a pull is remembered after a restart, even if its record is corrupt or mis
   expect((await start("reg.test/private:2", [secret("a", "right")]))[0]).toBe("there");
 });
 
-test("what the node's own credentials have pulled is for every pod", async () => {
+test("every pod may use an image that was pulled with the node's credentials", async () => {
   const image = "reg.test/private:1";
   manager = new ImageManager(runtime.cri, new PullRecords(root), { credentialsFor: async () => [{ auth: authOf({ password: "right" }) }] });
   expect(await start(image, [secret("a", "wrong")])).toEqual(["there", [`${image} wrong`, `${image} right`]]);
   expect(await start(image)).toEqual(["there", []]);
 });
 
-test("records go with their images", async () => {
+test("records are deleted with their images", async () => {
   await start("reg.test/public:1");
   await start("reg.test/public:2");
   runtime.images.delete("sha256:reg.test/public:1");

@@ -28,7 +28,7 @@ function provider(answer: object, written: object = {}) {
   };
 }
 
-test("a provider is asked about its own images alone, and the most specific answer comes first", async () => {
+test("a provider is called only for its own images, and the most specific match comes first", async () => {
   const { passwords, asked } = provider({});
   expect(await passwords("other.test/app:1")).toEqual([]);
   expect(await passwords("eu.reg.test/team/app:1")).toEqual(["team", "any"]);
@@ -41,7 +41,7 @@ test.each([
   [{ cacheKeyType: "Global" }, 2],
   [{ cacheKeyType: "Global", cacheDuration: "1h" }, 1],
   [{ cacheKeyType: "Global", cacheDuration: "0s" }, 5],
-])("answers with %j are asked for %d times", async (answer, times) => {
+])("a response with %j causes %d calls", async (answer, times) => {
   const { passwords, asked } = provider(answer);
   for (const image of ["eu.reg.test/a:1", "eu.reg.test/a:2", "eu.reg.test/b:1", "us.reg.test/a:1"]) await passwords(image);
   await passwords("eu.reg.test/a:1", 61_000);

@@ -102,7 +102,7 @@ export class PullRecords {
     }
   }
 
-  /** Whether a pod with these secrets may use an image that is there without asking the registry. */
+  /** Whether a pod with these Secrets may use a local image without authenticating to the registry. */
   allows(image: string, repository: string, ref: string, secrets: readonly SecretUse[]): boolean {
     if (this.#settings.imagePullCredentialsVerificationPolicy === "NeverVerify") return true;
     const record = this.#record(ref);
@@ -117,14 +117,14 @@ export class PullRecords {
     return fitting !== undefined;
   }
 
-  /** Whether an image came by a pull from this repository, or may have. */
+  /** Whether an image was, or may have been, pulled from this repository. */
   wasPulled(image: string, repository: string, ref: string): boolean {
     const record = this.#record(ref);
     const isPulling = existsSync(join(this.#pulling, fileName(image)));
     return isPulling || (record !== undefined && (record.credentialMapping === undefined || repository in record.credentialMapping));
   }
 
-  /** Forgets images that were not there at a time, in milliseconds since the epoch, unless they were pulled since. */
+  /** Forgets images that were absent at the given time (milliseconds since the epoch), unless they were pulled since. */
   prune(there: ReadonlySet<string>, at: number): void {
     const kept = new Set([...there].map(fileName));
     for (const name of existsSync(this.#pulled) ? readdirSync(this.#pulled) : []) {

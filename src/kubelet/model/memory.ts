@@ -35,7 +35,7 @@ function memoryHigh({ resources }: coreV1.Container, limit: number, { memoryThro
   return high > request ? high : undefined;
 }
 
-/** @param limit the container's bytes of memory; 0 for all */
+/** @param limit the container's memory limit in bytes; 0 for none */
 export function memoryControls(pod: coreV1.Pod, container: coreV1.Container, limit: bigint, node: NodeMemory) {
   const unified: Record<string, string> = {};
   if (node.hasCgroupFile("memory.swap.max")) unified["memory.swap.max"] = String(swapLimit(pod, container, node));
@@ -45,7 +45,7 @@ export function memoryControls(pod: coreV1.Pod, container: coreV1.Container, lim
   const asked = (resource: string) => toBytes(container.resources?.limits?.[resource] ?? pod.spec.resources?.limits?.[resource] ?? "0");
   return {
     unified,
-    // Version 1 knows one limit for memory and swap together.
+    // cgroup v1 has one limit for memory and swap together.
     memorySwapLimitInBytes: node.hasCgroupFile("memory.memsw.limit_in_bytes") ? limit : 0n,
     hugepageLimits: hugePageLimits(node.hugePages, asked).map(([pageSize, bytes]) => ({ pageSize, limit: BigInt(bytes) })),
   };

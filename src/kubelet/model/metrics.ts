@@ -1,5 +1,5 @@
-// What the kubelet measures while it works. As upstream, these belong to the process, which runs one
-// kubelet: certificate rotation, for one, starts before there is a kubelet to own them.
+// The kubelet's metrics. As upstream, they are process-wide, because certificate rotation, for example, starts before
+// the kubelet exists.
 import { defaultBounds, exponentialBounds, MetricSet } from "../../platform/metrics.ts";
 
 const set = new MetricSet();

@@ -3,9 +3,9 @@
 import { join, relative, resolve } from "node:path";
 
 export interface PathMapping {
-  /** As pods name it. */
+  /** The path as pods name it. */
   readonly usual: string;
-  /** On the machine, without symbolic links. */
+  /** The path on the machine, without symbolic links. */
   readonly actual: string;
 }
 
@@ -39,7 +39,7 @@ export class NodePaths {
 
   /** How pods name a path of the machine. */
   usual(path: string): string {
-    // The longest first: the pod logs are inside the kubelet's directory.
+    // Sort the longest first, because the pod logs are inside the kubelet's directory.
     const [mapping] = this.#mappings.filter(({ actual }) => isWithin(path, actual)).sort((a, b) => b.actual.length - a.actual.length);
     return mapping ? join(mapping.usual, relative(mapping.actual, path)) : path;
   }

@@ -33,7 +33,7 @@ test("0 % and 100 % turn a threshold off", () => {
   expect(thresholdsOf(settings({ evictionHard: { "nodefs.available": "0%", "imagefs.available": "100%" } }))).toEqual([]);
 });
 
-test("a hard threshold holds at once, and its condition stays for a while", () => {
+test("a hard threshold is met at once, and its condition stays for the transition period", () => {
   const pressure = new Pressure(thresholdsOf(settings({ evictionHard: { "memory.available": "10%" } })), 30 * SECOND);
   expect(pressure.look(memory(100), 0)).toEqual({ conditions: [], due: [] });
   const { conditions, due } = pressure.look(memory(99), 10 * SECOND);
@@ -42,7 +42,7 @@ test("a hard threshold holds at once, and its condition stays for a while", () =
   expect(pressure.look(memory(500), 40 * SECOND)).toEqual({ conditions: [], due: [] });
 });
 
-test("a soft threshold has to hold for its time without a break", () => {
+test("a soft threshold must be met for its whole grace period", () => {
   const soft = settings({ evictionSoft: { "memory.available": "200" }, evictionSoftGracePeriod: { "memory.available": "20s" } });
   const pressure = new Pressure(thresholdsOf(soft), 0);
   const due = (available: number, at: number) => pressure.look(memory(available), at * SECOND).due.length;
@@ -56,7 +56,7 @@ test("evictions continue until the minimum reclaim is reached", () => {
   expect([due(120, 0), due(90, 1), due(120, 2), due(150, 3), due(120, 4)]).toEqual([0, 1, 1, 0, 0]);
 });
 
-test("memory comes before all else", () => {
+test("memory pressure takes precedence", () => {
   const pressure = new Pressure(thresholdsOf(settings({ evictionHard: { "pid.available": "50%", "memory.available": "50%" } })), 0);
   const { due } = pressure.look({ ...memory(1), "pid.available": { available: 1, capacity: 100 } }, 0);
   expect(due.map((t) => t.signal)).toEqual(["memory.available", "pid.available"]);

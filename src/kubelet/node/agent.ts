@@ -54,7 +54,7 @@ export interface NodeAgentOptions {
   pressure(): readonly coreV1.NodeConditionType[];
   /** Volumes that must not be detached. */
   volumesInUse(): Promise<readonly string[]>;
-  /** What else keeps the node from being ready. */
+  /** Further reasons why the node is not ready. */
   problems(): string[];
 }
 
@@ -82,7 +82,7 @@ export class NodeAgent {
     this.#o = options;
   }
 
-  /** What keeps the node from being ready; empty when it is, and the apiserver knows. */
+  /** The reasons why the node is not ready. Empty once it is ready and the API server knows that. */
   get problems(): string[] {
     return this.#ready ? [] : [...this.#runtimeProblems, ...this.#o.problems()];
   }
@@ -91,12 +91,12 @@ export class NodeAgent {
     return this.#node;
   }
 
-  /** The node as last seen, or before that as it is about to register. */
+  /** The Node as last seen or, before registration, as it will be created. */
   get known(): coreV1.Node {
     return this.#node ?? nodeObject(this.#input());
   }
 
-  /** The node as the apiserver has it now, or as last seen where it does not answer. */
+  /** Fetches the Node, or returns the last one seen if the API server does not respond. */
   async fresh(): Promise<coreV1.Node> {
     try {
       return await this.#get();
@@ -126,7 +126,7 @@ export class NodeAgent {
   #every(ms: number, work: () => Promise<void>): void {
     const i = this.#timers.length;
     const next = () => {
-      // Nodes that started together spread out.
+      // Jitter spreads out nodes that started together.
       this.#timers[i] = setTimeout(() => void work().finally(() => this.#stop.signal.aborted || next()), ms * (1 + 0.04 * Math.random()));
     };
     next();
@@ -278,7 +278,7 @@ export class NodeAgent {
       const before = this.#node.status ?? {};
       const status = nodeStatus(input, before);
       if (statusChanged(before, status) || performance.now() - this.#lastReport > REPORT_PERIOD) {
-        // Conditions merge by type, so that what others write stays.
+        // Conditions are merged by type, so that those of other writers are kept.
         this.#node = await this.#o.transport.patch<coreV1.Node>({ ...nodes, name: this.#o.name, subresource: "status" }, "strategic", {
           status: { ...status, addresses: [{ $patch: "replace" }, ...(status.addresses ?? [])] },
         });

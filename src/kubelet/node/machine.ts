@@ -29,7 +29,7 @@ export interface Machine {
 const architectures: Record<string, string> = { x64: "amd64", arm64: "arm64", ia32: "386" };
 export const architecture = architectures[process.arch] ?? process.arch;
 
-/** @param folder the sysfs hugepages directory of the machine or of a NUMA node */
+/** @param directory the sysfs hugepages directory of the machine or of a NUMA node */
 export function hugePagesIn(folder: string): HugePages {
   const sizes = (existsSync(folder) ? readdirSync(folder) : []).flatMap((name) => /^hugepages-(\d+)kB$/.exec(name)?.[1] ?? []);
   return Object.fromEntries(
@@ -72,7 +72,7 @@ export function fileSystem(path: string): { total: number; available: number; in
   return { total: s.blocks * s.bsize, available: s.bavail * s.bsize, inodes: s.files, inodesFree: s.ffree };
 }
 
-/** The address of the interface of the default route, else `before`, else any that is not loopback's. */
+/** The address of the default route's interface, or else `before`, or else any non-loopback address. */
 export function defaultIP(before?: string): string {
   const routes = (read("/proc/net/route") ?? "").split("\n").slice(1);
   const via = routes.map((r) => r.split("\t")).find((r) => r[1] === "00000000")?.[0];

@@ -171,7 +171,7 @@ export class CsiDrivers implements PluginHandler {
     const drivers = (entry ? [...others, entry] : others).sort((a, b) => (a.name < b.name ? -1 : 1));
     const node = await this.#transport.get<coreV1.Node>({ ...nodes, name: this.#nodeName });
     const owner = { apiVersion: "v1", kind: "Node", name: this.#nodeName, uid: node.metadata.uid! };
-    // One that an earlier Node of this name owns would be garbage collected.
+    // A CSINode owned by an earlier Node of this name would be garbage collected.
     const metadata = { name: this.#nodeName, ...present?.metadata, ownerReferences: [owner] };
     if (present) await this.#transport.update(target, { ...present, metadata, spec: { drivers } });
     else await this.#transport.create(csiNodes, { metadata, spec: { drivers } });

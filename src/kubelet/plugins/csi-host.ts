@@ -1,4 +1,4 @@
-// What volumes of storage drivers ask of the apiserver and the node.
+// The API server and node services that CSI volumes need.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { isForbidden, isNotFound } from "../../api/status.ts";
@@ -29,7 +29,7 @@ export function csiHost({ transport, drivers, tokens, rootDir, nodeName, changed
     changed,
     driver: (name) => drivers.get(name),
     object: (name) => maybe(transport.get<storageV1.CSIDriver>({ ...csiDrivers, name })),
-    // A node may read its own, and one that is not there yet is nobody's.
+    // A node may read only its own VolumeAttachments, so a missing one is also Forbidden.
     attachment: (name) =>
       maybe(transport.get<storageV1.VolumeAttachment>({ ...volumeAttachments, name }), (e) => isNotFound(e) || isForbidden(e)),
     secret: (namespace, name) => transport.get<coreV1.Secret>({ ...secrets, namespace, name }),

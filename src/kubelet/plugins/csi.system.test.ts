@@ -1,4 +1,4 @@
-// A storage driver from its registration to the last volume that is taken down.
+// Tests a CSI driver from its registration to the teardown of its last volume.
 import { afterAll, beforeAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -128,7 +128,7 @@ test.skipIf(lacks("root"))("a volume waits to be attached, is staged once for al
   driver.calls.length = 0;
   await manager.tearDown("a", false);
   expect(driver.calls).toEqual(["NodeUnpublishVolume v1"]);
-  // Another kubelet, which has only what is on the disk.
+  // A restarted kubelet has only the state on disk.
   await volumeManager().tearDown("b", false);
   expect(driver.calls.slice(1)).toEqual(["NodeUnpublishVolume v1", "NodeUnstageVolume v1"]);
   expect(readdirSync(join(rootDir, "pods"))).toEqual([]);
@@ -136,7 +136,7 @@ test.skipIf(lacks("root"))("a volume waits to be attached, is staged once for al
   expect(existsSync(join(driver.directory("v1"), "file"))).toBe(true);
 });
 
-test.skipIf(lacks("root"))("a volume that has grown grows on the node too, and its claim says so", async () => {
+test.skipIf(lacks("root"))("an expanded volume is expanded on the node too, and its PVC reports that", async () => {
   const manager = volumeManager();
   const pod = podWith("grows", claimed);
   await manager.setUp(pod, claimed);
@@ -180,7 +180,7 @@ for (const [call, code, undone] of [
   ["NodeStageVolume", "DeadlineExceeded", ["NodeUnstageVolume v1"]],
   ["NodePublishVolume", "DeadlineExceeded", ["NodeUnpublishVolume v1", "NodeUnstageVolume v1"]],
 ] as const)
-  test.skipIf(lacks("root"))(`the node lets go of a volume whose ${call} ended with ${code}`, async () => {
+  test.skipIf(lacks("root"))(`the node releases a volume whose ${call} ended with ${code}`, async () => {
     driver.failures.set(call, new RpcError(Code[code], "not now"));
     await expect(volumeManager().setUp(podWith("unlucky", claimed), claimed)).rejects.toThrow("not now");
     driver.calls.length = 0;
@@ -199,7 +199,7 @@ test.skipIf(lacks("root"))("a failed unstage is retried", async () => {
 });
 
 test.skipIf(lacks("root"))(
-  "how many volumes the node can have is asked anew by the driver's period, and when one was too many",
+  "the volume limit is refreshed at the driver's period, and after the limit was exceeded",
   async () => {
     const count = async () => (await resource(api, csiNodes).get("n1")).spec.drivers?.[0]?.allocatable?.count;
     await api.patch({ ...csiDrivers, name: driver.name }, "merge", { spec: { nodeAllocatableUpdatePeriodSeconds: 600 } });
@@ -220,7 +220,7 @@ test.skipIf(lacks("root"))(
   },
 );
 
-test.skipIf(lacks("root"))("a pod that goes while its volume is being attached gets nothing mounted afterwards", async () => {
+test.skipIf(lacks("root"))("a pod that is deleted while its volume is being attached gets no mount afterwards", async () => {
   const attachment = { ...volumeAttachments, name: attachmentName("v1", driver.name, "n1"), subresource: "status" };
   await api.patch(attachment, "merge", { status: { attached: false } });
   const manager = volumeManager();
@@ -234,7 +234,7 @@ test.skipIf(lacks("root"))("a pod that goes while its volume is being attached g
   expect(driver.calls).toEqual([]);
 });
 
-test.skipIf(lacks("root"))("a volume of ReadWriteOncePod is for one pod of the node at a time", async () => {
+test.skipIf(lacks("root"))("a ReadWriteOncePod volume is used by one pod of the node at a time", async () => {
   const mode = (name: string) => api.patch({ ...persistentVolumes, name: "pv" }, "merge", { spec: { accessModes: [name] } });
   await mode("ReadWriteOncePod");
   const manager = volumeManager();
@@ -246,7 +246,7 @@ test.skipIf(lacks("root"))("a volume of ReadWriteOncePod is for one pod of the n
   await mode("ReadWriteOnce");
 });
 
-test.skipIf(lacks("root"))("an inline volume is the pod's own, and goes with it", async () => {
+test.skipIf(lacks("root"))("an inline volume belongs to its pod, and is deleted with it", async () => {
   const manager = volumeManager();
   const inline: coreV1.Volume = { name: "scratch", csi: { driver: driver.name, volumeAttributes: { a: "1" } } };
   const pod = podWith("inline", inline);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { readJson, writeDurable } from "../../platform/files.ts";
 
 export interface Allocation {
-  /** Its UID. */
+  /** The pod's UID. */
   readonly pod: string;
   readonly container: string;
   readonly resource: string;
@@ -15,7 +15,7 @@ export interface Allocation {
 }
 
 export interface DeviceCheckpoint {
-  /** Those that plugins have registered. */
+  /** The resources that plugins have registered. */
   resources: readonly string[];
   allocations: readonly Allocation[];
 }

@@ -3,7 +3,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
 import type { Allocation } from "./device-checkpoint.ts";
 
-/** Whether two containers of a pod never run together: the earlier one is an init container that ends. */
+/** Whether two containers of a pod never run together, because the earlier one is a regular init container. */
 function takeTurns({ initContainers = [] }: coreV1.PodSpec, a: string, b: string): boolean {
   const earlier = initContainers.find(({ name }) => name === a || name === b);
   return earlier !== undefined && !isSidecar(earlier);
@@ -15,7 +15,7 @@ export interface Candidates {
   free: string[];
 }
 
-/** @param allocations all of one resource */
+/** @param allocations all allocations of one resource */
 export function candidates(pod: coreV1.Pod, own: Allocation, healthy: ReadonlySet<string>, allocations: readonly Allocation[]): Candidates {
   const { shared = [], others = [] } = Object.groupBy(allocations, (other) =>
     other === own || (other.pod === own.pod && takeTurns(pod.spec, other.container, own.container)) ? "shared" : "others",

@@ -48,7 +48,7 @@ export interface DevicesOptions {
 interface Plugin {
   client: Client<typeof DevicePlugin>;
   channel: Channel;
-  /** It has listed its devices at least once. */
+  /** Whether the plugin has listed its devices at least once. */
   hasListed: boolean;
   /** Whether each is healthy, by its ID. */
   devices: Map<string, boolean>;
@@ -79,7 +79,7 @@ export class Devices implements PluginHandler {
   /** Resources whose plugin is down, each with the timer of its grace period. */
   readonly #awaited = new Map<string, ReturnType<typeof setTimeout>>();
   #allocations: Allocation[] = [];
-  /** Those whose devices this kubelet has seen healthy. After a reboot, the others may be gone. */
+  /** The resources whose devices this kubelet has seen healthy. After a reboot, other devices may be gone. */
   readonly #verified = new WeakSet<Allocation>();
   /** By resource, so that no two containers choose the same device. */
   readonly #lock = new KeyedLock();
@@ -199,7 +199,7 @@ export class Devices implements PluginHandler {
         plugin.hasListed = true;
         clearTimeout(this.#awaited.get(name));
         this.#awaited.delete(name);
-        // Before the node advertises them.
+        // Checkpoint the resources before the node advertises them.
         if (isNew) this.#save();
         this.#o.changed();
       }
@@ -254,7 +254,7 @@ export class Devices implements PluginHandler {
     return { resource, id, node: this.#plugins.get(resource)?.nodes.get(id) };
   }
 
-  /** Whether a resource is a plugin's. Any other is only a number in the node's status. */
+  /** Whether a device plugin provides this resource. Any other is only a number in the node's status. */
   manages(resource: string): boolean {
     return this.#plugins.has(resource) || this.#awaited.has(resource) || this.#allocations.some((a) => a.resource === resource);
   }

@@ -13,7 +13,7 @@ test("a failed container is retried with backoff until it starts", () => {
   expect([attempts.left(c) <= 0, attempts.reasons.size, attempts.failed(c, new Error("x")).after]).toEqual([true, 0, 500]);
 });
 
-test("a clock that is set back keeps nothing waiting", () => {
+test("setting the clock back delays no retry", () => {
   const attempts = new Attempts();
   attempts.failed(c, new Error("x"));
   try {
@@ -41,7 +41,7 @@ test("a change of a referenced object resets only config errors", () => {
   expect([attempts.left(c) <= 0, attempts.left({ name: "b" }) > 0]).toEqual([true, true]);
 });
 
-test("an image is asked for once until it fails or changes", async () => {
+test("an image is looked up once, until it fails or changes", async () => {
   const attempts = new Attempts();
   let asked = 0;
   const ok = () => {

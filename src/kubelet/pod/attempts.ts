@@ -63,7 +63,7 @@ export class Attempts {
     this.#retries = 0;
   }
 
-  /** An object that the pod refers to changed. */
+  /** Resets the retry delays of config errors, after a referenced object changed. */
   forgiveConfig(): void {
     for (const [name, { reason }] of this.reasons) if (reason === "CreateContainerConfigError") this.#due.delete(name);
     this.#retries = 0;

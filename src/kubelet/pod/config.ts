@@ -1,4 +1,4 @@
-// A pod as the runtime's PodSandboxConfig, a container as its ContainerConfig.
+// Converts a pod to the CRI's PodSandboxConfig, and a container to its ContainerConfig.
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -27,7 +27,7 @@ export interface NodeFacts extends NodeMemory, CgroupLayout, Enforcement {
   /** The node's own host name. */
   hostname: string;
   clusterDomain: string;
-  /** Containers that name no profile of seccomp get the runtime's. */
+  /** Containers without a seccomp profile get RuntimeDefault. */
   seccompDefault: boolean;
   defaultSysctls?: Readonly<Record<string, string>> | undefined;
   /** The CFS quota period, in microseconds. */
@@ -93,7 +93,7 @@ export function linuxResources(
 ) {
   const resources = {
     ...containerResources(pod, container, node.memory, node.cpuPeriod),
-    // The OCI runtime refuses a container with a limit that no controller can hold.
+    // The OCI runtime rejects a limit whose cgroup controller is missing.
     ...(node.hasController("cpu") ? {} : { cpuPeriod: 0n, cpuQuota: 0n, cpuShares: 0n }),
     ...(node.hasController("memory") ? {} : { memoryLimitInBytes: 0n }),
   };

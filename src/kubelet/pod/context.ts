@@ -45,7 +45,7 @@ export interface PodContext {
   events: EventSink;
   /** Dead containers and sandboxes that are being removed. */
   collecting: Set<string>;
-  /** Crash loops. */
+  /** The CrashLoopBackOff state. */
   backoff: Backoff;
   starts: StartCounts;
   node: NodeFacts;

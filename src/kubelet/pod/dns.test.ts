@@ -7,7 +7,7 @@ const host = parseResolvConf("# c\nnameserver 192.0.2.53\nsearch corp.example. l
 const settings = { clusterDns: ["10.96.0.10"], clusterDomain: "cluster.local", host };
 const clusterSearch = ["ns.svc.cluster.local", "svc.cluster.local", "cluster.local", "corp.example", "lan"];
 
-test("a pod gets at most three name servers, and a search line that resolvers can read", () => {
+test("a pod gets at most three nameservers, and a search line within the resolvers' limits", () => {
   const fitting = {
     servers: ["192.0.2.1", "192.0.2.2", "192.0.2.3"],
     searches: Array.from({ length: 8 }, () => "a".repeat(253)),
@@ -23,15 +23,15 @@ test("a pod gets at most three name servers, and a search line that resolvers ca
 });
 
 describe("podDns", () => {
-  test("ClusterFirst asks the cluster, with its search path and five dots", () => {
+  test("ClusterFirst uses cluster DNS, with its search path and ndots:5", () => {
     expect(podDns(makePod(), settings)).toEqual({ servers: ["10.96.0.10"], searches: clusterSearch, options: ["ndots:5"] });
   });
-  test("ClusterFirst on the host's network is the node's own", () => {
+  test("ClusterFirst with hostNetwork uses the node's configuration", () => {
     expect(podDns(makePod({ hostNetwork: true }), settings)).toEqual(host);
     expect(podDns(makePod({ hostNetwork: true, dnsPolicy: "ClusterFirstWithHostNet" }), settings).servers).toEqual(["10.96.0.10"]);
   });
-  test("Default is the node's own", () => expect(podDns(makePod({ dnsPolicy: "Default" }), settings)).toEqual(host));
-  test("None is what dnsConfig says", () => {
+  test("Default uses the node's configuration", () => expect(podDns(makePod({ dnsPolicy: "Default" }), settings)).toEqual(host));
+  test("None uses only dnsConfig", () => {
     const dnsConfig = { nameservers: ["1.2.3.4"], searches: ["x.y"], options: [{ name: "ndots", value: "2" }, { name: "debug" }] };
     expect(podDns(makePod({ dnsPolicy: "None", dnsConfig }), settings)).toEqual({
       servers: ["1.2.3.4"],
@@ -58,7 +58,7 @@ describe("names", () => {
     expect(kernelHostname(makePod({ hostNetwork: true }), "cluster.local", "node")).toBe("node");
     expect(kernelHostname(makePod({}, { name: `${"x".repeat(62)}-y` }), "cluster.local", "node")).toBe("x".repeat(62));
   });
-  test("one that is too long for the kernel is refused by its length", () => {
+  test("a hostname that is too long for the kernel is rejected with its length", () => {
     const pod = makePod({ subdomain: "s".repeat(50), setHostnameAsFQDN: true });
     const fqdn = `p.${"s".repeat(50)}.ns.svc.cluster.local`;
     expect(() => kernelHostname(pod, "cluster.local", "n")).toThrow(
@@ -73,7 +73,7 @@ describe("names", () => {
     expect(lines).toContain("1.2.3.4\tfoo\tbar");
     expect(lines).toContain("127.0.0.1\tlocalhost");
   });
-  test("on the host's network it is the node's own file", () => {
+  test("with hostNetwork, the hosts file is the node's", () => {
     expect(hostsFile(makePod({ hostNetwork: true }), [], "cluster.local", "1.1.1.1 n\n")).toBe(
       "# Kubernetes-managed hosts file (host network).\n1.1.1.1 n\n",
     );

@@ -80,7 +80,7 @@ const MAX_SEARCHES = 32;
 const MAX_SEARCH_LENGTH = 253;
 const MAX_SEARCH_LINE = 2048;
 
-/** Leaves out what resolvers cannot take; `warnings` are the messages of upstream's events about it. */
+/** Drops entries beyond the resolvers' limits. `warnings` are the messages of upstream's events. */
 export function withinDnsLimits(config: DnsConfig): { config: DnsConfig; warnings: string[] } {
   const servers = config.servers.slice(0, MAX_NAMESERVERS);
   const searches = config.searches.slice(0, MAX_SEARCHES).filter((search) => search.length <= MAX_SEARCH_LENGTH);

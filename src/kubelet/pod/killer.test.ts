@@ -57,7 +57,7 @@ test.each([
   expect(asked[0]).toBe(`stop a-0 ${seconds}`);
 });
 
-test("a hook that takes all of the time leaves two seconds for the program", async () => {
+test("a hook that uses the whole grace period leaves two seconds for the program", async () => {
   const { context, asked, events } = node({ hook: never });
   await killContainer(context, { pod: makePod({ containers: [hooked("a")] }), container: container("a"), grace: new Grace(0.05) });
   expect(asked.slice(0, 2)).toEqual(["hook a-0", "stop a-0 2"]);
@@ -76,7 +76,7 @@ test("a failing hook does not block termination", async () => {
   expect(events).toEqual(["Killing: Stopping container a", "FailedPreStopHook: PreStopHook failed"]);
 });
 
-test("a shorter deletion ends a container sooner, but lets its hook come to its end first", async () => {
+test("a shorter grace period stops a container sooner, but lets its hook finish first", async () => {
   const hook = Promise.withResolvers<void>();
   const stop = Promise.withResolvers<void>();
   const { context, asked } = node({ hook: () => hook.promise, stop: () => stop.promise });

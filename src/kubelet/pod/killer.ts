@@ -30,7 +30,7 @@ export interface Kill {
   pod: coreV1.Pod;
   container: RuntimeContainer;
   grace: Grace;
-  /** Of the Killing event. */
+  /** The message of the Killing event. */
   message?: string;
   podIP?: string;
   /** The stop signal is sent only after this resolves. */

@@ -32,7 +32,7 @@ test("any answer to an HTTP hook is a success", async () => {
   );
 });
 
-test("an HTTPS hook of a server without TLS is asked by HTTP, without its credentials", async () => {
+test("an HTTPS hook to a server without TLS is retried over HTTP, without its credentials", async () => {
   const httpHeaders = [
     { name: "authorization", value: "Bearer secret" },
     { name: "X-A", value: "1" },
@@ -44,7 +44,7 @@ test("an HTTPS hook of a server without TLS is asked by HTTP, without its creden
   expect([seen.at(-1)?.get("authorization"), seen.at(-1)?.get("x-a")]).toEqual([null, "1"]);
 });
 
-test("a command that fails says how", async () => {
+test("a failing command reports its error", async () => {
   const execSync = async () => ({ exitCode: 3, stdout: Buffer.from("out"), stderr: Buffer.from("err") });
   await expect(run({ exec: { command: ["a", "b"] } }, { runtime: { execSync } })).rejects.toThrow(
     `Exec lifecycle hook (["a","b"]) failed - error: command 'a b' exited with 3: outerr, message: "outerr"`,

@@ -21,7 +21,7 @@ export interface HookInput {
   podIP: string;
   version?: KubernetesVersion;
   record: RecordEvent;
-  /** Ends the wait for a hook, which has no other end of its own. */
+  /** Aborts a hook, which has no timeout of its own. */
   signal: AbortSignal;
 }
 

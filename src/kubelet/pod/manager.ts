@@ -83,7 +83,7 @@ export class PodManager {
     await this.#workers.get(pod.metadata.uid!)?.cleaned;
   }
 
-  /** The pod of a name, with its newest status. */
+  /** Finds a pod by name, with its newest status. */
   find(namespace: string, name: string, uid?: string): coreV1.Pod | undefined {
     for (const w of this.#workers.values()) {
       const m = w.pod.metadata;

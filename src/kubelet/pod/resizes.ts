@@ -84,7 +84,7 @@ export class Resizes extends ActuatedResources {
     if (!isResize && !this.isPodDue(pod)) return false;
     this.#isApplying = due.length > 0;
     await this.#checkMemory(ctx, pod, due);
-    // So that no volume can at any time hold more than the pod may use.
+    // This order keeps a volume from ever holding more than the pod may use.
     for (const volume of volumes) if (volume.to < volume.from) this.#volumes!.resize(pod, volume);
     await ctx.cgroups.resize(pod, "more");
     for (const { container, spec } of due) {

@@ -26,7 +26,7 @@ test("a sandbox is privileged for a debug container too", () => {
   expect(sandboxSecurity(makePod({ ephemeralContainers: [debug] }).spec).privileged).toBe(true);
 });
 
-test("a container that must not run as root does not", () => {
+test("runAsNonRoot rejects a container that would run as root", () => {
   expect(() => security({ runAsNonRoot: true })).toThrow("container has runAsNonRoot and image will run as root");
   expect(() => security({ runAsNonRoot: true, runAsUser: 0 })).toThrow("container's runAsUser breaks non-root policy");
   expect(security({ runAsNonRoot: true, runAsUser: 5 })).toMatchObject({ runAsUser: { value: 5n } });

@@ -91,7 +91,7 @@ export function sandboxSecurity(
   return {
     namespaceOptions: namespaces(spec, users),
     privileged: allContainers(spec).some((c) => c.securityContext?.privileged === true),
-    // Whatever the pod's profile is: one written for its containers need not allow what the pause program does.
+    // This ignores the pod's profile, which is written for its containers and need not allow what the pause program does.
     seccomp: { profileType: SecurityProfile_ProfileType.RuntimeDefault },
     supplementalGroups: groups(spec, volumeGroups),
     supplementalGroupsPolicy: groupsPolicy(spec),

@@ -1,5 +1,4 @@
-// The environment variables that tell a container of its services (Kubernetes
-// documentation, "Service", environment variables).
+// The environment variables that describe Services to a container (Kubernetes documentation, "Service", environment variables).
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { clusterIPsOf } from "../../api/rules/services.ts";

@@ -1,4 +1,4 @@
-// Starting a pod's containers, in a sandbox that may have to be made first.
+// Starts a pod's containers, creating the sandbox first if necessary.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
 import type { PodActions } from "../../pod/actions.ts";
@@ -55,7 +55,7 @@ export class Starts {
     const sandbox = await this.#sandbox(pod, actions, config, rt);
     if (signal.aborted) return true;
     if (actions.createSandbox) this.#o.publish();
-    // Only now, so that a failure of the steps above does not lengthen the backoff.
+    // Record the restart only now, so that a failure of the steps above does not lengthen the backoff.
     const due = candidates.filter((c) => this.#try(pod, c, () => checkCrashLoop(ctx, pod, c, rt, Date.now())));
     for (const c of due) if (!images.has(c.name)) images.set(c.name, pull(c));
     if (due.length > 0) await writeHosts(ctx, pod, sandbox.ips);

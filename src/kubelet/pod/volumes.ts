@@ -1,5 +1,4 @@
-// The volumes of one pod: those in use are set up before its sandbox, and those
-// that show API objects brought up to date when these change.
+// The volumes of one pod. Those in use are set up before its sandbox, and projected ones are refreshed when their API objects change.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { usedVolumes } from "../../pod/volumes.ts";
@@ -59,7 +58,7 @@ export class PodVolumes {
     for (const [volume, error] of failed) {
       const fields = { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, volume, err: (error as Error).message };
       const message = "Failed to refresh pod volume; containers keep the current contents";
-      // A deleted Secret or ConfigMap concerns the pod's owner, who has the event, not the node's.
+      // A deleted Secret or ConfigMap is reported to the pod's owner by an event, and is not an error of the node.
       if (error instanceof MissingSourceError) this.#ctx.log.info(message, fields, 2);
       else {
         this.#ctx.log.warn(message, fields);

@@ -67,7 +67,7 @@ test("a pod is removed even if each step fails once", async () => {
   expect(existsSync(logs)).toBe(false);
 });
 
-test("tokens that ended while the machine slept are renewed within a minute after it woke", async () => {
+test("tokens that expired during a suspend are renewed within a minute of the resume", async () => {
   const { context } = troubledNode();
   const rt = runtimePod([sandbox()], [container("a")]);
   let until = Date.now() + 48 * 60_000;

@@ -78,7 +78,7 @@ export class PodWorker {
   /** Why the next sync runs, for metrics. */
   #syncType: "create" | "update" | "sync" = "create";
   #isReplacing = false;
-  /** Unlike #isReplacing, until the sync that starts the successors is over, however long that takes. */
+  /** Unlike #isReplacing, this stays set until the sync that starts the new containers has finished. */
   #awaitsSuccessors: readonly string[] = [];
   #supportsRecursiveReadOnly: boolean | undefined;
   #lastReset = Number.NEGATIVE_INFINITY;
@@ -269,7 +269,7 @@ export class PodWorker {
     return this.disputesEvaluation || !isActive || this.pendingResize?.reason !== "Deferred";
   }
 
-  /** The pod with the status last made here, and others' fields and conditions as the apiserver has them. */
+  /** The pod with the last status computed here, and with other writers' fields and conditions from the API server. */
   #withStatus(): coreV1.Pod {
     if (!this.#status) return this.#pod;
     const own = (this.#status.conditions ?? []).filter(isOwn);

@@ -4,7 +4,7 @@ import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { Outcome } from "./outcome.ts";
 
-/** Asks a server for its health (gRPC health checking protocol); `timeout` in milliseconds. */
+/** Calls a server's gRPC health check. `timeout` is in milliseconds. */
 export async function grpcHealth(host: string, { port, service = "", mode }: coreV1.GRPCAction, timeout: number): Promise<Outcome> {
   // As for HTTPS probes, the certificate is not verified.
   const channel = connect({ host, port }, mode === "TLS" ? { tls: { insecureSkipVerify: true } } : {});

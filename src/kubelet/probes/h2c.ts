@@ -9,7 +9,7 @@ const omitted = new Set(["connection", "host", "keep-alive", "proxy-connection",
 export interface H2cRequest {
   host: string;
   port: number;
-  /** Unless there is a Host header. */
+  /** The :authority to use without a Host header. */
   authority: string;
   path: string;
   headers: Readonly<Record<string, string | string[]>>;

@@ -65,7 +65,7 @@ describe("the request", () => {
     ["healthz", "/healthz"],
     ["/a/../b//c?x=%20&y=1 2#part", "/a/../b//c?x=%20&y=1%202"],
     ["/ü{id}", "/%C3%BC%7Bid%7D"],
-  ])("of path %p asks for %p", async (path, target) => {
+  ])("for the path %p requests %p", async (path, target) => {
     expect((await sent({ path })).line).toBe(`GET ${target} HTTP/1.1`);
   });
 });

@@ -149,7 +149,7 @@ export interface HttpGet {
   h2c?: boolean | undefined;
   /** The kubelet's, for the User-Agent. */
   version?: KubernetesVersion;
-  /** For the whole answer with its redirects. */
+  /** Limits the whole request, including redirects. */
   signal?: AbortSignal;
 }
 

@@ -88,7 +88,7 @@ class Worker {
     this.#subject = subject;
   }
 
-  /** Runs as soon as it may. */
+  /** Runs the probe as soon as possible. */
   kick(): void {
     if (this.#busy || this.#stopped) return;
     clearTimeout(this.#timer);

@@ -22,7 +22,7 @@ describe("a probe's result", () => {
       })
       .join("");
   };
-  test("changes after as many outcomes in a row as its thresholds ask for", () => {
+  test("changes after as many consecutive outcomes as its thresholds require", () => {
     expect(run("---+-+--", 1, 3, "success")).toBe("++-+++++");
     expect(run("+-++-", 2, 1, "failure")).toBe("---+-");
   });
@@ -74,7 +74,7 @@ describe("probe actions", () => {
       refused: true,
     });
   });
-  test("tcpSocket asks for a connection only", async () => {
+  test("tcpSocket only opens a connection", async () => {
     expect((await probe({ tcpSocket: { port: server.port! }, timeoutSeconds: 20 })).ok).toBe(true);
     expect(await probe({ tcpSocket: { port: 1 }, timeoutSeconds: 20 })).toMatchObject({
       ok: false,
@@ -92,7 +92,7 @@ describe("probe actions", () => {
     });
   });
 
-  test("grpc asks the health service", async () => {
+  test("grpc calls the health service", async () => {
     let serving = Serving.SERVING;
     const rpc = createRpcServer({ services: [service(Health, { check: () => ({ status: serving }) })] });
     const listener = await rpc.listen({ host: "127.0.0.1", port: 0 });
@@ -150,7 +150,7 @@ describe("the probe manager", () => {
     t.manager.stop();
   });
 
-  test("tries again soon while nobody listens, without an event", async () => {
+  test("retries soon while the connection is refused, without an event", async () => {
     const began = Date.now();
     const t = setUp({ readinessProbe: { tcpSocket: { port: 1 }, periodSeconds: 300 } }, () =>
       Date.now() - began < 100 ? { ok: false, output: "refused", refused: true } : { ok: true, output: "" },
@@ -181,7 +181,7 @@ describe("the probe manager", () => {
     t.manager.stop();
   });
 
-  test("goes on when the machine's clock is set back meanwhile", async () => {
+  test("continues when the machine's clock is set back", async () => {
     let up = false;
     const probe = { exec: {}, periodSeconds: 1 };
     const t = setUp({ startupProbe: { ...probe, failureThreshold: 10 }, readinessProbe: probe }, () => ({ ok: up, output: "not yet" }));
@@ -214,7 +214,7 @@ describe("the probe manager", () => {
     t.manager.stop();
   });
 
-  test("a container that was ready before the kubelet began still is", () => {
+  test("a container that was ready before the kubelet started stays ready", () => {
     const manager = new ProbeManager({ run: () => new Promise(() => {}), changed: () => {}, warn: () => {} });
     const status = { name: "a", ready: true, started: true, restartCount: 0, image: "", imageID: "", containerID: "containerd://a-0" };
     const pod = {

@@ -62,7 +62,7 @@ class Attachment {
   readonly #session: ExecSession;
   readonly #outputs = { stdout: new AttachedOutput(), stderr: new AttachedOutput() };
   readonly #wakers = new Set<() => void>();
-  /** All of the log has been read, for now. */
+  /** Set while the reader has caught up with the log. */
   #idle = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** Whether the runtime's attach stream is open. */
@@ -192,7 +192,7 @@ class Attachment {
     for await (const data of stream) {
       output.seen(data);
       this.#settle();
-      // The log has it by now, or in a moment.
+      // The log already has this output, or will in a moment.
       this.#wake();
     }
   }

@@ -5,7 +5,7 @@ import { AttachedOutput } from "./attached-output.ts";
 const line = (text: string, partial = false): LogLine => ({ time: "", stream: "stdout", partial, content: Buffer.from(text) });
 const bytes = (text: string) => Buffer.from(text);
 
-test("the newline after a line goes out with what follows it", () => {
+test("a line's newline is sent with the output that follows it", () => {
   const output = new AttachedOutput();
   expect([output.line(line("a")), output.line(line("b", true)), output.line(line("c"))].map(String)).toEqual(["a", "\nb", "c"]);
   expect([output.waits, String(output.release()), String(output.release())]).toEqual([true, "\n", ""]);

@@ -103,7 +103,7 @@ const ofPressure = (["cpu", "memory", "io"] as const).flatMap((resource) =>
 
 const seconds = (ms: number | undefined) => ms && Math.floor(ms / 1000);
 
-/** Queries tell containers from the sums above them by an empty `container` or `image`, so all have every label. */
+/** Queries distinguish containers from aggregates by an empty `container` or `image`, so every series has every label. */
 const labelsOf = (id: string, more: Labels = {}): Labels => ({ container: "", id, image: "", name: "", namespace: "", pod: "", ...more });
 
 function ofContainer(context: PodContext, pod: coreV1.Pod, told: ContainerUsage, disks: readonly Disk[]): Group {

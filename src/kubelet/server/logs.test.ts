@@ -155,7 +155,7 @@ test("a follower sees writes in quick succession", async () => {
   await reading;
 });
 
-test("a follower ends when its client goes", async () => {
+test("a follower stops when its client disconnects", async () => {
   writeFileSync(path, "");
   const gone = new AbortController();
   const reading = (async () => {
@@ -180,7 +180,7 @@ test("options are read as kubectl sends them, and bad ones refused", () => {
   expect(() => parse("sinceTime=yesterday")).toThrow("invalid sinceTime");
 });
 
-test("a link in place of a log shows no other file, but for Docker's own logs", async () => {
+test("a symbolic link in place of a log is not followed, except to Docker's own logs", async () => {
   const id = "a".repeat(64);
   mkdirSync(join(dir, "containers", id), { recursive: true });
   const [docker, secret] = [join(dir, "containers", id, `${id}-json.log`), join(dir, "secret")];

@@ -141,7 +141,7 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
 export function probeMetrics({ probes, node }: PodContext): MetricSource {
   const set = new MetricSet();
   const durations = set.histogram("prober_probe_duration_seconds", "Seconds that a container probe took.", defaultBounds);
-  // The native buckets are the probes' own, so the classic ones are read no earlier than they are.
+  // The native buckets are shared with the probes, so the classic ones must not be read earlier.
   const read = () =>
     probes.all.flatMap(({ type, results, duration, subject: { pod, container } }) => {
       const { namespace = "", name = "", uid = "" } = pod.metadata;

@@ -40,7 +40,7 @@ export interface KubeletServerOptions {
   described: Described;
   requests: RequestMeter;
   nativeHistograms?: readonly Histogram[] | undefined;
-  /** How many pods were evicted, by the signal. */
+  /** The number of evictions by signal. */
   figures(): NodeFigures;
   /** What is wrong with the kubelet, if anything. */
   trouble(): string | undefined;

@@ -12,7 +12,7 @@ import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { HttpError, type RequestHead } from "./http.ts";
 
-/** The pod and what follows it: /verb/{namespace}/{pod}[/{uid}][/{container}]. */
+/** Parses /verb/{namespace}/{pod}[/{uid}][/{container}] into the pod and the remaining segments. */
 function podOf(pods: PodManager, parts: string[], withContainer: boolean): { pod: coreV1.Pod; container: string } {
   const [namespace = "", name = "", ...rest] = parts;
   const container = withContainer ? (rest.pop() ?? "") : "";

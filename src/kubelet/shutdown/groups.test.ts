@@ -12,7 +12,7 @@ test("the end of the grace period is reserved for critical pods", () => {
   ]);
 });
 
-test("each pod ends with the group that its priority has reached", () => {
+test("each pod is stopped with the highest group that its priority reaches", () => {
   const shutdownGracePeriodByPodPriority = [
     { priority: 1000, seconds: 10 },
     { priority: 10, seconds: 60 },

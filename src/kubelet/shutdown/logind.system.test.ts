@@ -6,7 +6,7 @@ import { lacks } from "../../testing/needs.ts";
 import { TestLogind } from "../testing/logind.ts";
 import { Logind } from "./logind.ts";
 
-test.skipIf(lacks("dbus-daemon"))("a shutdown waits for the lock, which is taken again once it is called off", async () => {
+test.skipIf(lacks("dbus-daemon"))("a shutdown waits for the inhibitor lock, which is retaken if the shutdown is canceled", async () => {
   await using service = await TestLogind.start();
   const stop = new AbortController();
   const config = mkdtempSync(join(tmpdir(), "kubun-logind-"));

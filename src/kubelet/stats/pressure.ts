@@ -30,7 +30,7 @@ function read(fileOf: (resource: string) => string): Pressure {
   }
 }
 
-/** Of a cgroup, or of the machine for "/". Empty on cgroup v1. */
+/** Reads the pressure of a cgroup, or of the machine for "/". Empty on cgroup v1. */
 export function pressureOf(path: string): Pressure {
   if (cgroups().version !== 2) return {};
   if (path === "/") return read((resource) => `/proc/pressure/${resource}`);

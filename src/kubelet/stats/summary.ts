@@ -25,7 +25,7 @@ function cpuRate(key: string, usage: Usage, seen: Map<string, Usage>): number | 
   return Math.round(((usage.cpu - before.cpu) * 1e9) / ((usage.time - before.time) / 1000));
 }
 
-/** @param reported by the runtime, which may name its cgroups otherwise */
+/** @param reported the runtime's values, since it may name its cgroups differently */
 const pressure = ({ node }: PodContext, cgroup: string, reported?: Pressure): Pressure =>
   node.gates.enabled("KubeletPSI") ? (reported ?? pressureOf(cgroup)) : {};
 

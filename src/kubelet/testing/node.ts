@@ -22,7 +22,7 @@ export interface TestRuntime extends AsyncDisposable {
 export const IMAGE = "kubun.test/busybox:1";
 const NAMESPACE = "default";
 
-/** Waits until `look` finds something. Throws with the last thing seen after `timeout` ms. */
+/** Waits until the callback returns a value. Throws with the last value seen after `timeout` ms. */
 export async function eventually<T>(
   what: string,
   look: () => Promise<T | undefined> | T | undefined,

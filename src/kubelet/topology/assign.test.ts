@@ -64,7 +64,7 @@ test("only Guaranteed pods get pinned memory, and exclusive CPUs for integer req
   expect(burstable).toEqual({});
 });
 
-test("init containers borrow of later containers, and not of sidecars", () => {
+test("init containers reuse the CPUs of later containers, but not those of sidecars", () => {
   const initContainers = [{ ...sized("sidecar", 1), restartPolicy: "Always" as const }, sized("large", 3, 3), sized("small", 1)];
   const given = admitted({}, { initContainers, containers: [sized("main", 1)] })[0] as Assignment;
   expect(given.large!.cpus).toHaveLength(3);
@@ -91,14 +91,14 @@ test.each([
   expect(places(admitted(policies, pod(sized("a", 6, 6))))).toEqual([large]);
 });
 
-test("CPUs and memory go where the devices are, until these are taken", () => {
+test("CPUs and memory are aligned with the devices, until those nodes are full", () => {
   const trains = pod(sized("a", 1, 1, { [GPU]: "1" }));
   const outcomes = admitted({ topologyManagerPolicy: "single-numa-node" }, trains, trains, trains);
   expect(places(outcomes)).toEqual(["cpus 1 memory 1", "cpus 1 memory 1", "TopologyAffinityError"]);
   expect(outcomes[0]).toMatchObject({ a: { deviceNodes: [1] } });
 });
 
-test("with the scope pod, containers go together that would each fit elsewhere", () => {
+test("the pod scope aligns containers that would each fit on different NUMA nodes", () => {
   const pods = [pod(sized("a", 2)), pod(sized("a", 2), sized("b", 2))];
   const last = (topologyManagerScope: "container" | "pod") =>
     places(admitted({ topologyManagerPolicy: "restricted", topologyManagerScope }, ...pods)).at(-1);
@@ -110,7 +110,7 @@ test("full-pcpus-only refuses half a core", () => {
   expect(admitted({ cpuManagerPolicyOptions: { "full-pcpus-only": true } }, pod(sized("a", 3)))).toEqual(["SMTAlignmentError"]);
 });
 
-test("whatever comes, no two pods have one CPU, and no NUMA node gives more than it has", () => {
+test("no CPU is ever assigned to two pods, and no NUMA node is overcommitted", () => {
   const containers = (prefix: string, minLength: number) =>
     fc
       .array(fc.tuple(fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: 5 })), { minLength, maxLength: 2 })

@@ -6,7 +6,7 @@ import { hugePagesIn } from "../node/machine.ts";
 
 export interface Cpu {
   id: number;
-  /** The same for threads of one core. */
+  /** The core's ID, which its hardware threads share. */
   core: number;
   /** Its NUMA node. */
   node: number;

@@ -11,7 +11,7 @@ import { ASSIGNMENTS_FILE } from "./checkpoint.ts";
 import { type Amounts, machineCpus, machineMemory } from "./machine.ts";
 import { type SupplySettings, supplyOf } from "./supply.ts";
 
-/** Milliseconds. Files that kubeadm writes say 0s. */
+/** In milliseconds. kubeadm's configuration files set the period to 0s. */
 const MIN_RECONCILE_PERIOD = 1000;
 const cpuOptions = ["full-pcpus-only", "strict-cpu-reservation"];
 
@@ -54,7 +54,7 @@ export class TopologyManager {
     return this.#o.memoryManagerPolicy === "Static" ? 'Memory Manager policy "Static"' : undefined;
   }
 
-  /** Once the runtime's pods are known. */
+  /** Call this once the runtime's pods are known. */
   start(): void {
     if (this.#o.cpuManagerPolicy !== "static") return;
     this.#timer = setInterval(() => void this.#reconcile(), Math.max(MIN_RECONCILE_PERIOD, this.#o.cpuManagerReconcilePeriod)).unref();

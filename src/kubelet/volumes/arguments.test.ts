@@ -11,10 +11,10 @@ const dir = mkdtempSync(join(tmpdir(), "kubun-arguments-"));
 afterAll(() => rmSync(dir, { recursive: true }));
 const place = { path: join(dir, "volume") } as VolumePlace;
 
-test.each(["-oremount", "a,b", "a b", ""])("%j is no NFS server", async (server) => {
+test.each(["-oremount", "a,b", "a b", ""])("%j is not an NFS server", async (server) => {
   await expect(nfs.setUp({ server, path: "/" }, place)).rejects.toThrow("invalid NFS server");
 });
 
-test.each(["ext4/../x", "ext4,xfs", "-V"])("%j is no file system type", async (fsType) => {
+test.each(["ext4/../x", "ext4,xfs", "-V"])("%j is not a file system type", async (fsType) => {
   await expect(localDevice.setUp({ path: join(dir, "device"), fsType }, place)).rejects.toThrow("invalid fsType");
 });

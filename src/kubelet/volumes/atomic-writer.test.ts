@@ -25,7 +25,7 @@ test("each name is a link through ..data to the newest files", async () => {
   expect(statSync(join(dir, "a")).mode & 0o777).toBe(0o400);
 });
 
-test("a change swaps all at once and leaves nothing of the old", async () => {
+test("an update swaps all files at once and removes the old ones", async () => {
   await writeAtomically(dir, payload({ a: "1", gone: "x" }));
   const before = readlinkSync(join(dir, "..data"));
   await writeAtomically(dir, payload({ a: "2", b: "3" }));

@@ -50,7 +50,7 @@ export async function staged(rootDir: string): Promise<VolumeData[]> {
   return (await Promise.all(volumes.map((dir) => readData(join(dir, "globalmount"))))).flatMap((data) => data ?? []);
 }
 
-/** Whether a pod has the volume, or is getting it, at another mount than this one. */
+/** Whether a pod has mounted the volume, or is mounting it, at another path than this one. */
 export async function isUsed(rootDir: string, { driverName, volumeHandle }: VolumeData, besides: string): Promise<boolean> {
   for (const pod of await folders(join(rootDir, "pods")))
     for (const { mount, data } of await mountsOf(pod))

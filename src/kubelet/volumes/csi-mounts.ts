@@ -249,7 +249,7 @@ export async function tearDown(path: string, host: VolumeHost): Promise<void> {
       await driver.node.nodeUnpublishVolume({ volumeId: data.volumeHandle, targetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
     }
     if (data.volumeLifecycleMode !== "Ephemeral" && !(await isUsed(host.csi.rootDir, data, path))) await unstage(host, data);
-    // Last, because a retry finds the volume by its data file.
+    // Delete the data file last, because a retry finds the volume by it.
     await removeTarget(path);
   });
 }

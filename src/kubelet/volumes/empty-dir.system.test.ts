@@ -18,7 +18,7 @@ afterAll(() => {
 });
 const container = (memory?: string) => ({ name: "c", image: "i", ...(memory ? { resources: { limits: { memory } } } : {}) });
 
-test("a volume in memory holds no more than its pod or the node may use", () => {
+test("a memory-backed volume is limited to what its pod or the node may use", () => {
   const size = (sizeLimit: string | undefined, ...limits: (string | undefined)[]) =>
     memorySize(makePod({ containers: limits.map(container) }), sizeLimit === undefined ? {} : { sizeLimit }, "1Gi") / 2 ** 20;
   expect(size(undefined, undefined)).toBe(1024);
@@ -31,7 +31,7 @@ test("a volume in memory holds no more than its pod or the node may use", () => 
   expect(size("4Gi", undefined)).toBe(1024);
 });
 
-test.skipIf(lacks("root"))("it is made once, and keeps the owner and the permissions that a container gave it", async () => {
+test.skipIf(lacks("root"))("it is created once, and keeps the owner and permissions that a container gave it", async () => {
   const pod = makePod({ containers: [container("8Mi")], securityContext: { fsGroup: 3000 } });
   const host = { allocatable: () => ({ memory: "1Gi" }) } as VolumeHost;
   for (const medium of ["", "Memory"]) {
@@ -49,7 +49,7 @@ test.skipIf(lacks("root"))("it is made once, and keeps the owner and the permiss
   expect(blocks * bsize).toBe(8 * 2 ** 20);
 });
 
-test("a volume of huge pages has the size of page that it names, or the only one that its pod asks for", () => {
+test("a huge pages volume uses the page size that it names, or the only one that its pod requests", () => {
   const size = (medium: string, ...sizes: string[]) => {
     const limits = Object.fromEntries(sizes.map((page) => [`hugepages-${page}`, "1Gi"]));
     return hugePageSize(makePod({ containers: [{ name: "c", resources: { limits } }] }), medium);
@@ -60,7 +60,7 @@ test("a volume of huge pages has the size of page that it names, or the only one
   expect(() => size("HugePages-1Gi", "2Mi")).toThrow("no container of the pod requests huge pages of that size");
 });
 
-test.skipIf(lacks("root"))("a mounted volume follows its limits, but not below what it holds", async () => {
+test.skipIf(lacks("root"))("a mounted volume is resized to its limit, but not below its usage", async () => {
   const { metadata } = makePod({});
   const sized = (sizeLimit: string, memory?: string) => ({
     metadata,

@@ -41,7 +41,7 @@ export const resizeTmpfs = (path: string, size: number): void => mountTmpfs(path
 
 function mountTmpfs(path: string, flags: number, options: string): void {
   try {
-    // Swap would bring Secrets to a disk.
+    // Swapping would write Secrets to disk.
     mount("tmpfs", path, "tmpfs", flags, `${options},noswap`);
   } catch (error) {
     // Linux knows the option since 6.4, and only outside of user namespaces. A remount can neither add nor drop it.
@@ -89,7 +89,7 @@ export const emptyDir: MountPlugin<"emptyDir"> = {
       if (error.code !== "ENOENT") throw error;
     });
     if (there) return;
-    // No volume has a dot in its name.
+    // This cannot collide with a volume, whose name has no dots.
     const fresh = `${path}.new`;
     await mkdir(fresh, { recursive: true });
     if (group !== undefined) await chown(fresh, 0, group);

@@ -28,7 +28,7 @@ export const localDevice: MountPlugin<"localDevice"> = {
   setUp: ({ path: device, fsType }, { path, volume, readOnly = false }) =>
     mountAt(path, async () => {
       const type = fsType || "ext4";
-      // It becomes part of a program's name.
+      // The type becomes part of a program's name (mkfs.TYPE).
       if (!/^\w+$/.test(type)) throw new VolumeError(`invalid fsType ${JSON.stringify(type)}: must be a name such as ext4 or xfs`);
       const source = resolve(device);
       await lock.run([source], () => format(source, type, readOnly));

@@ -153,7 +153,7 @@ export class VolumeManager {
           const usage = await (plugin.usage?.(path, this.#options) ?? (claim ? fileSystemUsage(path) : directoryUsage(path)));
           return [[name, { ...usage, ...(claim ? { claim } : {}) }] as const];
         } catch (error) {
-          // One broken mount must not cost the statistics, and the evictions, of the whole node.
+          // One broken mount must not break statistics and eviction for the whole node.
           log.info("Failed to measure a volume", { path, err: (error as Error).message }, 2);
           return [];
         }
@@ -316,7 +316,7 @@ export class VolumeManager {
     await Promise.all(["volumes", "volume-subpaths"].map((d) => removeTree(join(dir, d))));
   }
 
-  /** The plugin's name for each volume that pods should have, and for each that they have. */
+  /** Lists the plugin of each desired volume and of each mounted one. */
   inventory(): { desired: string[]; actual: string[] } {
     return {
       desired: [...this.#work.values()].flatMap(({ desired }) => Array.from(desired.values(), pluginName)),

@@ -110,7 +110,7 @@ test.skipIf(lacks("root"))("a subPath is mounted, and created if it is missing",
   expect(readFileSync(b!.hostPath, "utf8")).toBe("theirs");
 });
 
-test.skipIf(lacks("root"))("a sub-path brings the disks that are mounted in it, but not other pods' mounts", async () => {
+test.skipIf(lacks("root"))("a subPath includes the disks that are mounted in it, but not other pods' mounts", async () => {
   const { place, mounts } = pod([{ name: "data", mountPath: "/a", subPath: "user" }]);
   mkdirSync(join(place, "data/user/disk"), { recursive: true });
   mount("tmpfs", join(place, "data/user/disk"), "tmpfs", 0);
@@ -125,7 +125,7 @@ test.skipIf(lacks("root"))("a sub-path brings the disks that are mounted in it, 
   expect(mountsUnder(whole!.hostPath).length).toBe(1);
 });
 
-test("a sub-path never leads out of its volume, and makes nothing there", async () => {
+test("a subPath never escapes its volume, and creates nothing outside it", async () => {
   const outside = join(dir, "outside");
   mkdirSync(outside);
   const refusal = async (mount: Partial<coreV1.VolumeMount>) => {

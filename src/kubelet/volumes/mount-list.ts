@@ -1,5 +1,4 @@
-// The mounts of one container: its volume mounts with their sub-paths, the
-// hosts file, and the file for its last words.
+// Builds one container's mounts: its volume mounts with their subPaths, the hosts file, and the termination message file.
 
 import { chmod, mkdir, open, realpath, stat, writeFile } from "node:fs/promises";
 import { dirname, join, relative, resolve } from "node:path";
@@ -45,7 +44,7 @@ export interface MountInput {
   recursiveReadOnly(): Promise<boolean>;
 }
 
-/** Tells the log why; who wrote the pod learns nothing of the host's files. */
+/** Logs the cause, but keeps it from the pod's author, who must not learn about the host's files. */
 async function orRefuse<T>(input: MountInput, volume: string, what: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
@@ -94,14 +93,14 @@ async function subPathMount(input: MountInput, volume: string, asked: string, in
     String(index),
   );
   await orRefuse(input, volume, "prepare subPath", async () => {
-    // The container that is started again may have had a file where now a directory is.
+    // At the container's previous start, the subPath may have been a file where it is now a directory.
     detachAllUnder(target);
     await removeTree(target);
     await withPathInside(root, subPath, async (path) => {
       await mkdir(dirname(target), { recursive: true });
       if ((await stat(path)).isDirectory()) await mkdir(target);
       else await (await open(target, "wx")).close();
-      // What is mounted in it comes along, but not in a directory that holds this very pod: each such mount would double all before it.
+      // Submounts are included, except in a directory that contains this pod's own: each such mount would double all earlier ones.
       const own = target.startsWith(`${(await realpath(path)).replace(/\/$/, "")}/`);
       bindMount(path, target, { recursive: !own });
     });
@@ -127,9 +126,9 @@ async function isRecursiveReadOnly(input: MountInput, m: coreV1.VolumeMount): Pr
 export async function containerMounts(input: MountInput): Promise<ContainerMount[]> {
   const { pod, container } = input;
   const mounts: ContainerMount[] = [];
-  /** Those of volumes that show API objects, which no container may change. */
+  /** The mounts of volumes that project API objects, which no container may change. */
   const closed: ContainerMount[] = [];
-  /** Those of directories of the node, with the path that the pod has named. */
+  /** The mounts of the node's directories, with the path that the pod named. */
   const ofNode = new Map<ContainerMount, string>();
   for (const [index, m] of (container.volumeMounts ?? []).entries()) {
     if (!pod.spec.volumes?.some((v) => v.name === m.name))
@@ -179,7 +178,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
     await chmod(path, 0o666);
     mounts.push({ hostPath: path, containerPath: resolve("/", container.terminationMessagePath) });
   }
-  // An image's place is a directory.
+  // An image's mount point is always a directory.
   const places = mounts.map((mount) => (mount.image ? { ...mount, hostPath: "/" } : mount));
   for (const mount of closed) await makeMountPoints(mount, [...places, ...runtimeFiles]);
   return mounts;

@@ -1,4 +1,4 @@
-// Upstream's pkg/volume/nfs.
+// NFS volumes (upstream's pkg/volume/nfs).
 import { isIPv6 } from "node:net";
 import { which } from "../../platform/runtime/which.ts";
 import { mountAt, mountOptionsOf } from "./mount-program.ts";

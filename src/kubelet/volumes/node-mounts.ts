@@ -19,7 +19,7 @@ function crossesLink(dir: string, path: string): boolean {
  * @param all the container's mounts, which take precedence
  */
 export function mountsInside<M extends MountConfig & Placed>(mount: M, named: string, all: readonly Placed[], paths: NodePaths): M[] {
-  // They would propagate to the machine and hide its own directories.
+  // These mounts would propagate to the machine and hide its own directories.
   if (mount.propagation === MountPropagation.PROPAGATION_BIDIRECTIONAL) return [];
   const outer = resolve("/", mount.containerPath);
   const inner = all.map((m) => resolve("/", m.containerPath)).filter((path) => path !== outer && isWithin(path, outer));

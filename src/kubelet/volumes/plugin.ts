@@ -66,7 +66,7 @@ export interface CsiHost {
   attachment(name: string): Promise<storageV1.VolumeAttachment | undefined>;
   secret(namespace: string, name: string): Promise<coreV1.Secret>;
   token(pod: coreV1.Pod, request: storageV1.TokenRequest): Promise<{ token: string; expirationTimestamp: string }>;
-  /** Changes a claim's status by a merge patch. */
+  /** Updates a PVC's status with a merge patch. */
   tellClaim(claim: coreV1.PersistentVolumeClaim, status: object): Promise<unknown>;
   /** Refreshes a driver's volume limit in the CSINode. */
   recount(driver: string): Promise<void>;

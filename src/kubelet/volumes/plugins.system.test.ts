@@ -122,7 +122,7 @@ test("a hostPath is checked or created, outside the pod's directory", async () =
   expect(["new/folder", "new/file", "other"].map((path) => statSync(join(dir, path)).isDirectory())).toEqual([true, false, true]);
 });
 
-test("a claim is resolved later to its volume's type", async () => {
+test("a PVC is resolved later to its volume's type", async () => {
   const bound = Promise.withResolvers<Claimed>();
   const claim: ClaimPlugin<"persistentVolumeClaim"> = { type: "persistentVolumeClaim", resolve: () => bound.promise };
   const { manager, owner, setUp } = pod([{ name: "v", persistentVolumeClaim: { claimName: "data" } }], claim);
@@ -137,7 +137,7 @@ test("a claim is resolved later to its volume's type", async () => {
   expect(existsSync(path)).toBe(false);
 });
 
-test("a claim is the volume that it is bound to, and read only where that is asked for", async () => {
+test("a PVC mounts its bound volume, read-only if requested", async () => {
   const of = (claimName: string, readOnly = false) => pod([{ name: "v", persistentVolumeClaim: { claimName, readOnly } }]).setUp();
   expect(await of("data")).toMatchObject({ path: dir, readOnly: false });
   expect(await of("data", true)).toMatchObject({ path: dir, readOnly: true });
@@ -146,7 +146,7 @@ test("a claim is the volume that it is bound to, and read only where that is ask
 });
 
 test.skipIf(lacks(["a block device", device !== undefined]))(
-  "a block volume is a device, and no container can mount it as a folder",
+  "a block volume is a device, and no container can mount it as a directory",
   async () => {
     const claim: coreV1.Volume = { name: "v", persistentVolumeClaim: { claimName: "block" } };
     const { owner, setUp } = pod([claim]);
@@ -160,7 +160,7 @@ test.skipIf(lacks(["a block device", device !== undefined]))(
   },
 );
 
-test("a kind without a plugin is refused by its name", async () => {
+test("a volume type without a plugin is rejected by name", async () => {
   await expect(pod([{ name: "v", iscsi: { targetPortal: "a", iqn: "b", lun: 0 } }]).setUp()).rejects.toThrow(
     "volumes of type iscsi are not supported by this kubelet",
   );

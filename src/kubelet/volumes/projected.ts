@@ -8,7 +8,7 @@ import { VolumeError } from "./plugin.ts";
 import { type RenderInput, rendered } from "./rendered.ts";
 import { secretFiles } from "./secret.ts";
 
-/** The user of all containers, where they have the same. */
+/** The user of all containers, if they all have the same one. */
 function commonUser({ spec }: coreV1.Pod): number | undefined {
   const all = initAndRegularContainers(spec);
   const users = new Set(all.map((c) => c.securityContext?.runAsUser ?? spec.securityContext?.runAsUser));
@@ -60,7 +60,7 @@ export const projected = rendered({
   inMemory: true,
   async files({ sources }, input) {
     const reading = (sources ?? []).map((part, i) => filesOf(part, i, input));
-    // Also after a failure: a source that is still being read would request its certificate again with the next try.
+    // Wait even after a failure: a source that is still being read would request its certificate again at the next attempt.
     await Promise.allSettled(reading);
     const parts = await Promise.all(reading);
     // If two files have the same path, the later wins.

@@ -66,7 +66,7 @@ export async function referred<T>(ref: Keyed, what: string, get: (name: string) 
   throw new MissingSourceError(`${what} ${JSON.stringify(ref.name)} not found`);
 }
 
-/** Files of all entries, or of those that are asked for. */
+/** Returns files for all entries, or for the selected ones. */
 export function pick(entries: ReadonlyMap<string, Buffer>, { items, optional }: Keyed, { mode, user }: RenderInput, what: string): Payload {
   if (!items?.length) return new Map(Array.from(entries, ([key, data]) => [key, { data, mode, uid: user }]));
   const payload: Payload = new Map();

@@ -1,4 +1,4 @@
-// How full volumes are (upstream's pkg/volume/metrics_du.go and metrics_statfs.go).
+// Measures the usage of volumes (upstream's pkg/volume/metrics_du.go and metrics_statfs.go).
 
 import { type DiskUsage, diskUsage } from "../../platform/linux/disk-usage.ts";
 import { type FileSystemStats, fileSystemStats } from "../../platform/linux/remote-mounts.ts";

@@ -11,7 +11,7 @@ const SIGKILL = 9;
  * seconds; 0 disarms it.
  */
 export function killTimer(): (seconds: number) => void {
-  // struct sigevent, whose sigev_notify of 0 is SIGEV_SIGNAL.
+  // This is a struct sigevent, whose sigev_notify of 0 is SIGEV_SIGNAL.
   const event = new Int32Array(16);
   event[2] = SIGKILL;
   const id = new Uint8Array(4);

@@ -1,6 +1,6 @@
 // A thousand TLS handshakes at once overflow a server's listen backlog, and on a busy machine all time out together.
 
-/** Requests to one server that have yet to be sent. */
+/** The limit on requests to one server that have not been sent yet. */
 export const MAX_DIALING = 32;
 
 const queues = new Map<string, { dialing: number; waiting: Set<() => void> }>();

@@ -3,7 +3,7 @@
 // program that imports kubun, and further requests use node:http, which has no limit.
 import { unlessAborted } from "../time/wait.ts";
 
-/** For requests that may stay open for hours, and again for all others. */
+/** The budget for long-running requests. All other requests share a second one of this size. */
 export const FETCH_BUDGET = 100;
 
 const inFetch = { longRunning: 0, other: 0 };

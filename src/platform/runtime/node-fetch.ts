@@ -17,7 +17,7 @@ interface Tls {
 /** Idle connections are closed before the 90 seconds after which API servers close them. */
 const pooling = { keepAlive: true, maxSockets: Number.POSITIVE_INFINITY, maxFreeSockets: 256, timeout: 60_000 };
 const agents = { "http:": new HttpAgent(pooling), "https:": new HttpsAgent(pooling) };
-/** Of a response. The default of 16 KiB is less than a registry's redirect may have. */
+/** The limit for a response's headers. A registry's redirect may exceed the default of 16 KiB. */
 const MAX_HEADER_BYTES = 2 ** 20;
 
 const withoutBody = new Set([101, 204, 205, 304]);

@@ -37,7 +37,7 @@ export class Bucket {
 
   /** The object appears whole, or not at all. */
   async put(key: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-    // Not `writer()`: that stores what it has got so far even when it is ended with an error.
+    // `writer()` is not used, because it stores a partial object even when it is ended with an error.
     const pieces = content[Symbol.asyncIterator]();
     const body = (progress: () => void) =>
       new ReadableStream<Uint8Array>({

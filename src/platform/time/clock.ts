@@ -30,7 +30,7 @@ export const realClock: Clock = {
   },
 };
 
-/** A clock that advances only when a test tells it to. */
+/** A clock that only a test advances. */
 export class SimulatedClock implements Clock {
   #now: number;
   /** The offset of the wall clock. */

@@ -20,7 +20,7 @@ export interface Attachment {
   links: readonly string[];
   /** Whether one of kubun's pod networks made the links. Those of other plugins are left alone. */
   ownsLinks: boolean;
-  /** Those that kubun has opened. */
+  /** The host ports that kubun has opened. */
   hostPorts: readonly PortMapping[];
 }
 
@@ -61,7 +61,7 @@ function keepHostPorts(clusterId: string, source: AttachmentSource, signal: Abor
     failure = errors[0];
   };
   const changed = (): boolean => published().length > 0 && nftablesGeneration() !== checked;
-  // The period covers a flush between a sandbox's CNI call and its becoming ready.
+  // The periodic check covers a flush between a sandbox's CNI call and its becoming ready.
   return new Resync({ clock: realClock, changed, failed: () => failure !== undefined, period: 4000 }, sync, signal).ended;
 }
 

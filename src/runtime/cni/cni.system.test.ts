@@ -20,7 +20,7 @@ const target: CniTarget = {
   portMappings: [{ hostPort: 80, containerPort: 8080, protocol: "tcp" }],
 };
 
-/** A plugin that writes down what it was given, and answers with its own name added. */
+/** Creates plugins that record their input, and add their own name to the result. */
 function plugins(): { dir: string; calls: () => string[]; [Symbol.dispose]: () => void } {
   const dir = mkdtempSync(join(tmpdir(), "kubun-cni-"));
   const script = `#!/bin/sh
@@ -42,7 +42,7 @@ exit 0
   };
 }
 
-test("plugins run in order with the result of the one before, and backwards on the way out", async () => {
+test("plugins run in order with the previous result, and in reverse order for DEL", async () => {
   using p = plugins();
   const config = parseConfig(
     '{"cniVersion":"1.0.0","name":"n","plugins":[{"type":"one"},{"type":"two","capabilities":{"portMappings":true}}]}',
@@ -106,7 +106,7 @@ test("STATUS and GC go to the plugins of a 1.1 network, also to those in its own
   expect(p.calls()[3]).toContain('"cni.dev/valid-attachments":[{"containerID":"c1","ifname":"eth0"}]');
 });
 
-test("the first configuration that can be used counts", () => {
+test("the first valid configuration is used", () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-net.d-"));
   try {
     expect(() => loadConfig(join(dir, "none"))).toThrow("no network config found in");
@@ -127,7 +127,7 @@ test.each(['{"plugins":[{"type":"x"}]}', '{"name":"n"}', '{"name":"n","plugins":
   },
 );
 
-test.skipIf(lacks("root", "nft"))("nft takes the rules of host ports, for IPv4 and IPv6", async () => {
+test.skipIf(lacks("root", "nft"))("nft accepts the host port rules, for IPv4 and IPv6", async () => {
   const ports = [...target.portMappings, { hostPort: 53, containerPort: 5353, protocol: "udp", hostIP: "127.0.0.1" }];
   const v6 = [{ hostPort: 80, containerPort: 8080, protocol: "tcp" }];
   for (const rules of [
@@ -142,7 +142,7 @@ test("the host port plugin passes on prevResult, with or without ports", async (
   const prevResult = { cniVersion: "1.0.0", interfaces: [{ name: "lo" }], ips: [{ address: "10.0.0.2/24" }] };
   const call = { containerId: "c1", netns: "/run/ns", ifName: "eth0", args: {} };
   const program = hostPortProgram("test", new Map());
-  // As containerd writes a port that the host does not have.
+  // This is how containerd writes a container port without a host port.
   const none = { HostPort: 0, ContainerPort: 80, Protocol: "tcp", HostIP: "" };
   for (const portMappings of [[], null, [none]])
     expect(

@@ -26,7 +26,7 @@ export function parseHostPort({ protocol: name, hostPort, containerPort, hostIP:
   return { protocol, hostPort, containerPort, hostIP };
 }
 
-/** Those that lead to this address of a pod. */
+/** Returns the host ports that forward to this address of a pod. */
 export const portsOf = (pod: Address, ports: readonly HostPort[]): HostPort[] =>
   ports.filter(({ hostIP }) => hostIP === undefined || hostIP.family === pod.family);
 
@@ -40,8 +40,7 @@ export function hostPortRules(name: string, pod: Address, ports: readonly HostPo
     const address = p.hostIP?.value ? `${ip} daddr ${formatAddress(p.hostIP)}` : local;
     return `${address} ${p.protocol} dport ${p.hostPort} dnat to ${v6 ? `[${podIp}]` : podIp}:${p.containerPort}`;
   });
-  // A pod that calls itself by the host's port, and the host by its loopback,
-  // would otherwise get answers from an address that they didn't call.
+  // Masquerade hairpin and loopback traffic, or the caller would get replies from an address that it did not call.
   const sources = v6 ? podIp : `{ ${podIp}, 127.0.0.0/8 }`;
   const masquerade = ports.map((p) => `${ip} saddr ${sources} ${ip} daddr ${podIp} ${p.protocol} dport ${p.containerPort} masquerade`);
   // route_localnet would also let pods reach what listens on the host's loopback (CVE-2020-8558).

@@ -23,8 +23,8 @@ function table(clusterId: string, sandboxId: string): string {
 }
 
 /**
- * NAT is decided by the first packet of a flow, and each further one renews its conntrack entry.
- * So a UDP client that keeps its socket would stay with the old pod, or with none, for ever.
+ * NAT is decided by the first packet of a flow, and each further one renews its conntrack entry. So a UDP client that
+ * keeps its socket would stay with the old pod, or with none, forever.
  */
 async function forgetUdpFlows(ports: readonly Pick<PortMapping, "protocol" | "hostPort">[]): Promise<void> {
   const numbers = new Set(ports.filter((p) => p.protocol === "udp").map((p) => p.hostPort));
@@ -99,8 +99,8 @@ export async function addHostPorts(
 }
 
 /**
- * Closes a pod's ports; fine if there are none.
- * @param mappings empty where they are no longer known
+ * Closes a pod's host ports, if it has any.
+ * @param mappings empty if they are no longer known
  */
 export async function removeHostPorts(clusterId: string, sandboxId: string, mappings: readonly PortMapping[] = []): Promise<void> {
   for (const family of ["ip", "ip6"]) await run(["nft", "delete", "table", family, table(clusterId, sandboxId)]);

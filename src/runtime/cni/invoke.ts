@@ -29,7 +29,7 @@ export interface CniTarget {
   programs?: CniPrograms | undefined;
 }
 
-/** What a plugin says went wrong (SPEC, "Error"). */
+/** The error object that a plugin returns (SPEC, "Error"). */
 export class CniError extends Error {
   override name = "CniError";
   readonly code: number;
@@ -117,7 +117,7 @@ export async function addNetwork(config: CniConfig, target: CniTarget, binDirs: 
   return result ?? {};
 }
 
-/** Disconnects it, in reverse order. Every plugin is asked; the first failure is thrown at the end. */
+/** Disconnects a namespace, in reverse order. Every plugin is called, and the first failure is thrown at the end. */
 export async function delNetwork(config: CniConfig, target: CniTarget, binDirs: readonly string[], cached?: CniResult): Promise<void> {
   const failures: unknown[] = [];
   for (const plugin of [...config.plugins].reverse()) {
@@ -160,7 +160,7 @@ export async function negotiate({ cniVersions, ...config }: CniConfig, sources: 
   return { ...config, cniVersion };
 }
 
-/** Runs a command about the whole network. Every plugin is asked; the first failure is thrown at the end. */
+/** Runs a command about the whole network. Every plugin is called; the first failure is thrown at the end. */
 async function executeAll(command: "STATUS" | "GC", config: CniConfig, sources: PluginSources, more?: object): Promise<void> {
   if (!isAtLeast(config, "1.1.0")) return;
   const { cniVersion, name } = config;
@@ -175,7 +175,7 @@ async function executeAll(command: "STATUS" | "GC", config: CniConfig, sources: 
 /** @throws CniError if a plugin cannot connect pods now. */
 export const networkStatus = (config: CniConfig, sources: PluginSources): Promise<void> => executeAll("STATUS", config, sources);
 
-/** Has plugins release what they hold for any other attachment. No ADD or DEL may run meanwhile. */
+/** Makes the plugins release the resources of all other attachments (GC). No ADD or DEL may run meanwhile. */
 export async function collectNetwork(
   config: CniConfig,
   sources: PluginSources,

@@ -32,7 +32,7 @@ function findConmon(): string {
   return conmonPath;
 }
 
-/** A container that the OCI runtime wouldn't create. */
+/** The OCI runtime failed to create a container. */
 export class CreateError extends Error {
   override name = "CreateError";
 }

@@ -291,7 +291,10 @@ export class Containers {
     if (record.logPath !== undefined) await reopenLog(this.dir(record), record.logPath);
   }
 
-  /** A running container, for exec and attach. @throws RpcError in the words of containerd. */
+  /**
+   * Returns a running container, for exec and attach.
+   * @throws RpcError with containerd's message
+   */
   running(id: string): ContainerRecord {
     const entry = this.#entry(id);
     this.#reconcile(entry);
@@ -310,7 +313,7 @@ export class Containers {
     throw new RpcError(Code.InvalidArgument, `invalid target container: ${text}`);
   }
 
-  /** The configuration that it was created with. */
+  /** Returns the OCI configuration that a container was created with. */
   spec(record: ContainerRecord): OciSpec {
     return JSON.parse(readFileSync(join(this.dir(record), "config.json"), "utf8")) as OciSpec;
   }

@@ -74,7 +74,7 @@ export async function prepareSpec(parts: SpecParts, pidOf: (container: string) =
   const security = config.linux?.securityContext;
   for (const mount of config.mounts) {
     await checkResponsive(mount.hostPath);
-    // As other runtimes do for a hostPath that nobody checked.
+    // Other runtimes also create a missing hostPath that has no type.
     if (!existsSync(mount.hostPath)) mkdirSync(mount.hostPath, { recursive: true, mode: 0o755 });
     mount.hostPath = realpathSync(mount.hostPath);
   }

@@ -1,4 +1,4 @@
-// Debian's containerd, started, used, adopted and taken away.
+// Starts, uses, adopts and removes Debian's containerd.
 
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -36,7 +36,7 @@ test.skipIf(lacks(...containers, "containerd"))(
       const { runtimeName } = await host.runtime.version({});
       expect(runtimeName).toBe("containerd");
       const pod = await runPod(host, { linux: { cgroupParent: `/kubun-${host.id}/pod` } } as never, "bun");
-      // By name, since others make and remove links of their own meanwhile.
+      // Compare by name, because other tests create and delete their own links meanwhile.
       links.push(...(await host.podLinks()));
       expect(links.length).toBe(1);
       const app = join(host.dir, "app");
@@ -87,7 +87,7 @@ test.skipIf(lacks(...containers, "containerd"))(
 );
 
 test.skipIf(lacks(...containers, "containerd"))(
-  "containerd calls plugins of this process, and takes pods off the network without it",
+  "containerd calls this process's plugins, and can still disconnect pods without it",
   async () => {
     await using host = new TestHost();
     const calls: string[] = [];

@@ -16,7 +16,7 @@ import { pauseProgram } from "../sandbox/pause.ts";
 import { type ContainerdPaths, PAUSE_IMAGE } from "./config.ts";
 import { ContainerdStore, keeps } from "./store.ts";
 
-/** Bytes read at once; few and large, for a file of a hundred megabytes. */
+/** The size of each read in bytes. It is large because a file can have a hundred megabytes. */
 const CHUNK = 4 << 20;
 
 async function* tarOf(root: string, under = ""): AsyncGenerator<Uint8Array> {
@@ -105,7 +105,7 @@ export interface MadeImage {
   settled: Promise<void>;
 }
 
-/** The image that holds a pod's namespaces: one program of a few hundred bytes. */
+/** Stores the pause image: one program of a few hundred bytes. */
 export async function putPause(paths: ContainerdPaths, channel: Channel): Promise<MadeImage> {
   const made = await putImage(paths, channel, PAUSE_IMAGE, (root) => {
     writeFileSync(join(root, "pause"), pauseProgram(), { mode: 0o755 });
@@ -119,7 +119,7 @@ const bunMarker = (paths: ContainerdPaths) => join(paths.root, "kubun-bun-image"
 /** Whether the stored image matches the running Bun. */
 export const isBunCurrent = (paths: ContainerdPaths): boolean => readText(bunMarker(paths)) === bunFingerprint();
 
-/** kubun.dev/bun, with the Bun that runs this. */
+/** Stores kubun.dev/bun, with the Bun that runs this process. */
 export async function putBun(paths: ContainerdPaths, channel: Channel): Promise<MadeImage> {
   const fingerprint = bunFingerprint();
   const name = `${BUN_REPOSITORY}:latest`;

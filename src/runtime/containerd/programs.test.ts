@@ -39,7 +39,7 @@ test("an in-process plugin is callable as an executable, beside the other plugin
     expect(await call("ADD")).toEqual([0, { ips: [{ address: "10.0.0.1/32" }] }]);
     expect(calls[0]).toMatchObject({ command: "ADD", containerId: "c", netns: "/n", ifName: "eth0", args: { A: "1", B: "2" } });
     expect(await call("CHECK")).toEqual([1, expect.objectContaining({ msg: "there is no link" })]);
-    // A pod can be taken off the network when nothing of the cluster runs any more.
+    // A pod can be disconnected even when none of the cluster's processes runs.
     await server.stop();
     expect(await call("DEL")).toEqual([0, undefined]);
     expect((await call("ADD"))[0]).toBe(1);

@@ -1,4 +1,4 @@
-// Records as CRI messages.
+// Converts container and sandbox records to CRI messages.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import {
   type ContainerFilter,

@@ -6,7 +6,7 @@ import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { ImageStore } from "../images/store.ts";
 import { message } from "../model/errors.ts";
 
-/** Files in one message. The event loop runs between two. */
+/** The number of files in one message. The event loop runs between messages. */
 const BATCH = 100;
 
 export function importService(images: ImageStore): Service {

@@ -1,4 +1,4 @@
-// Errors with the gRPC status that CRI clients tell apart.
+// Errors with the gRPC status codes that CRI clients distinguish.
 import { Code, RpcError } from "../../rpc/model/types.ts";
 
 export const notFound = (what: string, id: string): RpcError =>

@@ -3,7 +3,7 @@ import type { ContainerEventType } from "../../rpc/gen/cri/runtime_pb.ts";
 
 export interface ContainerEvent {
   containerId: string;
-  /** The pod's; the same as containerId when it is about the sandbox itself. */
+  /** The pod's sandbox ID. It equals containerId for an event about the sandbox itself. */
   sandboxId: string;
   type: ContainerEventType;
   /** Nanoseconds since 1970. */

@@ -7,7 +7,7 @@ import { AppArmor, allBut, defaultProfile, removeProfile } from "./apparmor.ts";
 const apparmor = new AppArmor("kubun-test", logger("test"));
 const profile = (profileType: Type, localhostRef = "") => ({ profileType, localhostRef }) as never;
 
-test("patterns leave out one directory", () => {
+test("patterns exclude one directory", () => {
   const refuses = (path: string) =>
     allBut("/sys/", "fs/cgroup").some((pattern) => new RegExp(`^${pattern.replaceAll("**", ".*")}$`).test(path));
   expect(["/sys/kernel/mm/ksm/run", "/sys/fs/ext4/x", "/sys/fs/cgr"].map(refuses)).toEqual([true, true, false]);

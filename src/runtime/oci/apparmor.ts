@@ -19,11 +19,11 @@ export const allBut = (folder: string, text: string): string[] =>
  */
 export function defaultProfile(name: string, daemon = "unconfined", abi?: string): string {
   const refused = [
-    // All of /proc but processes, and the sizes of shared memory.
+    // This covers all of /proc except the processes and the shared memory sizes.
     "/proc/* w",
     ...["/proc/[^1-9s]**", "/proc/s[^y]**", "/proc/sy[^s]**", ...allBut("/proc/sys/", "kernel/shm")].map((path) => `${path} w`),
     ...["/proc/kcore", "/proc/sysrq-trigger"].map((path) => `${path} rwklx`),
-    // All of /sys but cgroups.
+    // This covers all of /sys except cgroups.
     ...allBut("/sys/", "fs/cgroup").map((path) => `${path} wklx`),
     ...["/sys/firmware/**", "/sys/kernel/security/**", "/sys/devices/virtual/powercap/**"].map((path) => `${path} rwklx`),
     "mount",

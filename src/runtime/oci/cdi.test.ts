@@ -63,7 +63,7 @@ test("later directories take precedence, and conflicting devices in one director
   await expect(injectDevices(spec(), ["v.com/d=x"], folders)).rejects.toThrow('conflicting device "v.com/d=x"');
 });
 
-test("a device that no file describes is named, with what is wrong with the files", async () => {
+test("an unknown device is named in the error, with any problems of the spec files", async () => {
   write(0, "broken.json", "{");
   write(0, "unkind.yaml", "kind: gpu");
   const failed = injectDevices(spec(), ["vendor.com/gpu=0", "vendor.com/gpu=1"], folders);

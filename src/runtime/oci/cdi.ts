@@ -96,7 +96,7 @@ async function devices(folders: readonly string[]): Promise<{ found: Map<string,
 export type HostPathOf = (path: string) => string;
 
 function withHostPaths(edits: Edits, hostPathOf: HostPathOf): Edits {
-  /** "/path", "--flag=/path" or "NAME=/path". */
+  /** Translates the path in "/path", "--flag=/path" or "NAME=/path". */
   const argument = (text: string): string => text.replace(/(?<=^|^[\w-]+=)\/.*/, (path) => hostPathOf(path));
   return {
     ...edits,

@@ -59,7 +59,7 @@ describe("the command line", () => {
   });
 });
 
-test("the container's environment goes over the image's, and both over the defaults", () => {
+test("the container's environment overrides the image's, and both override the defaults", () => {
   const value = (text: string) => new TextEncoder().encode(text);
   const envs = [
     { key: "A", value: value("own=1") },
@@ -113,7 +113,7 @@ describe("the configuration", () => {
     expect(pid(NamespaceMode.NODE)).toBeUndefined();
   });
 
-  test("a score below what the kernel allows is raised to it", () => {
+  test("an OOM score below the kernel's minimum is raised to it", () => {
     const linux = { resources: { oomScoreAdj: -997n } };
     expect(containerSpec(input({ linux })).process.oomScoreAdj).toBe(-997);
     expect(containerSpec(input({ linux }, { oomScoreFloor: 0 })).process.oomScoreAdj).toBe(0);
@@ -129,7 +129,7 @@ describe("the configuration", () => {
     });
   });
 
-  test("limits that no controller here could hold are left out", () => {
+  test("limits that no cgroup controller supports are omitted", () => {
     const asked = resources(create(LinuxContainerResourcesSchema, { cpuShares: 2n, hugepageLimits: [{ pageSize: "2MB", limit: 0n }] }));
     expect(supported(asked, (name) => name !== "hugetlb")).toEqual({ cpu: { shares: 2 } });
     expect(supported(asked, () => true).hugepageLimits).toEqual([{ pageSize: "2MB", limit: 0 }]);
@@ -315,7 +315,7 @@ test("the pause program runs, and is an ELF file for both architectures", async 
   }
 });
 
-test("what a runtime says is found in its log", () => {
+test("a runtime's error message is found in its log", () => {
   expect(lastMessage('time="x" level=warning msg="first"\ntime="x" level=error msg="exec: \\"a\\": not found"\n')).toBe(
     'exec: "a": not found',
   );

@@ -11,7 +11,7 @@ import type { OciResources } from "./types.ts";
 /** Milliseconds that a command of the runtime may take. */
 const TIMEOUT = 60_000;
 
-/** Runtimes in order of preference; crun refuses hybrid and v1 layouts, so it comes in with v2 only. */
+/** Finds an OCI runtime in order of preference. crun refuses hybrid and v1 layouts, so it is used only with cgroup v2. */
 export function findOciRuntime(): string {
   const wanted = cgroups().version === 2 ? ["crun", "runc"] : ["runc"];
   for (const name of wanted) {
@@ -87,7 +87,7 @@ export class OciRuntime {
         if (ended) throw new Error("cannot start an already stopped container");
         await delay(1);
       }
-      // Its absence is how runc tells a running container from a created one.
+      // runc distinguishes a running container from a created one by the absence of this pipe.
       rmSync(fifo, { force: true });
     } finally {
       closeSync(fd);
@@ -106,7 +106,7 @@ export class OciRuntime {
   }
 
   async update(id: string, bundle: string, resources: OciResources): Promise<void> {
-    // Not on standard input: crun opens /dev/stdin, which fails for the socket that a child process gets.
+    // The input is not passed on stdin: crun opens /dev/stdin, which fails for the socket that a child process gets.
     const file = join(bundle, "resources.json");
     writeAtomic(file, JSON.stringify(resources));
     const { code, stdout, stderr } = await run(this.command("update", "--resources", file, id), { timeout: TIMEOUT });

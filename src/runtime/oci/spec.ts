@@ -113,7 +113,7 @@ function kernelMounts({ sandbox, cgroupOptions = [] }: SpecInput, privileged: bo
   ];
 }
 
-/** What the containers of a pod share. */
+/** The mounts that all containers of a pod share. */
 function sandboxMounts({ config, sandbox }: SpecInput): OciMount[] {
   const access = config.linux?.securityContext?.readonlyRootfs ? "ro" : "rw";
   const files = { "/etc/hosts": sandbox.hostsFile, "/etc/hostname": sandbox.hostnameFile, "/etc/resolv.conf": sandbox.resolvConf };

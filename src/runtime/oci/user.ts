@@ -1,4 +1,4 @@
-// Who a container runs as, looked up in its own /etc/passwd and /etc/group.
+// Resolves a container's user from its own /etc/passwd and /etc/group.
 
 export interface UserRequest {
   uid?: number;

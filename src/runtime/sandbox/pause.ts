@@ -1,16 +1,15 @@
-// The smallest program that can be the first process of a PID namespace: it
-// lets the kernel reap orphans and waits for ever. Assembled here, so that a
-// pod needs neither an image nor a compiler for it.
+// The smallest program that can be the first process of a PID namespace: it lets the kernel reap orphans and waits
+// forever. Assembled here, so that a pod needs neither an image nor a compiler for it.
 
 const EM_X86_64 = 62;
 const EM_AARCH64 = 183;
 const BASE = 0x400000n;
 const HEADERS = 64 + 56;
 
-/** rt_sigaction(SIGCHLD, {SIG_IGN}, NULL, 8), then pause() for ever. */
+/** rt_sigaction(SIGCHLD, {SIG_IGN}, NULL, 8), then pause() forever. */
 const x64 = Buffer.from("6a006a006a006a016a0d586a115f4889e631d26a08415a0f056a22580f05ebf9", "hex");
 
-/** The same; arm64 has no pause(2), so it waits in ppoll(NULL, 0, NULL, NULL, 0). */
+/** The arm64 version. It has no pause(2), so it waits in ppoll(NULL, 0, NULL, NULL, 0). */
 const arm64Words = [
   0xd10083ff, 0xd2800020, 0xf90003e0, 0xa900ffff, 0xf9000fff, 0xd2800220, 0x910003e1, 0xd2800002, 0xd2800103, 0xd28010c8, 0xd4000001,
   0xd2800000, 0xd2800001, 0xd2800002, 0xd2800003, 0xd2800004, 0xd2800928, 0xd4000001, 0x17fffff9,

@@ -254,7 +254,7 @@ export class Sandboxes implements AttachmentSource {
   async remove(record: SandboxRecord): Promise<void> {
     await this.stop(record);
     await this.#removeTraces(record.id);
-    // A parent that the kubelet named is the kubelet's to remove.
+    // The kubelet removes a parent cgroup that it named.
     if (!record.config.linux?.cgroupParent) await removeCgroup(this.cgroupParent(record));
     this.#all.delete(record.id);
     this.#emit(record, ContainerEventType.CONTAINER_DELETED_EVENT);
@@ -372,7 +372,7 @@ export class Sandboxes implements AttachmentSource {
         await this.#collecting;
         const target = this.#target(record, netns);
         await delNetwork(config, target, this.#options.cniBinDirs, result).catch(async (error: unknown) => {
-          // The plugin may have been replaced or reconfigured since, and the pod could then neither restart nor go.
+          // The plugin may have been replaced or reconfigured since, and the pod could then be neither restarted nor deleted.
           const current = await this.#network().catch(() => config);
           if (deepEqual(current.plugins, config.plugins)) throw error;
           await delNetwork(current, target, this.#options.cniBinDirs);

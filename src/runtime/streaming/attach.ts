@@ -1,4 +1,4 @@
-// A container's own standard streams, by way of its conmon.
+// Attaches to a container's standard streams through its conmon.
 
 import net from "node:net";
 import { Errno, SystemError } from "../../platform/ffi.ts";

@@ -1,4 +1,4 @@
-// A command in a container, between a client's streams and the OCI runtime.
+// Connects a client's exec streams to a command in the OCI runtime.
 import { spawnInTerminal, spawnPiped } from "../../platform/runtime/spawn.ts";
 import type { ExecSession, Sink } from "../../rpc/remotecommand/exec-server.ts";
 import { exitStatus, failureStatus } from "../../rpc/remotecommand/protocol.ts";
@@ -11,7 +11,7 @@ export interface ExecRequest {
   tty: boolean;
 }
 
-/** Runs the command and tells the client how it ended. Never rejects. */
+/** Runs the command and reports its exit status to the client. Never rejects. */
 export async function serveExec(client: ExecSession, request: ExecRequest): Promise<void> {
   let session: Session | undefined;
   try {
@@ -26,7 +26,7 @@ export async function serveExec(client: ExecSession, request: ExecRequest): Prom
   }
 }
 
-/** As with containerd, the command goes on when its client goes: its input ends, and its output is discarded. */
+/** As with containerd, the command continues when its client disconnects: its input ends, and its output is discarded. */
 async function overPipes(client: ExecSession, session: Session): Promise<number> {
   const child = spawnPiped(session.argv, { stdin: client.stdin !== undefined });
   const { stdin } = child;
@@ -48,7 +48,7 @@ async function overPipes(client: ExecSession, session: Session): Promise<number>
   return code;
 }
 
-/** A command with a terminal is killed when its client goes, or each lost connection would leave a shell behind. */
+/** A command with a terminal is killed when its client disconnects, or each lost connection would leave a shell behind. */
 async function inTerminal(client: ExecSession, session: Session): Promise<number> {
   let sent: Promise<void> = Promise.resolve();
   const terminal = spawnInTerminal(session.argv, (data) => {

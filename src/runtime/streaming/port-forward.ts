@@ -61,7 +61,7 @@ async function forward(netns: string | undefined, port: number, stream: ByteStre
       }
       socket.end();
     } catch {
-      // The client has gone: what it had open goes too.
+      // The client has disconnected, so close its connections too.
       socket.destroy();
     }
   })();

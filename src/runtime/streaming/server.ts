@@ -26,7 +26,7 @@ type Pending =
 /** Milliseconds that a token waits for its client. */
 const TOKEN_LIFE = 60_000;
 const MAX_PENDING = 1000;
-/** Each is a process of the OCI runtime, whose memory no pod is charged for. */
+/** The limit on concurrent execs. Each is a process of the OCI runtime, whose memory no pod is charged for. */
 export const MAX_EXECS = 500;
 
 export class StreamingServer {

@@ -79,7 +79,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     expect(text).toContain("/dev/pts/");
   });
 
-  test("a command without a terminal goes on when its client goes, even one that the client held up", async () => {
+  test("a command without a terminal continues when its client disconnects, even if the client had blocked it", async () => {
     const flood = "head -c 30000000 /dev/zero";
     const command = await exec(["sh", "-c", `touch /begun; ${flood} && cat && ${flood} >&2 && touch /finished`], streams("ioe"));
     const has = async (file: string) => (await host.runtime.execSync({ containerId, cmd: ["ls", file] })).exitCode === 0 || undefined;
@@ -88,7 +88,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     expect(await until(() => has("/finished"))).toBe(true);
   });
 
-  test("a command with a terminal ends when its client goes", async () => {
+  test("a command with a terminal ends when its client disconnects", async () => {
     const command = await exec(["sleep", "777"], streams("io", true));
     const running = async () => {
       const { stdout } = await host.runtime.execSync({ containerId, cmd: ["ps"], timeout: 60n });
@@ -127,7 +127,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     expect((await logOf(host, id)).split("\n").sort()).toEqual(["got err", "got one", "oops", "over"]);
   });
 
-  test("a client whose input ends leaves a container that keeps its own open", async () => {
+  test("a client detaches at the end of its input, and the container's stdin stays open", async () => {
     const id = await startContainer(host, pod, 'while read line; do echo "got $line"; done; echo over', { stdin: true } as never);
     const wanted = streams("ioe");
     for (const line of ["one", "two"]) {

@@ -61,13 +61,13 @@ describe.skipIf(lacks("root", "containerd"))("containerd", () => {
       for (const folder of [theirs, ours, upper, work]) mkdirSync(folder);
       expect(await ctr("images", "mount", name, theirs)).toMatchObject({ code: 0 });
       mountOverlay(ours, store.lowerDirs(image!), upper, work);
-      // It gives directories that a layer only implies the time of the unpacking.
+      // containerd gives implicit directories the time of unpacking.
       const untimed = impliedFolders(layers);
       expect({ seed, files: listing(ours, untimed) }).toEqual({ seed, files: listing(theirs, untimed) });
     }
   }, 60_000);
 
-  test("takes archives that it can't read itself, and gives their images the names that are asked for", async () => {
+  test("imports archives that containerd cannot read itself, under the requested names", async () => {
     const target = containerdImages(socket);
     const layers = [rawTar([{ name: "f", type: "file", content: Buffer.from("f") }])];
     const file = join(dir, "packed");

@@ -76,7 +76,7 @@ function takeFromLayout(layout: string, dir: string): ExportedImage {
     digest,
     size,
     file: join(dir, hex(digest)),
-    // They go into an OCI manifest.
+    // The layers will be listed in an OCI manifest.
     mediaType: mediaType.replace("application/vnd.docker.image.rootfs.diff.tar", MediaType.layer).replace(/\.(gzip|zstd)$/, "+$1"),
   }));
   return { configBytes: readFileSync(blob(found.config.digest)), layers };

@@ -15,7 +15,7 @@ import { containerdImages } from "./containerd.ts";
 import { exportRepacked, originOf } from "./export.ts";
 import type { ImageTarget } from "./target.ts";
 
-/** Minutes would be too short for a big archive on a slow disk, or a big image on a slow line. */
+/** The timeout is long, for a big archive on a slow disk or a big image on a slow connection. */
 const TIMEOUT = 3_600_000;
 
 const OUTDATED = "the cluster was started by an older kubun: stop it and start it again";

@@ -21,7 +21,7 @@ export interface ExportOptions {
   cache?: Map<string, LayerFile>;
 }
 
-/** What can be done with the images of a node, also from another machine. */
+/** The operations on a node's images, which also work from another machine. */
 export interface NodeImages extends AsyncDisposable {
   /** Imports all images of an archive; `names` replaces the names they have. Returns the names. */
   import(file: string, names: readonly string[]): Promise<string[]>;
@@ -31,7 +31,7 @@ export interface NodeImages extends AsyncDisposable {
   remove(name: string): Promise<boolean>;
   /** The IDs of the images that can be removed and that no container, running or exited, uses. */
   unused(): Promise<string[]>;
-  /** Removes those of them that have no tag. Returns their IDs. */
+  /** Removes the unused images that have no tag. Returns their IDs. */
   prune(): Promise<string[]>;
   /** Pulls an image unless it is present. */
   pull(name: string): Promise<void>;

@@ -1,4 +1,4 @@
-// Image archives for tests, made of what the machine has.
+// Image archives for tests, built from the machine's programs.
 import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";

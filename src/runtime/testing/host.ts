@@ -1,5 +1,4 @@
-// A runtime of its own for a test, with a bridge of its own, and a look at the
-// machine before and after.
+// A private runtime and bridge for a test, and snapshots of the machine's state before and after.
 
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -17,12 +16,12 @@ import { busyboxLayer, dockerArchive } from "./archives.ts";
 
 export const BUSYBOX = "test.local/busybox:1";
 
-/** From any on, so that those of tests in other processes are others; each of this process has one of its own. */
+/** Starts at a random number to avoid tests in other processes, and increases for each runtime of this process. */
 let subnets = process.pid;
 
 export class TestHost implements AsyncDisposable {
   readonly id = randomBytes(4).toString("hex");
-  /** With all that other programs take for something else than a part of a name. */
+  /** The directory's name has every character that other programs treat specially. */
   readonly dir = mkdtempSync(join(tmpdir(), `kubun-cri é,:\\%20#'"$*-`));
   readonly options: EmbeddedRuntimeOptions;
   readonly #bridge = `kb-${this.id}`;
@@ -103,7 +102,7 @@ export class TestHost implements AsyncDisposable {
   }
 }
 
-/** What of the machine a runtime changes: links, mounts, groups and processes. */
+/** The machine state that a runtime changes: links, mounts, cgroups and processes. */
 export async function machineState(marks: readonly string[]): Promise<string[]> {
   const marked = (text: string) => marks.some((mark) => text.includes(mark));
   const links = (await run(["ip", "-o", "link"])).stdout.split("\n").map((l) => `link ${l.split(":")[1]?.trim().split("@")[0]}`);

@@ -62,7 +62,7 @@ export async function ended(host: TestHost, containerId: string): Promise<Contai
   });
 }
 
-/** Polls until `look` returns a value. Rejects after 30 s. */
+/** Polls until the callback returns a value. Rejects after 30 s. */
 export async function until<T>(look: () => Promise<T | undefined> | T | undefined): Promise<T> {
   const deadline = Date.now() + 30_000;
   for (;;) {

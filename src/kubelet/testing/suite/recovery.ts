@@ -52,7 +52,7 @@ export function recoveryTests(subject: () => Subject): void {
       "runs again",
       (p) => container(p)?.ready && container(p).containerID !== container(before).containerID,
     );
-    // One more where the container's end was seen before the sandbox's.
+    // There is one more restart if the container's exit was seen before the sandbox's.
     expect(container(after).restartCount).toBeGreaterThanOrEqual(1);
     expect(await node.events("phoenix")).toContain("SandboxChanged: Pod sandbox changed, it will be killed and re-created.");
     await node.delete("phoenix");

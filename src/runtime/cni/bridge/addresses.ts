@@ -46,7 +46,7 @@ export class LocalAddresses {
   #next(subnet: Network, place: number, owner: string): Address {
     const last = join(this.#dir, `last_reserved_ip.${place}`);
     const before = parseAddress((readText(last) ?? "").trim());
-    // Without the network's own address, its gateway, and the last one.
+    // The range excludes the network address, the gateway and the last address.
     const count = sizeOf(subnet) - 3n;
     const from = before?.family === subnet.family && before.value >= subnet.base ? before.value - subnet.base - 1n : 0n;
     for (let i = 0n; i < count; i++) {

@@ -99,7 +99,7 @@ export interface Pair {
   mtu?: number | undefined;
 }
 
-/** Both ends are down. */
+/** Creates a veth pair with both ends down. */
 export function addPair({ host, ifName, mac, namespace, bridge, mtu }: Pair): Request {
   const peer = Buffer.concat([
     link({}),

@@ -75,7 +75,7 @@ const script = `
 `;
 
 test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
-  "a pod has the same link, addresses and routes as by the programs, and both share the addresses",
+  "a pod gets the same link, addresses and routes as from the executables, and both share the IPAM state",
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "kubun-bridge-"));
     try {

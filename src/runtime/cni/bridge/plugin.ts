@@ -167,6 +167,6 @@ async function remove(settings: Settings, { containerId, ifName, netns, config }
   const known = (config.prevResult?.ips ?? []).map(({ address }) => address.split("/")[0]!).filter((text) => parseAddress(text));
   // Use a subprocess, because deleting a link would block the event loop.
   if (netns !== "" && existsSync(netns)) await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", [`link del ${ifName}`]);
-  // Last, or a new pod could get an address that this link still has.
+  // Release the address last, or a new pod could get it while this link still has it.
   await new LocalAddresses(settings.addresses).release(containerId, ifName, known);
 }
