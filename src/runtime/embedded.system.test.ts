@@ -251,26 +251,23 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test.each([true, false])(
-    "a container that exceeds its memory limit is OOMKilled (with conmon's marker: %p)",
-    async (told) => {
-      const pod = await runPod(host);
-      const config = {
-        metadata: { name: "greedy", attempt: 0 },
-        image: { image: BUSYBOX },
-        command: ["dd", "if=/dev/zero", "of=/dev/null", "bs=200M", "count=2"],
-        logPath: "greedy/0.log",
-        linux: { resources: { memoryLimitInBytes: BigInt(16 << 20), memorySwapLimitInBytes: 0n } },
-      };
-      const { containerId } = await host.runtime.createContainer({ podSandboxId: pod.id, config, sandboxConfig: pod.config } as never);
-      // conmon's OOM marker, which may also be written too late.
-      if (!told) symlinkSync("/nowhere/at/all", join(layout.containerDir(host.options, containerId), "oom"));
-      await host.runtime.startContainer({ containerId });
-      const status = await ended(host, containerId);
-      expect([status.exitCode, status.reason]).toEqual([137, "OOMKilled"]);
-      await host.runtime.removePodSandbox({ podSandboxId: pod.id });
-    },
-  );
+  test.each([true, false])("a container that exceeds its memory limit is OOMKilled (with conmon's marker: %p)", async (told) => {
+    const pod = await runPod(host);
+    const config = {
+      metadata: { name: "greedy", attempt: 0 },
+      image: { image: BUSYBOX },
+      command: ["dd", "if=/dev/zero", "of=/dev/null", "bs=200M", "count=2"],
+      logPath: "greedy/0.log",
+      linux: { resources: { memoryLimitInBytes: BigInt(16 << 20), memorySwapLimitInBytes: 0n } },
+    };
+    const { containerId } = await host.runtime.createContainer({ podSandboxId: pod.id, config, sandboxConfig: pod.config } as never);
+    // conmon's OOM marker, which may also be written too late.
+    if (!told) symlinkSync("/nowhere/at/all", join(layout.containerDir(host.options, containerId), "oom"));
+    await host.runtime.startContainer({ containerId });
+    const status = await ended(host, containerId);
+    expect([status.exitCode, status.reason]).toEqual([137, "OOMKilled"]);
+    await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+  });
 
   test("containers of a pod share a PID namespace where it asks for that", async () => {
     const namespaceOptions = { pid: NamespaceMode.POD };

@@ -33,7 +33,8 @@ describe("credentials", () => {
     expect(users("a.example.com/app", ["*.example.com"])).toEqual(["*.example.com"]);
     expect(users("a.b.example.com/app", ["*.example.com"])).toEqual([]);
   });
-  test("for Docker Hub match images without a registry", () => expect(users("library/app", ["https://index.docker.io/v1/"]).length).toBe(1));
+  test("for Docker Hub match images without a registry", () =>
+    expect(users("library/app", ["https://index.docker.io/v1/"]).length).toBe(1));
   test("keep colons in passwords", () =>
     expect(credentialsFor("r.io/a", [held({ "r.io": auth("u") })])[0]?.auth).toMatchObject({
       username: "u",

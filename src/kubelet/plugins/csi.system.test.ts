@@ -198,27 +198,24 @@ test.skipIf(lacks("root"))("a failed unstage is retried", async () => {
   expect(await staged(rootDir)).toEqual([]);
 });
 
-test.skipIf(lacks("root"))(
-  "the volume limit is refreshed at the driver's period, and after the limit was exceeded",
-  async () => {
-    const count = async () => (await resource(api, csiNodes).get("n1")).spec.drivers?.[0]?.allocatable?.count;
-    await api.patch({ ...csiDrivers, name: driver.name }, "merge", { spec: { nodeAllocatableUpdatePeriodSeconds: 600 } });
-    driver.maxVolumes = 4n;
-    await drivers.upkeep();
-    expect(await count()).toBe(5);
-    await drivers.upkeep(performance.now() + 600_000);
-    expect(await count()).toBe(4);
+test.skipIf(lacks("root"))("the volume limit is refreshed at the driver's period, and after the limit was exceeded", async () => {
+  const count = async () => (await resource(api, csiNodes).get("n1")).spec.drivers?.[0]?.allocatable?.count;
+  await api.patch({ ...csiDrivers, name: driver.name }, "merge", { spec: { nodeAllocatableUpdatePeriodSeconds: 600 } });
+  driver.maxVolumes = 4n;
+  await drivers.upkeep();
+  expect(await count()).toBe(5);
+  await drivers.upkeep(performance.now() + 600_000);
+  expect(await count()).toBe(4);
 
-    const attachment = { ...volumeAttachments, name: attachmentName("v1", driver.name, "n1"), subresource: "status" };
-    await api.patch(attachment, "merge", {
-      status: { attached: false, attachError: { message: "full", errorCode: Code.ResourceExhausted } },
-    });
-    driver.maxVolumes = 3n;
-    await expect(volumeManager().setUp(podWith("one-more", claimed), claimed)).rejects.toBeInstanceOf(AttachLimitError);
-    expect(await count()).toBe(3);
-    await api.patch(attachment, "merge", { status: { attached: true, attachError: null } });
-  },
-);
+  const attachment = { ...volumeAttachments, name: attachmentName("v1", driver.name, "n1"), subresource: "status" };
+  await api.patch(attachment, "merge", {
+    status: { attached: false, attachError: { message: "full", errorCode: Code.ResourceExhausted } },
+  });
+  driver.maxVolumes = 3n;
+  await expect(volumeManager().setUp(podWith("one-more", claimed), claimed)).rejects.toBeInstanceOf(AttachLimitError);
+  expect(await count()).toBe(3);
+  await api.patch(attachment, "merge", { status: { attached: true, attachError: null } });
+});
 
 test.skipIf(lacks("root"))("a pod that is deleted while its volume is being attached gets no mount afterwards", async () => {
   const attachment = { ...volumeAttachments, name: attachmentName("v1", driver.name, "n1"), subresource: "status" };
