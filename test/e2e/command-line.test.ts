@@ -71,10 +71,23 @@ describe.skipIf(lacks(...containers))("with two named clusters", () => {
     for (const [line, proposed] of rows) expect([line, await complete(line!)]).toEqual([line, proposed]);
   });
 
+  check("a cluster keeps its Ingress ports, whichever starts first", async () => {
+    const up = async (name: string, flags = "") =>
+      /http:\/\/\S*localhost\S*/.exec(await host.sh(`kubun up --name ${name} --detach ${flags}`))?.[0];
+    expect(started).toMatch(/http:\/\/\S*localhost /);
+    await host.sh("kubun down --name dev --grace-period 0");
+    expect(await up("second")).toEndWith("localhost:8880");
+    expect(await up("dev")).toEndWith("localhost");
+    await host.sh("kubun down --name second; kubun down --name dev --purge --grace-period 0");
+    expect(await up("second")).toEndWith("localhost:8880");
+    await host.sh("kubun down --name second");
+    expect(await up("second", "--ingress-http-port 80")).toEndWith("localhost");
+    await host.sh("kubun down --name second --purge");
+  });
+
   check("messages call a stopped cluster by its name", async () => {
     await host.sh("kubun down --name api");
     for (const command of ["status", "history", "token list", "machines list", "calicoctl get ippools"])
       expect((await host.run(["sh", "-c", `kubun ${command} --name api`])).stderr, command).toContain("the cluster api is not running");
-    await host.sh("kubun down --name dev --purge --grace-period 0");
   });
 });

@@ -16,6 +16,7 @@ export async function startGateway(context: PlaneContext, nodeIp: string): Promi
   const settings = withDefaults(gatewayOptions, cluster);
   const gateway = new OnDemandGateway({
     dir,
+    cluster,
     runDir: cluster.runDir,
     verbosity,
     transport: api,

@@ -1,4 +1,5 @@
 // The gateway as the main process keeps it: its process starts with the first Ingress or Gateway.
+
 import { pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { ClassController } from "../../gateway/classes.ts";
@@ -6,16 +7,19 @@ import { candidatePorts, urlOf, usableAddresses } from "../../gateway/model/host
 import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { isWildcard } from "../model/bind-address.ts";
+import type { ClusterSpec } from "../model/spec.ts";
 import { AddonProcess, type AddonProcessOptions, addonSettingsFile } from "../processes/addon-process.ts";
 import { processesOf, readSettings } from "../processes/process-group.ts";
 import { componentRows } from "../processes/status-socket.ts";
 import type { HostPorts } from "../rootless/host-ports.ts";
+import { inKeptOrder, keepPorts } from "./kept-ports.ts";
 import { PortClaim } from "./port-claim.ts";
 import type { GatewayProgramSettings } from "./program.ts";
 
 const log = logger("gateway");
 
 export interface OnDemandGatewayOptions extends Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity"> {
+  cluster: ClusterSpec;
   transport: ApiTransport;
   hostPorts?: HostPorts | undefined;
   settings: Omit<GatewayProgramSettings, "api">;
@@ -82,7 +86,7 @@ export class OnDemandGateway implements Component {
   }
 
   async #choosePorts(): Promise<void> {
-    const { transport, settings, runDir, hostPorts } = this.#options;
+    const { transport, settings, dir, runDir, hostPorts } = this.#options;
     const { http, https } = this.#claims;
     const before = readSettings<GatewayProgramSettings>(addonSettingsFile(runDir, this.name));
     // Its own ports would look taken.
@@ -95,8 +99,17 @@ export class OnDemandGateway implements Component {
     const hosts = [first, ...others.filter((address) => address !== "::1")];
     const publish = (scheme: string) =>
       hostPorts && ((port: number) => hostPorts.publishPort(`ingress ${scheme}`, port, isWildcard(first) ? "127.0.0.1" : first, hosts));
-    await http.choose(candidatePorts("http", settings.ingressHttpPort, items), addresses, publish("http"));
-    await https.choose(candidatePorts("https", settings.ingressHttpsPort, items), addresses, publish("https"));
+    await http.choose(
+      inKeptOrder(this.#options, "http", candidatePorts("http", settings.ingressHttpPort, items)),
+      addresses,
+      publish("http"),
+    );
+    await https.choose(
+      inKeptOrder(this.#options, "https", candidatePorts("https", settings.ingressHttpsPort, items)),
+      addresses,
+      publish("https"),
+    );
+    keepPorts(dir, { http: http.port, https: https.port });
   }
 
   #startProcess(): Promise<void> {

@@ -1,0 +1,26 @@
+// Keeps a cluster's Ingress ports across restarts, in whichever order the machine's clusters start.
+
+import type { Scheme } from "../../gateway/model/host-ports.ts";
+import { writeAtomic } from "../../platform/files.ts";
+import { reservedBy } from "../catalog/catalog.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { type IngressPorts, ingressPortsFile, readIngressPorts } from "../model/ingress-ports.ts";
+import type { ClusterSpec } from "../model/spec.ts";
+
+/** A port that the user asked for comes first, and then the cluster's last one. Those of stopped clusters come last. */
+export function inKeptOrder(
+  { dir, cluster }: { dir: DataDir; cluster: ClusterSpec },
+  scheme: Scheme,
+  candidates: readonly number[],
+): number[] {
+  const asked = scheme === "http" ? cluster.ingressHttpPort : cluster.ingressHttpsPort;
+  const kept = readIngressPorts(dir.path)[scheme];
+  const others = reservedBy(cluster.name).flatMap(({ dataDir }) => (dataDir ? (readIngressPorts(dataDir)[scheme] ?? []) : []));
+  const rank = (port: number) => (port === asked ? 0 : port === kept ? 1 : others.includes(port) ? 3 : 2);
+  return candidates.toSorted((a, b) => rank(a) - rank(b));
+}
+
+export function keepPorts(dir: DataDir, ports: IngressPorts): void {
+  const { http, https } = readIngressPorts(dir.path);
+  if (http !== ports.http || https !== ports.https) writeAtomic(ingressPortsFile(dir.path), JSON.stringify(ports), 0o644);
+}
