@@ -48,8 +48,8 @@ export async function runJob(job: Job, { isVerbose, args, signal }: RunOptions):
   const report = join(root, logFile.replace(/log$/, "xml"));
   mkdirSync(join(root, ".cache/test-logs"), { recursive: true });
   rmSync(report, { force: true });
-  // The differential tests take as long as their number of cases asks for.
-  const timeout = timeouts[/^test\/(differential\/|e2e\/disturbances)/.test(job.files[0]!) ? "machine" : job.tier];
+  // Generated tests take as long as their number of cases asks for.
+  const timeout = timeouts[/^test\/(differential\/|e2e\/(commands|disturbances)\.)/.test(job.files[0]!) ? "machine" : job.tier];
   const command = [
     ...[process.execPath, "test", `--timeout=${timeout.test * 1000}`, "--reporter=junit", `--reporter-outfile=${report}`],
     ...args,
