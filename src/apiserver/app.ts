@@ -1,4 +1,5 @@
-// The handler chain: authentication, impersonation, flow control, authorization and routing (with Hono).
+// The handler chain (upstream's DefaultBuildHandlerChain): authentication, impersonation, flow control, authorization
+// and routing (with Hono).
 
 import type { Duplex } from "node:stream";
 import { Hono } from "hono";

@@ -47,7 +47,7 @@ export const localVolumes = (dir: DataDir, cluster: ClusterFile): string[] =>
 /** What deleting a data directory would lose. The last control plane's volumes do not count, since the whole cluster is deleted. */
 export async function lossOf(dir: DataDir, cluster: ClusterFile): Promise<Loss> {
   const { peers, isLast } = readMembership(dir)
-    ? await (await import("./join/control-plane-leave.ts")).standingOf(dir, cluster)
+    ? await (await import("./join/control-plane-leave.ts")).membershipStatus(dir, cluster)
     : { peers: [], isLast: !cluster.worker && !cluster.joinedControlPlane };
   return { machine: nodeName(cluster, 0), peers, volumes: isLast ? [] : localVolumes(dir, cluster) };
 }

@@ -19,7 +19,7 @@ import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
 import { cgroupRootOf, flowTable, machinesTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
 import { isRootless } from "./model/owner.ts";
-import { endPrograms, type PodStopOptions } from "./node/end-programs.ts";
+import { type PodStopOptions, stopPods } from "./node/end-programs.ts";
 import { removeContainers } from "./node/remove-containers.ts";
 import { endGroup } from "./processes/process-group.ts";
 import { endMainProcess } from "./processes/supervisor.ts";
@@ -44,7 +44,7 @@ export async function takeDown(dir: DataDir, ending: PodStopOptions = {}): Promi
     if (homes.length < 2) await removeHosts(cluster.id);
   }
   if (process.getuid?.() === 0 && homes.length > 0) {
-    await endPrograms(homes, cluster, ending);
+    await stopPods(homes, cluster, ending);
     for (const home of homes) await removeContainers(home, cluster);
     if (homes.length > 1 || cluster.network) await removeHosts(cluster.id);
     const [proxy, felix] = await Promise.all([import("../proxy/mod.ts"), import("../calico/felix/mod.ts")]);

@@ -15,7 +15,7 @@ import { serveConsole } from "../console/mod.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { requestHeaderFlags, requestHeadersOf } from "./apiserver/request-header-flags.ts";
 import { openOverrides, serversOverrides } from "./apiserver/servers-overrides.ts";
-import { followAuthorities, followCertificateFiles } from "./certificate-files.ts";
+import { followCaBundle, followCertificateFiles } from "./certificate-files.ts";
 import { componentCommand } from "./component-command.ts";
 import { certDir, servingCertificate } from "./health-server.ts";
 import { integer, list, optionalText, text, UsageError, verbosity } from "./model/flags.ts";
@@ -165,8 +165,8 @@ export default componentCommand({
       const until = { signal: end.signal, log: logger("kube-apiserver") };
       const [users, proxies] = [options.tls.clientCa, options.requestHeaders?.clientCa ?? ""];
       void followCertificateFiles(o, { ...until, first: tls, use: (next) => server.useCertificate(next) });
-      void followAuthorities(o["client-ca-file"], { ...until, first: users, use: (next) => server.useClientCa(next) });
-      void followAuthorities(o["requestheader-client-ca-file"], { ...until, first: proxies, use: (next) => server.useProxyCa(next) });
+      void followCaBundle(o["client-ca-file"], { ...until, first: users, use: (next) => server.useClientCa(next) });
+      void followCaBundle(o["requestheader-client-ca-file"], { ...until, first: proxies, use: (next) => server.useProxyCa(next) });
       return await runComponent(envtest?.component ?? server);
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;

@@ -23,7 +23,7 @@ export default partCommand({
       backends,
       isBusy: ({ name }) =>
         processesOf(dir, "control-plane").some(({ index, process }) => backends[index]?.name === name && isBusy(process)),
-      async look({ host, port }, signal) {
+      async probe({ host, port }, signal) {
         const response = await directFetch(`https://${host}:${port}/readyz`, { signal, tls: trusting(ca) });
         if (!response.ok) throw new Error(`${response.status}: ${(await response.text()).trim()}`);
         await response.arrayBuffer();

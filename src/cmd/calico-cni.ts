@@ -46,14 +46,14 @@ const argsOf = (text: string) =>
   );
 
 function callOf(env: NodeJS.ProcessEnv, config: Config): CniCall {
-  const asked = env.CNI_COMMAND;
-  if (asked !== "ADD" && asked !== "DEL" && asked !== "CHECK")
-    throw new Failure("environment", `unknown CNI_COMMAND ${JSON.stringify(asked)}`);
-  const needed = ["CNI_CONTAINERID", "CNI_IFNAME", ...(asked === "DEL" ? [] : ["CNI_NETNS"])];
+  const requestedCommand = env.CNI_COMMAND;
+  if (requestedCommand !== "ADD" && requestedCommand !== "DEL" && requestedCommand !== "CHECK")
+    throw new Failure("environment", `unknown CNI_COMMAND ${JSON.stringify(requestedCommand)}`);
+  const needed = ["CNI_CONTAINERID", "CNI_IFNAME", ...(requestedCommand === "DEL" ? [] : ["CNI_NETNS"])];
   const missing = needed.filter((name) => !env[name]);
   if (missing.length > 0) throw new Failure("environment", `required env variables [${missing.join(",")}] missing`);
   return {
-    command: asked,
+    command: requestedCommand,
     containerId: env.CNI_CONTAINERID!,
     netns: env.CNI_NETNS ?? "",
     ifName: env.CNI_IFNAME!,
@@ -108,13 +108,13 @@ export default command({
       throw new UsageError(
         "CNI_COMMAND is not set: this command is for container runtimes; link kubun as calico and calico-ipam in their CNI plugin directory",
       );
-    const tell = (value: object) => process.stdout.write(`${JSON.stringify(value)}\n`);
+    const printJson = (value: object) => process.stdout.write(`${JSON.stringify(value)}\n`);
     try {
       const result = await answer(which === "ipam" ? "calico-ipam" : "calico", socket);
-      if (result) tell(result);
+      if (result) printJson(result);
       return 0;
     } catch (error) {
-      tell({ cniVersion: versions.at(-1), code: error instanceof Failure ? error.code : codes.other, msg: (error as Error).message });
+      printJson({ cniVersion: versions.at(-1), code: error instanceof Failure ? error.code : codes.other, msg: (error as Error).message });
       return 1;
     }
   },

@@ -41,7 +41,7 @@ async function uplinkOf({ status, metadata }: coreV1.Node): Promise<string> {
 }
 
 /** Combines two components into one, which stops when either fails. */
-const together = (parts: readonly Component[]): Component => ({
+const combine = (parts: readonly Component[]): Component => ({
   name: "calico-node",
   start: async () => void (await Promise.all(parts.map((part) => part.start()))),
   notReady: () => parts.map((part) => part.notReady()).find((why) => why !== undefined),
@@ -98,7 +98,7 @@ export default command({
       ...{ transport, nodeName, tableName: POLICY_TABLE, podNetworks: [], bridge: `${LINK_PREFIX}*`, overrides },
       setSysctl: (key, value) => writeFileSync(`/proc/sys/${key}`, value),
     });
-    const both = together([routes, felix]);
+    const both = combine([routes, felix]);
     const health = serveHealth({
       ...{ flag: "metrics-port", host: o["metrics-host"], port: o["metrics-port"] },
       notReady: () => both.notReady(),

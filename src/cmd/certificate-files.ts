@@ -54,11 +54,7 @@ export function followCertificateFiles(
 }
 
 /** Reloads a CA bundle such as --client-ca-file, if set. */
-export function followAuthorities(
-  file: string | undefined,
-  { first, use, ...rest }: ReloadOptions<string>,
-  period = PERIOD,
-): Promise<void> {
+export function followCaBundle(file: string | undefined, { first, use, ...rest }: ReloadOptions<string>, period = PERIOD): Promise<void> {
   const useChecked = ([pem = ""]: string[]) => {
     const parsed = certificatesIn(pem).map((one) => new X509Certificate(one));
     // A partly written bundle would lock users out.

@@ -47,10 +47,10 @@ export function componentCommand<F extends FlagTable>({ config: kind, settings, 
       if (config && (line.config || line["config-dir"])) {
         const read = await readConfig(line.config as string | undefined, config, flags, line["config-dir"] as string | undefined);
         warnings.push(...read.warnings);
-        const said = [...read.values]
+        const fromFile = [...read.values]
           .filter(([name]) => !given.has(name) || flags[name]!.addsUp)
           .map(([name, text]) => `--${name}=${text}`);
-        Object.assign(values, overlay(flags, { values: line, given }, parseFlags({ name: c.name, flags }, said)).values);
+        Object.assign(values, overlay(flags, { values: line, given }, parseFlags({ name: c.name, flags }, fromFile)).values);
       }
       if ("feature-gates" in own) warnings.push(...(await gateWarnings([c.name], featuresIn(values))));
       warnings.push(...checkUnused(unused, (name) => values[name]));

@@ -56,10 +56,10 @@ afterAll(async () => {
 
 const run = (...args: string[]) => Bun.spawn([process.execPath, main, "controller-manager", ...args], { stdout: "pipe", stderr: "pipe" });
 
-async function until<T>(what: string, look: () => Promise<T | undefined | false>): Promise<T> {
+async function until<T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> {
   const deadline = Date.now() + 40_000;
   for (;;) {
-    const found = await look().catch(() => undefined);
+    const found = await probe().catch(() => undefined);
     if (found) return found;
     if (Date.now() > deadline) throw new Error(`never happened: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 10));

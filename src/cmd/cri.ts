@@ -36,7 +36,7 @@ const id: Flag<string> = {
 };
 
 /** Stops the pods' containers within their grace periods. */
-async function endPrograms(runtime: Component): Promise<void> {
+async function stopPods(runtime: Component): Promise<void> {
   try {
     await runtime.start();
     const { endPods } = await import("../kubelet/mod.ts");
@@ -90,7 +90,7 @@ export default command({
       });
     if (!o.cleanup) return runComponent(runtime(o.address));
     const containers = join(paths.root, "containers");
-    if (existsSync(containers) && readdirSync(containers).length > 0) await endPrograms(runtime(join(paths.runDir, "cleanup.sock")));
+    if (existsSync(containers) && readdirSync(containers).length > 0) await stopPods(runtime(join(paths.runDir, "cleanup.sock")));
     await removeAll({ ...paths, clusterId });
     if (o.purge) await removeImages(paths);
     return 0;

@@ -60,8 +60,8 @@ export default command({
   settings: dnsOptions,
   async run(o, _args, given) {
     setVerbosity(o.v);
-    const said = ["upstream", "resolv-conf", "ttl", "cache-ttl", "pods"].find((flag) => (given as ReadonlySet<string>).has(flag));
-    if (o.conf && said) throw new UsageError(`--conf and --${said} are mutually exclusive: set it in the Corefile`);
+    const conflicting = ["upstream", "resolv-conf", "ttl", "cache-ttl", "pods"].find((flag) => (given as ReadonlySet<string>).has(flag));
+    if (o.conf && conflicting) throw new UsageError(`--conf and --${conflicting} are mutually exclusive: set it in the Corefile`);
     const { DnsServer, parseUpstream } = await import("../dns/mod.ts");
     const upstreams = o.upstream.map((u) => {
       try {

@@ -1,6 +1,6 @@
 // `kubun doctor`: checks whether this machine can run a cluster, and suggests fixes.
 
-import { judge } from "../cluster/doctor/checks.ts";
+import { evaluate } from "../cluster/doctor/checks.ts";
 import { gather } from "../cluster/doctor/facts.ts";
 import { type Check, canStart, renderChecks } from "../cluster/doctor/finding.ts";
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
@@ -47,7 +47,7 @@ export default command({
   async run(values) {
     // The machine can be checked even if it is unclear which cluster is meant.
     const { dir } = await locateCluster(values).catch(() => chosenCluster(values));
-    const checks = [...(isLinux ? judge(await gather(dir)) : [notLinux]), ...(await clusterProblems(dir)).map(asCheck)];
+    const checks = [...(isLinux ? evaluate(await gather(dir)) : [notLinux]), ...(await clusterProblems(dir)).map(asCheck)];
     const ready = canStart(checks);
     process.stdout.write(values.output === "json" ? `${JSON.stringify({ ready, checks }, null, 2)}\n` : render(checks));
     return ready ? 0 : 1;

@@ -32,8 +32,8 @@ async function fromFile(api: ApiTransport, file: string, given: string | undefin
   const { name = "pod", namespace = fallback } = found.metadata ?? {};
   // This is a dry run: the API server only applies defaults and admission.
   const { name: _, resourceVersion: __, uid: ___, ...rest } = metadata ?? {};
-  const asked = { apiVersion: "v1", kind: "Pod", metadata: { ...rest, generateName: `${name}-`, namespace }, spec };
-  return api.create<coreV1.Pod>({ ...pods, namespace }, asked, { dryRun: true });
+  const dryRunPod = { apiVersion: "v1", kind: "Pod", metadata: { ...rest, generateName: `${name}-`, namespace }, spec };
+  return api.create<coreV1.Pod>({ ...pods, namespace }, dryRunPod, { dryRun: true });
 }
 
 function shown(e: Explanation): string {

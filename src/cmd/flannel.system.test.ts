@@ -11,14 +11,14 @@ import { hosts, lacks } from "../testing/needs.ts";
 const flanneld = (...args: string[]) => ["bash", "-c", 'exec -a flanneld "$0" "$@"', executable, ...args];
 
 test("invalid flags and variables are rejected by name", async () => {
-  const said = async (args: string[], env: Record<string, string> = {}) =>
+  const errorOf = async (args: string[], env: Record<string, string> = {}) =>
     (await run(flanneld(...args), { env: { ...process.env, ...env } })).stderr.trim();
   expect(
     await Promise.all([
-      said(["-subnet-lease-renew-margin=1440"]),
-      said(["--iface=eth0"], { FLANNELD_HEALTHZ_PORT: "many" }),
-      said(["-no-such-flag"]),
-      said(["--etcd-certfile=/nowhere"]),
+      errorOf(["-subnet-lease-renew-margin=1440"]),
+      errorOf(["--iface=eth0"], { FLANNELD_HEALTHZ_PORT: "many" }),
+      errorOf(["-no-such-flag"]),
+      errorOf(["--etcd-certfile=/nowhere"]),
     ]),
   ).toEqual([
     'kubun: invalid value "1440" for flag --subnet-lease-renew-margin: must be a whole number from 1 to 1439',

@@ -79,12 +79,12 @@ const variableOf = (flag: string) => `FLANNELD_${flag.toUpperCase().replaceAll("
 function fromEnvironment(line: Options, given: ReadonlySet<string>, env: NodeJS.ProcessEnv): Options {
   const values: Record<string, unknown> = { ...line };
   for (const [name, flag] of Object.entries({ ...flagsOf(settings), ...flags } as FlagTable)) {
-    const said = env[variableOf(name)];
-    if (!said || given.has(name)) continue;
+    const fromEnv = env[variableOf(name)];
+    if (!fromEnv || given.has(name)) continue;
     try {
-      values[name] = flag.parse(said);
+      values[name] = flag.parse(fromEnv);
     } catch (error) {
-      throw new UsageError(`invalid value ${JSON.stringify(said)} for ${variableOf(name)}: ${(error as Error).message}`);
+      throw new UsageError(`invalid value ${JSON.stringify(fromEnv)} for ${variableOf(name)}: ${(error as Error).message}`);
     }
   }
   return values as Options;

@@ -40,13 +40,13 @@ const defaultsOf = (name: string, root: string): Record<string, string> => {
   return name === "provisioner" ? { path: `${workingDirOf(name)}/volumes` } : {};
 };
 
-interface Asked {
+interface ServiceCommand {
   readonly service: Service;
   readonly argv: readonly string[];
 }
 
 /** Splits these words into the command and its flags. */
-function split(words: readonly string[]): Asked {
+function split(words: readonly string[]): ServiceCommand {
   for (const length of [2, 1]) {
     const service = services.find(({ name }) => name === shortName(words.slice(0, length).join(" ")));
     // A settings file has only flags.
@@ -54,9 +54,9 @@ function split(words: readonly string[]): Asked {
     if (service) return { service, argv: words.slice(length) };
   }
   const names = services.map(({ name }) => displayName(name));
-  const meant = nearest(words[0]!, names);
+  const suggestion = nearest(words[0]!, names);
   throw new UsageError(
-    `${JSON.stringify(words[0])} cannot be installed as a service; ${meant ? `did you mean '${meant}'?` : `there are ${names.join(", ")}`}`,
+    `${JSON.stringify(words[0])} cannot be installed as a service; ${suggestion ? `did you mean '${suggestion}'?` : `there are ${names.join(", ")}`}`,
   );
 }
 
@@ -66,7 +66,7 @@ const savedSettings = (root: string, name: string): string | undefined =>
   existsSync(at(root, settingsOf(name))) ? readTextFile(at(root, settingsOf(name))) : undefined;
 
 /** The text of the service's settings file with these flags. Throws a UsageError for flags that the command would not take. */
-export async function newSettings(root: string, { service: { name, load }, argv }: Asked): Promise<string> {
+export async function newSettings(root: string, { service: { name, load }, argv }: ServiceCommand): Promise<string> {
   const found = withConfigFlag(await load());
   const written = await flagsIn(found, argv);
   const flags = new Map((await found.forService?.(written)) ?? written);
@@ -144,15 +144,15 @@ export default command({
     shareNewFiles();
     const init = wanted === "auto" ? runningInit() : inits[wanted];
     const before = installed(services, root, init.file);
-    const asked = words.length > 0 ? split(words) : before.length === 0 ? split(["up"]) : undefined;
-    if (asked) checkUnit(root, init, asked.service);
+    const requested = words.length > 0 ? split(words) : before.length === 0 ? split(["up"]) : undefined;
+    if (requested) checkUnit(root, init, requested.service);
     const units: Unit[] = [];
-    for (const service of services.filter((each) => before.includes(each) || each === asked?.service)) {
-      const settings = service === asked?.service ? await newSettings(root, asked) : undefined;
-      const isChanged = !asked || settings !== undefined || process.execPath !== PROGRAM;
+    for (const service of services.filter((each) => before.includes(each) || each === requested?.service)) {
+      const settings = service === requested?.service ? await newSettings(root, requested) : undefined;
+      const isChanged = !requested || settings !== undefined || process.execPath !== PROGRAM;
       units.push(await planUnit(root, service, settings, root === "" && start && isChanged));
     }
-    if (asked && root === "") installPackages(packagesByCommand[asked.service.name] ?? []);
+    if (requested && root === "") installPackages(packagesByCommand[requested.service.name] ?? []);
     const cluster = units.find(({ name }) => name === "up");
     const isNew = cluster?.dir?.read() === undefined;
     const progress = new Checklist();

@@ -18,7 +18,7 @@ import type { RemoveAllOptions } from "../kubelet/mod.ts";
 import { kubeletOptions } from "../kubelet/settings.ts";
 import { shareNewFiles } from "../platform/files.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
-import { followAuthorities, followCertificateFiles } from "./certificate-files.ts";
+import { followCaBundle, followCertificateFiles } from "./certificate-files.ts";
 import { componentCommand } from "./component-command.ts";
 import { certDir, serveHealth, servingCertificate } from "./health-server.ts";
 import { bool, integer, text, UsageError, verbosity } from "./model/flags.ts";
@@ -142,7 +142,7 @@ export default componentCommand({
         tls: { ...tls, ...(clientCa ? { clientCa } : {}) },
         listening(hosts, { useCertificate: use, useClientCa }) {
           const [{ signal }, log] = [end, logger("kubelet")];
-          void followAuthorities(o["client-ca-file"], { first: clientCa, use: useClientCa, signal, log });
+          void followCaBundle(o["client-ca-file"], { first: clientCa, use: useClientCa, signal, log });
           if (o["rotate-server-certificates"] && !o["tls-cert-file"])
             void new ServingCertificate({ transport, nodeName, hosts, certDir: pki, use, signal }).rotate();
           else void followCertificateFiles(o, { first: tls, use, signal, log });

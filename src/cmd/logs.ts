@@ -19,9 +19,9 @@ function loggersOf(name: string | undefined): readonly string[] | undefined {
   if (name === undefined) return undefined;
   const parts = components[alsoCalled[rowTitle(name)] ?? name];
   if (parts) return parts;
-  const meant = nearest(name, [...Object.keys(components), ...Object.keys(alsoCalled)]);
+  const suggestion = nearest(name, [...Object.keys(components), ...Object.keys(alsoCalled)]);
   throw new UsageError(
-    `no component ${JSON.stringify(name)}; ${meant ? `did you mean ${JSON.stringify(meant)}?` : `there are ${Object.keys(components).join(", ")}`} (for the logs of pods, use 'kubectl logs')`,
+    `no component ${JSON.stringify(name)}; ${suggestion ? `did you mean ${JSON.stringify(suggestion)}?` : `there are ${Object.keys(components).join(", ")}`} (for the logs of pods, use 'kubectl logs')`,
   );
 }
 

@@ -16,7 +16,7 @@ import { whileWorking } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
 import { fullOverview, shortOverview } from "./overview.ts";
 import { endWithStarter } from "./starter.ts";
-import { tellSuddenEnd } from "./sudden-end.ts";
+import { installCrashHandlers } from "./sudden-end.ts";
 import { unknownCommand } from "./suggest.ts";
 import { commands, groups } from "./table.ts";
 import version from "./version.ts";
@@ -98,7 +98,7 @@ async function report(error: unknown): Promise<number> {
 export function main(words: readonly string[]): void {
   extendPath();
   const exit = endWithStarter();
-  const done = tellSuddenEnd();
+  const done = installCrashHandlers();
   const flush = guardOutput();
   // Exits explicitly: a forgotten timer or idle connection must not keep a finished command alive.
   void run(words).catch(report).finally(done).then(flush).then(exit);

@@ -8,7 +8,7 @@ import { freePorts } from "../testing/ports.ts";
 
 const root = resolve(import.meta.dirname, "../..");
 const program = join(root, "bin/kubun");
-const folders: string[] = [];
+const tempDirs: string[] = [];
 
 /** The command line of a process; empty when it has ended. */
 function lineOf(pid: number): string {
@@ -35,14 +35,14 @@ async function until<T>(what: string, probe: () => T | undefined | false, detail
   throw new Error(`gave up waiting for ${what}\n${detail()}`);
 }
 
-function folder(): string {
+function tempDir(): string {
   const made = mkdtempSync(join(tmpdir(), "kubun-starter-"));
-  folders.push(made);
+  tempDirs.push(made);
   return made;
 }
 
 afterEach(async () => {
-  for (const dir of folders.splice(0)) {
+  for (const dir of tempDirs.splice(0)) {
     for (const left of processes(dir)) signal(left, "SIGKILL");
     await until("all of its processes to end", () => processes(dir).length === 0);
     rmSync(dir, { recursive: true });
@@ -51,7 +51,7 @@ afterEach(async () => {
 
 /** Starts a store through an npm script that runs `kubun`. */
 async function start(script: string) {
-  const dir = folder();
+  const dir = tempDir();
   const [client, peer] = freePorts(2).map((port) => `http://127.0.0.1:${port}`);
   const urls = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, `--listen-peer-urls=${peer}`];
   const flags = [`--data-dir=${dir}/store`, ...urls, `--initial-advertise-peer-urls=${peer}`, `--initial-cluster=default=${peer}`];
@@ -117,7 +117,7 @@ function up(dir: string, data: string, ...flags: string[]) {
 }
 
 test("closing the terminal stops a foreground cluster gracefully, and leaves a detached one running", async () => {
-  const dir = folder();
+  const dir = tempDir();
   const front = up(dir, "front", "--v=2");
   const detached = up(dir, "detached", "--detach");
   await Promise.all([front.ready, detached.ready]);
@@ -132,7 +132,7 @@ test("closing the terminal stops a foreground cluster gracefully, and leaves a d
 });
 
 test("Ctrl-C takes the cluster down before npm returns", async () => {
-  const dir = folder();
+  const dir = tempDir();
   const { npm, terminal, ready } = up(dir, "data");
   await ready;
   terminal.write("\x03");
@@ -144,7 +144,7 @@ test("Ctrl-C takes the cluster down before npm returns", async () => {
 });
 
 test("the working directory's .env and bunfig.toml have no effect", async () => {
-  const cwd = folder();
+  const cwd = tempDir();
   writeFileSync(join(cwd, ".env"), "ETCD_SNAPSHOT_COUNT=many\n");
   writeFileSync(join(cwd, "bunfig.toml"), 'preload = ["./theirs.js"]\n');
   writeFileSync(join(cwd, "theirs.js"), 'console.log("theirs")\n');

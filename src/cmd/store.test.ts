@@ -15,14 +15,14 @@ afterEach(async () => {
   for (const undo of cleanup.splice(0).reverse()) await undo();
 });
 
-function folder(): string {
+function tempDir(): string {
   const dir = mkdtempSync(join(tmpdir(), "kubun-cmd-store-"));
   cleanup.push(() => rmSync(dir, { recursive: true, force: true }));
   return dir;
 }
 
 async function fails(...flags: string[]): Promise<{ code: number; message: string }> {
-  const child = Bun.spawn([process.execPath, main, "store", ...flags], { cwd: folder(), stdout: "ignore", stderr: "pipe" });
+  const child = Bun.spawn([process.execPath, main, "store", ...flags], { cwd: tempDir(), stdout: "ignore", stderr: "pipe" });
   const message = await new Response(child.stderr).text();
   return { code: await child.exited, message: message.trim() };
 }
@@ -33,7 +33,7 @@ const peerFlags = ["--listen-peer-urls", "http://127.0.0.1:0"];
 /** Starts a store; resolves with its URL once it says that it serves. */
 async function start(...flags: string[]) {
   const child = Bun.spawn([process.execPath, main, "store", ...(flags.includes(peerFlags[0]!) ? [] : peerFlags), ...flags], {
-    cwd: folder(),
+    cwd: tempDir(),
     stdout: "ignore",
     stderr: "pipe",
   });
@@ -76,7 +76,7 @@ test("bad flags end with exit code 2 and a message that names flag and value", a
 });
 
 test("it serves, locks its directory and port, and exits cleanly", async () => {
-  const dir = join(folder(), "data");
+  const dir = join(tempDir(), "data");
   const { url, child } = await start("--data-dir", dir, "--listen-client-urls", "http://127.0.0.1:0");
   const client = new EtcdClient({ endpoints: [url] });
   await client.txn([], [{ type: "put", key: Uint8Array.of(1), value: Uint8Array.of(2) }]);
@@ -91,7 +91,7 @@ test("it serves, locks its directory and port, and exits cleanly", async () => {
   child.kill("SIGTERM");
   expect(await child.exited).toBe(0);
 
-  const socket = join(folder(), "etcd.sock");
+  const socket = join(tempDir(), "etcd.sock");
   const again = await start("--data-dir", dir, "--listen-client-urls", `unix://${socket}`);
   expect(again.url).toBe(`unix://${socket}`);
   const second = new EtcdClient({ endpoints: [again.url] });
@@ -103,7 +103,7 @@ test("a single member grows, with self-signed certificates", async () => {
   const [a, b, metrics] = freePorts(3).map((port) => `https://127.0.0.1:${port}`);
   const auto = ["--auto-tls", "--peer-auto-tls", "--listen-client-urls", "https://127.0.0.1:0"];
   const alone = ["--listen-peer-urls", a!, "--initial-advertise-peer-urls", a!, "--listen-metrics-urls", metrics!];
-  const dirs = [folder(), folder()];
+  const dirs = [tempDir(), tempDir()];
   const first = await start(...auto, ...alone, "--name", "a", "--data-dir", dirs[0]!, "--wal-dir", join(dirs[0]!, "elsewhere"));
   const members = async (url: string) => {
     using channel = connect({ host: "127.0.0.1", port: Number(new URL(url).port) }, { tls: { insecureSkipVerify: true } });
@@ -125,7 +125,7 @@ test("a single member grows, with self-signed certificates", async () => {
 }, 60_000);
 
 test("an unusable directory is reported with the flag that names it", async () => {
-  const dir = folder();
+  const dir = tempDir();
   await Bun.write(join(dir, "file"), "");
   const fault = (...flags: string[]) => fails(...peerFlags, "--listen-client-urls", "http://127.0.0.1:0", ...flags);
   const cases: [string[], RegExp][] = [
@@ -140,13 +140,13 @@ test("an unusable directory is reported with the flag that names it", async () =
 test("a member is ready, and notifies systemd, only once its cluster has a leader", async () => {
   const ports = freePorts(4);
   const peers = { a: `http://127.0.0.1:${ports[0]}`, b: `http://127.0.0.1:${ports[1]}` };
-  const notified = join(folder(), "notify");
+  const notified = join(tempDir(), "notify");
   using socket = listenDatagrams(notified);
   const member = (name: "a" | "b", port: number) => {
-    const flags = ["--name", name, "--data-dir", folder(), "--listen-client-urls", `http://127.0.0.1:${port}`];
+    const flags = ["--name", name, "--data-dir", tempDir(), "--listen-client-urls", `http://127.0.0.1:${port}`];
     const own = ["--listen-peer-urls", peers[name], "--initial-advertise-peer-urls", peers[name]];
     const child = Bun.spawn([process.execPath, main, "store", ...flags, ...own, "--initial-cluster", `a=${peers.a},b=${peers.b}`], {
-      cwd: folder(),
+      cwd: tempDir(),
       env: { ...process.env, NOTIFY_SOCKET: name === "a" ? notified : undefined },
       stdout: "ignore",
       stderr: "pipe",

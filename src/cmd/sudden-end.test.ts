@@ -12,9 +12,9 @@ test.concurrent.each([
   ["nothing left to do before the command's end", "", "the event loop became empty before the command finished"],
 ])("%s ends a program with an error message", async (_, script, why) => {
   const child = start("-e", `require(${JSON.stringify(join(import.meta.dir, "sudden-end.ts"))}).tellSuddenEnd(); ${script}`);
-  const [said, code] = await Promise.all([new Response(child.stderr).text(), child.exited]);
-  expect([code, said.split("\n").at(-2)]).toEqual([1, `kubun: exited because of an unexpected error: ${why}`]);
-  expect(said).toMatch(/^E\d{4} .* kubun\] Exiting because of an unexpected error err=/);
+  const [printed, code] = await Promise.all([new Response(child.stderr).text(), child.exited]);
+  expect([code, printed.split("\n").at(-2)]).toEqual([1, `kubun: exited because of an unexpected error: ${why}`]);
+  expect(printed).toMatch(/^E\d{4} .* kubun\] Exiting because of an unexpected error err=/);
 });
 
 test("a running component exits in the same way", async () => {
@@ -30,12 +30,12 @@ test("a running component exits in the same way", async () => {
       `--data-dir=${dir}/store`,
       ...urls,
     );
-    let said = "";
+    let printed = "";
     for await (const text of child.stderr.pipeThrough(new TextDecoderStream())) {
-      if (!said.includes("Ready to serve") && (said + text).includes("Ready to serve")) child.kill("SIGUSR2");
-      said += text;
+      if (!printed.includes("Ready to serve") && (printed + text).includes("Ready to serve")) child.kill("SIGUSR2");
+      printed += text;
     }
-    expect([await child.exited, said.split("\n").at(-2)]).toEqual([1, "kubun: exited because of an unexpected error: boom"]);
+    expect([await child.exited, printed.split("\n").at(-2)]).toEqual([1, "kubun: exited because of an unexpected error: boom"]);
   } finally {
     rmSync(dir, { recursive: true });
   }

@@ -10,7 +10,7 @@ function end(error: unknown): void {
 }
 
 /** Installs handlers that log the error and exit with code 1. Call the result when the command finishes normally. */
-export function tellSuddenEnd(): () => void {
+export function installCrashHandlers(): () => void {
   process.on("uncaughtException", end);
   process.on("unhandledRejection", end);
   const idle = () => end(new Error("the event loop became empty before the command finished"));

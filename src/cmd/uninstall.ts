@@ -93,8 +93,8 @@ export default command({
     const init = o.init === "auto" ? runningInit() : inits[o.init];
     const found = installed(services, root, init.file);
     const there = found.map(({ name }) => name);
-    const isAsked = (name: string) => args.map(shortName).includes(name) || args.join(" ") === name || args.includes(unitOf(name));
-    const names = args.length === 0 ? there : there.filter(isAsked);
+    const isRequested = (name: string) => args.map(shortName).includes(name) || args.join(" ") === name || args.includes(unitOf(name));
+    const names = args.length === 0 ? there : there.filter(isRequested);
     if (args.length > 0 && names.length === 0)
       throw new UsageError(
         `${args.join(" ")} is not installed; ${there.length > 0 ? `installed: ${there.map(displayName).join(", ")}` : "nothing is"}`,

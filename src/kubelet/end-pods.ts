@@ -16,7 +16,7 @@ export interface EndPodsOptions {
   /** Caps each pod's grace period, in seconds. */
   limit?: number;
   /** Aborting it shortens all grace periods to two seconds. */
-  hurry?: AbortSignal;
+  skipWait?: AbortSignal;
   /** Called after a delay with the pods that still run and the longest remaining grace period. */
   waiting?(pods: string[], seconds: number): void;
 }
@@ -44,7 +44,7 @@ async function handlesStopSignal(cri: Cri, containerId: string, log: Logger): Pr
 
 /** Stops the pods' containers without removing them. */
 export async function endPods(options: EndPodsOptions): Promise<void> {
-  const { rootDir, limit = Number.POSITIVE_INFINITY, hurry, waiting } = options;
+  const { rootDir, limit = Number.POSITIVE_INFINITY, skipWait, waiting } = options;
   const log = logger("kubelet");
   const cri = await dial(options.runtimeEndpoint);
   try {
@@ -65,12 +65,12 @@ export async function endPods(options: EndPodsOptions): Promise<void> {
       }
       left.delete(name);
     });
-    const hasten = () => {
+    const shortenGracePeriods = () => {
       for (const grace of left.values()) grace.shorten(0);
     };
-    if (hurry?.aborted) hasten();
-    hurry?.addEventListener("abort", hasten, { once: true });
-    const tell = () => {
+    if (skipWait?.aborted) shortenGracePeriods();
+    skipWait?.addEventListener("abort", shortenGracePeriods, { once: true });
+    const reportProgress = () => {
       // Pods whose grace period has expired are already being killed.
       const waited = [...left].filter(([, grace]) => grace.left > 0);
       if (waited.length > 0)
@@ -79,10 +79,10 @@ export async function endPods(options: EndPodsOptions): Promise<void> {
           Math.ceil(Math.max(...waited.map(([, grace]) => grace.left))),
         );
     };
-    const timer = setTimeout(tell, PROGRESS_DELAY);
+    const timer = setTimeout(reportProgress, PROGRESS_DELAY);
     await Promise.all(ends);
     clearTimeout(timer);
-    hurry?.removeEventListener("abort", hasten);
+    skipWait?.removeEventListener("abort", shortenGracePeriods);
   } finally {
     await cri.close();
   }

@@ -55,7 +55,7 @@ test("each pod spec field is handled by the kubelet or listed as exempt", () => 
   const forgotten: string[] = [];
   const seen = new Set<string>();
   const used = new Set<string>();
-  const look = (message: MessageSchema) => {
+  const visit = (message: MessageSchema) => {
     const own = message.name.split(".").pop()!;
     if (seen.has(own)) return;
     seen.add(own);
@@ -66,10 +66,10 @@ test("each pod spec field is handled by the kubelet or listed as exempt", () => 
       if (own === "VolumeSource" && !plugins.has(json)) continue;
       if (name in elsewhere) used.add(name);
       else if (!inline && !words.has(json)) forgotten.push(name);
-      else if (inner) look(inner);
+      else if (inner) visit(inner);
     }
   };
-  look(messageSchema("k8s.io.api.core.v1.PodSpec"));
+  visit(messageSchema("k8s.io.api.core.v1.PodSpec"));
   expect(forgotten).toEqual([]);
   expect(Object.keys(elsewhere).filter((name) => !used.has(name))).toEqual([]);
 });

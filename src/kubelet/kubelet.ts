@@ -91,7 +91,7 @@ export class Kubelet implements Component {
   #eviction: EvictionManager | undefined;
   readonly #shutdownGroups: readonly ShutdownGroup[];
   #shutdown: NodeShutdown | undefined;
-  #runtimeTrouble: string | undefined = "the container runtime has not responded yet";
+  #runtimeError: string | undefined = "the container runtime has not responded yet";
   readonly #background: { stop(): void }[] = [];
   #stopped = false;
 
@@ -136,7 +136,7 @@ export class Kubelet implements Component {
   }
 
   notReady(): string | undefined {
-    if (!this.#node) return this.#runtimeTrouble ?? "starting";
+    if (!this.#node) return this.#runtimeError ?? "starting";
     return this.#node.problems[0];
   }
 
@@ -227,10 +227,7 @@ export class Kubelet implements Component {
       pressure: () => this.#eviction?.conditions ?? [],
       devices: () => this.#devices.resources(),
       volumesInUse: async () => (await staged(o.rootDir)).map((v) => uniqueName(v.driverName, v.volumeHandle)).sort(),
-      problems: () => [
-        ...(this.#runtimeTrouble ? [`PLEG is not healthy: ${this.#runtimeTrouble}`] : []),
-        ...(this.#shutdown?.problems ?? []),
-      ],
+      problems: () => [...(this.#runtimeError ? [`PLEG is not healthy: ${this.#runtimeError}`] : []), ...(this.#shutdown?.problems ?? [])],
     });
     this.#node = node;
     const manager = new PodManager({
@@ -391,7 +388,7 @@ export class Kubelet implements Component {
     const cri = await dial(this.#options.containerRuntimeEndpoint, { streamsLists });
     const version = () =>
       cri.runtime.version({ version: "0.1.0" }, { timeout: 2000 }).catch((cause: unknown) => {
-        this.#runtimeTrouble = rpcMessage(cause);
+        this.#runtimeError = rpcMessage(cause);
         throw new Error(`the container runtime at ${this.#options.containerRuntimeEndpoint} is not responding: ${rpcMessage(cause)}`, {
           cause,
         });
@@ -400,8 +397,8 @@ export class Kubelet implements Component {
   }
 
   #runtimeState(text: string | undefined): void {
-    const changed = (text === undefined) !== (this.#runtimeTrouble === undefined);
-    this.#runtimeTrouble = text;
+    const changed = (text === undefined) !== (this.#runtimeError === undefined);
+    this.#runtimeError = text;
     if (changed) void this.#node?.update();
   }
 
@@ -427,7 +424,7 @@ export class Kubelet implements Component {
         evictions: this.#eviction?.evictions ?? new Map(),
         shutdown: this.#shutdown?.times ?? { start: 0, end: 0 },
       }),
-      trouble: () => this.#runtimeTrouble,
+      trouble: () => this.#runtimeError,
       log: this.#log,
     });
   }

@@ -16,10 +16,10 @@ const pod = staticPod(
 );
 const target = { ...pods, namespace: "default", name: "s-n1" };
 
-async function eventually<T>(look: () => Promise<T | undefined>): Promise<T> {
+async function eventually<T>(probe: () => Promise<T | undefined>): Promise<T> {
   const deadline = Date.now() + 60_000;
   for (;;) {
-    const found = await look();
+    const found = await probe();
     if (found !== undefined) return found;
     if (Date.now() > deadline) throw new Error("not in time");
     await Bun.sleep(5);

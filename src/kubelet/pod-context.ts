@@ -23,7 +23,7 @@ import type { Cri } from "./cri/client.ts";
 import type { Pleg } from "./cri/pleg.ts";
 import { deviceHealth } from "./device-health.ts";
 import { ImageManager } from "./images/manager.ts";
-import { IMAGES_FOLDER, PullRecords } from "./images/pull-records.ts";
+import { IMAGE_MANAGER_DIR, PullRecords } from "./images/pull-records.ts";
 import type { CgroupDriver } from "./model/cgroup-names.ts";
 import { StartCounts } from "./model/start-counts.ts";
 import type { Machine } from "./node/machine.ts";
@@ -119,7 +119,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
     transport: o.transport,
     connected: o.connected ?? (async () => {}),
     log,
-    images: new ImageManager(cri, new PullRecords(join(o.rootDir, IMAGES_FOLDER), o), o.credentialProviders, o.aroundPull),
+    images: new ImageManager(cri, new PullRecords(join(o.rootDir, IMAGE_MANAGER_DIR), o), o.credentialProviders, o.aroundPull),
     volumes: new VolumeManager({
       rootDir: o.rootDir,
       paths: o.paths,

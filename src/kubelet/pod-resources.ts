@@ -93,12 +93,12 @@ export async function servePodResources(o: PodResourcesOptions): Promise<RpcList
       return { podResources: ofPods(o, [pod])[0] };
     },
   });
-  const folder = join(o.rootDir, "pod-resources");
+  const directory = join(o.rootDir, "pod-resources");
   try {
-    await mkdir(folder, { recursive: true, mode: 0o750 });
-    return await createRpcServer({ services: [lister] }).listen({ unix: join(folder, "kubelet.sock") });
+    await mkdir(directory, { recursive: true, mode: 0o750 });
+    return await createRpcServer({ services: [lister] }).listen({ unix: join(directory, "kubelet.sock") });
   } catch (error) {
-    o.log.warn("Failed to start the PodResources API", { path: folder, err: error });
+    o.log.warn("Failed to start the PodResources API", { path: directory, err: error });
     return undefined;
   }
 }

@@ -11,7 +11,7 @@ import { OWNER_ANNOTATION } from "../pod/labels.ts";
 import { CLAIMS_FILE } from "./claims/checkpoint.ts";
 import { removeDeadLinks } from "./container-log-links.ts";
 import { type Cri, dial, ignoreNotFound } from "./cri/client.ts";
-import { IMAGES_FOLDER } from "./images/pull-records.ts";
+import { IMAGE_MANAGER_DIR } from "./images/pull-records.ts";
 import { cgroupDrivers, podsCgroup, rootCgroup } from "./model/cgroup-names.ts";
 import { DEVICES_FILE } from "./plugins/device-checkpoint.ts";
 import { removeLogs } from "./pod/log-directories.ts";
@@ -78,7 +78,7 @@ export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
       SHUTDOWN_FILE,
     ].map((d) => removeTree(join(rootDir, d))),
   );
-  if (options.purge) for (const name of [IMAGES_FOLDER, DEVICES_FILE]) await removeTree(join(rootDir, name));
+  if (options.purge) for (const name of [IMAGE_MANAGER_DIR, DEVICES_FILE]) await removeTree(join(rootDir, name));
   removeEmpty(rootDir);
   if (options.podLogsDir !== undefined) {
     await removeLogs(options.podLogsDir, uids);

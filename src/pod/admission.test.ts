@@ -30,14 +30,14 @@ const affinity = (values: string[]): coreV1.Affinity => ({
     },
   },
 });
-const asks = (requests: Record<string, string>, more: Partial<coreV1.PodSpec> = {}) =>
+const podRequesting = (requests: Record<string, string>, more: Partial<coreV1.PodSpec> = {}) =>
   makePod({ containers: [{ name: "a", image: "img:1", resources: { requests } }], ...more });
 const opens = (port: coreV1.ContainerPort, more: Partial<coreV1.PodSpec> = {}) =>
   makePod({ containers: [{ name: "a", image: "img:1", ports: [port] }], ...more });
 
 describe("a pod is refused", () => {
   const cases: [title: string, pod: coreV1.Pod, others: coreV1.Pod[], reason: string | undefined, message?: string][] = [
-    ["never on an empty node that has room", asks({ cpu: "2", memory: "1Gi" }), [], undefined],
+    ["never on an empty node that has room", podRequesting({ cpu: "2", memory: "1Gi" }), [], undefined],
     [
       "where the node is full of pods",
       makePod(),
@@ -47,27 +47,27 @@ describe("a pod is refused", () => {
     ],
     [
       "where processors are taken",
-      asks({ cpu: "600m" }),
-      [asks({ cpu: "1" }), asks({ cpu: "500m" })],
+      podRequesting({ cpu: "600m" }),
+      [podRequesting({ cpu: "1" }), podRequesting({ cpu: "500m" })],
       "OutOfcpu",
       "Node didn't have enough resource: cpu, requested: 600, used: 1500, capacity: 2000",
     ],
     [
       "where the node has no huge pages",
-      asks({ memory: "1Mi", "hugepages-2Mi": "2Mi" }),
+      podRequesting({ memory: "1Mi", "hugepages-2Mi": "2Mi" }),
       [],
       "OutOfhugepages-2Mi",
       "Node didn't have enough resource: hugepages-2Mi, requested: 2097152, used: 0, capacity: 0",
     ],
     [
       "where memory is taken",
-      asks({ memory: "2Gi" }),
+      podRequesting({ memory: "2Gi" }),
       [],
       "OutOfmemory",
       "Node didn't have enough resource: memory, requested: 2147483648, used: 0, capacity: 1073741824",
     ],
-    ["where storage is taken", asks({ "ephemeral-storage": "11Gi" }), [], "OutOfephemeral-storage"],
-    ["but not for what the node lacks and it does not ask for", makePod(), [asks({ cpu: "5" })], undefined],
+    ["where storage is taken", podRequesting({ "ephemeral-storage": "11Gi" }), [], "OutOfephemeral-storage"],
+    ["but not for what the node lacks and it does not ask for", makePod(), [podRequesting({ cpu: "5" })], undefined],
     [
       "where another has its host port",
       opens({ containerPort: 80, hostPort: 80 }),

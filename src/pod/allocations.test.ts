@@ -14,7 +14,7 @@ const place: Place = {
   apparmor: false,
   pressure: () => [],
 };
-const asks = (cpu: string, status?: coreV1.PodStatus): coreV1.Pod => ({
+const podRequesting = (cpu: string, status?: coreV1.PodStatus): coreV1.Pod => ({
   ...makePod({ containers: [{ name: "a", image: "i", resources: { requests: { cpu } } }] }),
   ...(status ? { status } : {}),
 });
@@ -22,11 +22,11 @@ const given = (pod: coreV1.Pod) => pod.spec.containers[0]!.resources?.requests?.
 
 describe("a pod that is resized to more resources", () => {
   const cases: [title: string, cpu: string, others: coreV1.Pod[], has: string, pending?: { reason: string; message: string }][] = [
-    ["gets it where the node has room", "1500m", [asks("500m")], "1500m"],
+    ["gets it where the node has room", "1500m", [podRequesting("500m")], "1500m"],
     [
       "keeps what it has while others have the rest",
       "1500m",
-      [asks("600m")],
+      [podRequesting("600m")],
       "1",
       { reason: "Deferred", message: "Node didn't have enough resource: cpu, requested: 1500, used: 600, capacity: 2000" },
     ],
@@ -41,30 +41,30 @@ describe("a pod that is resized to more resources", () => {
   for (const [title, cpu, others, has, pending] of cases)
     test(title, () => {
       const allocations = new Allocations();
-      allocations.take(asks("1"));
-      const settled = allocations.settle(asks(cpu), others, place);
+      allocations.take(podRequesting("1"));
+      const settled = allocations.settle(podRequesting(cpu), others, place);
       expect([given(settled.pod), settled.pending as unknown]).toEqual([has, pending]);
     });
 
   test("gets them once the other pods are gone", () => {
     const allocations = new Allocations();
-    allocations.take(asks("1"));
-    expect(allocations.settle(asks("2"), [asks("1")], place).pending?.reason).toBe("Deferred");
-    expect(allocations.settle(asks("2"), [], place)).toEqual({ pod: asks("2"), resized: true });
-    expect(allocations.settle(asks("2"), [asks("1")], place)).toEqual({ pod: asks("2") });
+    allocations.take(podRequesting("1"));
+    expect(allocations.settle(podRequesting("2"), [podRequesting("1")], place).pending?.reason).toBe("Deferred");
+    expect(allocations.settle(podRequesting("2"), [], place)).toEqual({ pod: podRequesting("2"), resized: true });
+    expect(allocations.settle(podRequesting("2"), [podRequesting("1")], place)).toEqual({ pod: podRequesting("2") });
   });
 
   test("has its allocation restored from its status after a kubelet restart", () => {
     const conditions = [{ type: "PodResizePending", status: "True", reason: "Deferred", message: "full" } as const];
     const resources = { requests: { cpu: "1" } };
     const containerStatuses = [{ name: "a", ready: true, restartCount: 0, image: "i", imageID: "", resources }];
-    const taken = new Allocations().take(asks("2", { conditions, containerStatuses }));
+    const taken = new Allocations().take(podRequesting("2", { conditions, containerStatuses }));
     expect([given(taken.pod), taken.pending]).toEqual(["1", { reason: "Deferred", message: "full" }]);
   });
 });
 
 test("resize events format resources as upstream does", () => {
-  const pod = asks("1");
+  const pod = podRequesting("1");
   pod.metadata.generation = 2;
   expect(resizeMessage("Deferred", pod, "full")).toBe(
     'Pod resize Deferred: {"containers":[{"name":"a","resources":{"requests":{"cpu":"1"}}}],"generation":2,"error":"full"}',
@@ -97,10 +97,10 @@ test("pending resizes are ordered by growth, priority, QoS class and age", () =>
 
 test("the scheduler is asked again once for each shortage that it did not see", () => {
   const allocations = new Allocations();
-  allocations.take(asks("1"));
-  const pod = asks("2", { conditions: [evaluated] });
-  const beside = (cpu: string) => allocations.settle(pod, [asks(cpu)], place).pending!;
-  expect(allocations.disputes(asks("2"), beside("1"))).toBe(false);
+  allocations.take(podRequesting("1"));
+  const pod = podRequesting("2", { conditions: [evaluated] });
+  const beside = (cpu: string) => allocations.settle(pod, [podRequesting(cpu)], place).pending!;
+  expect(allocations.disputes(podRequesting("2"), beside("1"))).toBe(false);
   expect(["1", "1", "500m", "500m"].map((cpu) => allocations.disputes(pod, beside(cpu)))).toEqual([true, false, true, false]);
   allocations.forgetDisputes();
   expect(allocations.disputes(pod, beside("500m"))).toBe(true);
@@ -121,16 +121,16 @@ test("a container with swap gets other memory only by a restart", () => {
 });
 
 describe("a new sizeLimit of a memory-backed volume", () => {
-  const first = asks("1");
+  const first = podRequesting("1");
   const sized = (sizeLimit: string, cpu = "1"): coreV1.Pod => ({
     ...first,
-    spec: { ...asks(cpu).spec, volumes: [{ name: "v", emptyDir: { medium: "Memory", sizeLimit } }] },
+    spec: { ...podRequesting(cpu).spec, volumes: [{ name: "v", emptyDir: { medium: "Memory", sizeLimit } }] },
   });
   const limit = (pod: coreV1.Pod) => pod.spec.volumes![0]!.emptyDir!.sizeLimit;
   function settle(next: coreV1.Pod, more: Partial<Place> = {}) {
     const allocations = new Allocations();
     allocations.take(sized("1Mi"));
-    const { pod, pending, resized } = allocations.settle(next, [asks("600m")], { ...place, ...more });
+    const { pod, pending, resized } = allocations.settle(next, [podRequesting("600m")], { ...place, ...more });
     return [limit(pod), resized ?? pending?.reason, pending?.message];
   }
 

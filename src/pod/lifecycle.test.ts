@@ -10,17 +10,17 @@ const evicted = { reason: "Evicted", message: "The node was low on memory" };
 const plain: Seen = { pod, removed: false, ended: undefined, phase: "Running" };
 
 /** Runs the state machine without failures until it waits. */
-function life(from: Stage, seen: Partial<Seen>): string[] {
-  const told: string[] = [];
+function runUntilWaiting(from: Stage, seen: Partial<Seen>): string[] {
+  const trace: string[] = [];
   for (let stage = from; ; ) {
     const next = step(stage, { ...plain, ...seen });
-    told.push(...next.effects);
-    if (next.next === next.stage) return [...told, next.stage];
+    trace.push(...next.effects);
+    if (next.next === next.stage) return [...trace, next.stage];
     stage = next.next;
   }
 }
 
-test.each<[what: string, from: Stage, seen: Partial<Seen>, life: string[]]>([
+test.each<[what: string, from: Stage, seen: Partial<Seen>, runUntilWaiting: string[]]>([
   ["runs", "running", {}, ["sync", "running"]],
   [
     "is deleted in the API",
@@ -51,7 +51,7 @@ test.each<[what: string, from: Stage, seen: Partial<Seen>, life: string[]]>([
   ["could not be ended at the first try", "terminating", {}, ["end containers", "tell the end", "clean up, keeping data", "cleaned"]],
   ["is finished", "finished", { removed: true }, ["finished"]],
 ])("a pod that %s", (_, from, seen, wanted) => {
-  expect(life(from, seen)).toEqual(wanted);
+  expect(runUntilWaiting(from, seen)).toEqual(wanted);
 });
 
 test("a pod is terminating as soon as it has to stop", () => {

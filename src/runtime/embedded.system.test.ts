@@ -88,16 +88,16 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
   test("stopping sends the stop signal, then kills after the grace period", async () => {
     const pod = await runPod(host);
     const kind = await startContainer(host, pod, "trap 'exit 0' TERM; echo up; while :; do sleep 0.05; done");
-    const stubborn = await startContainer(host, pod, "trap '' TERM; echo up; while :; do sleep 0.05; done");
-    await until(async () => ((await logOf(host, kind)) && (await logOf(host, stubborn))) || undefined);
+    const ignoresSignal = await startContainer(host, pod, "trap '' TERM; echo up; while :; do sleep 0.05; done");
+    await until(async () => ((await logOf(host, kind)) && (await logOf(host, ignoresSignal))) || undefined);
     await host.runtime.stopContainer({ containerId: kind, timeout: 10n });
     expect((await statusOf(host, kind)).exitCode).toBe(0);
     const began = performance.now();
-    await host.runtime.stopContainer({ containerId: stubborn, timeout: 1n });
+    await host.runtime.stopContainer({ containerId: ignoresSignal, timeout: 1n });
     // Timers may fire slightly early.
     expect(performance.now() - began).toBeGreaterThan(990);
-    expect((await statusOf(host, stubborn)).exitCode).toBe(137);
-    await host.runtime.stopContainer({ containerId: stubborn, timeout: 1n });
+    expect((await statusOf(host, ignoresSignal)).exitCode).toBe(137);
+    await host.runtime.stopContainer({ containerId: ignoresSignal, timeout: 1n });
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
@@ -176,16 +176,16 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
 
   test("users, groups, capabilities, read-only roots and mounts are as asked", async () => {
     const pod = await runPod(host);
-    const folder = join(host.dir, "volume");
-    mkdirSync(folder);
-    writeFileSync(join(folder, "greeting"), "hi from the host");
+    const directory = join(host.dir, "volume");
+    mkdirSync(directory);
+    writeFileSync(join(directory, "greeting"), "hi from the host");
     const id = await startContainer(
       host,
       pod,
       "id; cat /data/greeting; echo; (echo x > /data/no) 2>&1; (echo x > /no) 2>&1; grep CapBnd /proc/self/status; grep NoNewPrivs /proc/self/status; echo x > /rw/yes",
       {
         mounts: [
-          { containerPath: "/data", hostPath: folder, readonly: true },
+          { containerPath: "/data", hostPath: directory, readonly: true },
           { containerPath: "/rw", hostPath: join(host.dir, "made") },
         ],
         linux: {
@@ -243,15 +243,15 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     expect(podStats.stats?.linux?.containers.length).toBe(1);
     const { descriptors } = await host.runtime.listMetricDescriptors({});
     const { podMetrics } = await host.runtime.listPodSandboxMetrics({});
-    const told = podMetrics.find((p) => p.podSandboxId === pod.id)!;
-    const metrics = [...told.metrics, ...told.containerMetrics.flatMap((c) => c.metrics)];
+    const reported = podMetrics.find((p) => p.podSandboxId === pod.id)!;
+    const metrics = [...reported.metrics, ...reported.containerMetrics.flatMap((c) => c.metrics)];
     expect(descriptors.filter(({ name }) => !metrics.some((m) => m.name === name))).toEqual([]);
     for (const { name, labelValues } of metrics)
       expect(descriptors.find((d) => d.name === name)?.labelKeys).toHaveLength(labelValues.length);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
-  test.each([true, false])("a container that exceeds its memory limit is OOMKilled (with conmon's marker: %p)", async (told) => {
+  test.each([true, false])("a container that exceeds its memory limit is OOMKilled (with conmon's marker: %p)", async (reported) => {
     const pod = await runPod(host);
     const config = {
       metadata: { name: "greedy", attempt: 0 },
@@ -262,7 +262,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     };
     const { containerId } = await host.runtime.createContainer({ podSandboxId: pod.id, config, sandboxConfig: pod.config } as never);
     // conmon's OOM marker, which may also be written too late.
-    if (!told) symlinkSync("/nowhere/at/all", join(layout.containerDir(host.options, containerId), "oom"));
+    if (!reported) symlinkSync("/nowhere/at/all", join(layout.containerDir(host.options, containerId), "oom"));
     await host.runtime.startContainer({ containerId });
     const status = await ended(host, containerId);
     expect([status.exitCode, status.reason]).toEqual([137, "OOMKilled"]);
@@ -327,7 +327,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const containerId = await startContainer(host, pod, "sleep 1000");
     const stop = new AbortController();
     const open = Promise.withResolvers<void>();
-    const told = (async () => {
+    const reported = (async () => {
       for await (const event of host.runtime.getContainerEvents({}, { signal: stop.signal })) {
         open.resolve();
         if (event.containerId === containerId && event.containerEventType === ContainerEventType.CONTAINER_STOPPED_EVENT)
@@ -338,7 +338,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const other = await runPod(host);
     await open.promise;
     await host.runtime.stopPodSandbox({ podSandboxId: pod.id });
-    expect(await told).toBe(PodSandboxState.SANDBOX_NOTREADY);
+    expect(await reported).toBe(PodSandboxState.SANDBOX_NOTREADY);
     stop.abort();
     for (const { id } of [pod, other]) await host.runtime.removePodSandbox({ podSandboxId: id });
   });

@@ -44,10 +44,10 @@ describe.skipIf(lacks(...containers))("the machine is safe from containers that 
     const security = { capabilities: { addCapabilities: ["SYS_ADMIN"] }, noNewPrivs: false };
     const id = await startContainer(host, pod, script, { linux: { securityContext: security } } as ContainerInit);
     await ended(host, id);
-    const said = (await logOf(host, id)).split("\n");
-    expect(said[0]).toBe(`kubun-${host.id} (enforce)`);
-    expect(said).toContainEqual(expect.stringMatching(/mount: .*Permission denied/));
-    expect(said.filter((line) => ["mine", "sees", "signals"].includes(line))).toEqual(["mine", "sees", "signals"]);
+    const logLines = (await logOf(host, id)).split("\n");
+    expect(logLines[0]).toBe(`kubun-${host.id} (enforce)`);
+    expect(logLines).toContainEqual(expect.stringMatching(/mount: .*Permission denied/));
+    expect(logLines.filter((line) => ["mine", "sees", "signals"].includes(line))).toEqual(["mine", "sees", "signals"]);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 

@@ -7,11 +7,11 @@ import { TestHost } from "./testing/host.ts";
 import { runPod, startContainer, until } from "./testing/pods.ts";
 
 /** A runtime in a PID namespace of its own, whose first process only waits. */
-async function serveUnderIdler(host: TestHost): Promise<AsyncDisposable> {
+async function serveWithoutReaper(host: TestHost): Promise<AsyncDisposable> {
   const serve = [process.execPath, join(import.meta.dir, "testing/serve.ts"), JSON.stringify(host.options)];
-  const idler = `Bun.spawn(${JSON.stringify(serve)}, { stdio: ["ignore", "inherit", "inherit"] })`;
+  const idleInit = `Bun.spawn(${JSON.stringify(serve)}, { stdio: ["ignore", "inherit", "inherit"] })`;
   const namespaces = ["unshare", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"];
-  const child = Bun.spawn([...namespaces, process.execPath, "-e", idler], { stdout: "pipe", stderr: "ignore" });
+  const child = Bun.spawn([...namespaces, process.execPath, "-e", idleInit], { stdout: "pipe", stderr: "ignore" });
   const { value } = await child.stdout.getReader().read();
   expect(new TextDecoder().decode(value)).toBe("ready\n");
   host.connect();
@@ -43,7 +43,7 @@ test.skipIf(lacks(...containers))(
   "a container exits even if an exec'd command in it has lost its parent",
   async () => {
     await using host = new TestHost();
-    await using _ = await serveUnderIdler(host);
+    await using _ = await serveWithoutReaper(host);
     await host.busybox();
     const pod = await runPod(host);
     const containerId = await startContainer(host, pod, "sleep 600");

@@ -106,7 +106,7 @@ function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<strin
       if (ours.length < files.length || !existsSync(dir)) continue;
       for (const name of entries(dir)) rmSync(join(dir, name), { force: true });
       rmdirSync(dir);
-      if (ipam.dataDir === undefined) for (const folder of [home, dirname(home)]) removeEmpty(folder);
+      if (ipam.dataDir === undefined) for (const directory of [home, dirname(home)]) removeEmpty(directory);
     }
   } catch (error) {
     log.warn("Failed to release pod IP addresses", { err: message(error) });

@@ -1,4 +1,4 @@
-// Resolves APIServices to the endpoints of aggregated API servers.
+// Resolves APIServices to the endpoints of aggregated API servers (upstream's ServiceResolver).
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { type Collections, endpointOf } from "../webhooks/client.ts";

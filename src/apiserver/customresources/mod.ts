@@ -1,4 +1,5 @@
-// Serves custom resources. The implementation, in definitions.ts, is loaded with the first CRD.
+// Serves custom resources (upstream's apiextensions-apiserver).
+// The implementation, in definitions.ts, is loaded with the first CRD.
 import type { GroupVersionResource } from "../../api/object.ts";
 import { twinOf } from "../../api/rules/calico-groups.ts";
 import type { Registry } from "../registry/registry.ts";

@@ -1,4 +1,4 @@
-// kubun.cluster.v1.FlowLogs: asks every node's kubelet, on behalf of a caller who may list the pods.
+// kubun.cluster.v1.FlowLogs, in place of Calico's Goldmane. It queries every node's kubelet for a caller who may list pods.
 import type * as core from "../../api/gen/core/v1.ts";
 import { StatusError } from "../../api/status.ts";
 import { pods } from "../../client/resources.ts";

@@ -1,5 +1,5 @@
 // The generic CREATE and UPDATE, which run the pipeline and store the result (k8s.io/apiserver/pkg/registry/rest and
-// .../generic/registry).
+// genericregistry.Store).
 
 import { differsOnlyInManagerTimes } from "../../api/apply/mod.ts";
 import { copy, deepEqual } from "../../api/equal.ts";

@@ -1,5 +1,5 @@
-// Reads and writes of the store, and the watch cache over all of it: one range
-// and one watch on the whole prefix feed every collection's bucket.
+// Reads and writes etcd, and keeps the watch caches (upstream's Cacher). One range and one watch on the whole prefix
+// feed every collection's cache.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KubeObject } from "../../api/object.ts";

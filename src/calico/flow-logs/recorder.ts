@@ -1,4 +1,5 @@
-// Records the connections of a node's pods. It changes no packet's fate, and works with or without policies.
+// The flow log collector, which records the connections of a node's pods. It never drops or changes a packet, and works
+// with or without policies.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import type { ApiTransport } from "../../client/transport.ts";

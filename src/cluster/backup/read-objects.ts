@@ -81,12 +81,12 @@ async function readFiles(dir: { path: string }, note: (line: string) => void): P
 }
 
 /** Connects to the first control plane that has a quorum. */
-async function answering(readers: readonly StoreReader[], prefix: string): Promise<StoreReader> {
+async function connectWithQuorum(readers: readonly StoreReader[], prefix: string): Promise<StoreReader> {
   return Promise.any(readers.map((reader) => reader.range(Buffer.from(prefix), { countOnly: true }).then(() => reader)));
 }
 
 export const isServed = (cluster: ClusterFile): Promise<boolean> =>
-  answering(storeReaders(cluster.runDir), prefixOf(cluster)).then(
+  connectWithQuorum(storeReaders(cluster.runDir), prefixOf(cluster)).then(
     () => true,
     () => false,
   );
@@ -94,7 +94,7 @@ export const isServed = (cluster: ClusterFile): Promise<boolean> =>
 /** @param note receives progress messages for the user */
 export async function* readObjects(dir: { path: string }, cluster: ClusterFile, note: (line: string) => void): AsyncGenerator<Objects> {
   const prefix = prefixOf(cluster);
-  const running = await answering(storeReaders(cluster.runDir), prefix).catch((error: AggregateError) => error);
+  const running = await connectWithQuorum(storeReaders(cluster.runDir), prefix).catch((error: AggregateError) => error);
   if (!(running instanceof AggregateError)) return yield* readPages(running, prefix);
   if (cluster.etcd) {
     const { EtcdClient } = await import("../../client/etcd-grpc.ts");

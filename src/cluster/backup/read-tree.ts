@@ -8,7 +8,7 @@ import { type Data, type Entry, type EntryContent, isForeign } from "./state.ts"
 const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY } = constants;
 const SEEK_DATA = 3;
 const SEEK_HOLE = 4;
-const PIECE = 2 ** 20;
+const CHUNK_SIZE = 2 ** 20;
 
 const below = (dir: Uint8Array | string, name: Uint8Array): Buffer => Buffer.concat([Buffer.from(dir), Buffer.from("/"), name]);
 
@@ -27,8 +27,8 @@ function nextExtent(fd: number, from: number, size: number): [start: number, end
 function* readData(fd: number, size: number): Generator<Data> {
   for (let at = 0; at < size; ) {
     const [start, end] = nextExtent(fd, at, size);
-    for (let offset = start; offset < end; offset += PIECE)
-      yield { type: "data", offset, bytes: readAt(fd, offset, Math.min(PIECE, end - offset)) };
+    for (let offset = start; offset < end; offset += CHUNK_SIZE)
+      yield { type: "data", offset, bytes: readAt(fd, offset, Math.min(CHUNK_SIZE, end - offset)) };
     at = end;
   }
 }

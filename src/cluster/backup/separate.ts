@@ -44,7 +44,7 @@ export function retainSharedData(objects: readonly StoredObject[], prefix: strin
   });
 }
 
-function disconnected(node: core.Node): core.Node | undefined {
+function withoutAddresses(node: core.Node): core.Node | undefined {
   const { [MACHINE_ADDRESS]: address, ...annotations } = node.metadata.annotations ?? {};
   if (address === undefined) return undefined;
   const { [MACHINE_LABEL]: _, ...labels } = node.metadata.labels ?? {};
@@ -63,5 +63,5 @@ function disconnected(node: core.Node): core.Node | undefined {
  */
 export function disconnectMachines(objects: readonly StoredObject[], prefix: string, ownNode: string): StoredObject[] {
   const isOtherNode = (path: string): boolean => path.startsWith("minions/") && path !== `minions/${ownNode}`;
-  return objects.map((object) => (isOtherNode(pathOf(object, prefix)) ? edited(object, disconnected) : object));
+  return objects.map((object) => (isOtherNode(pathOf(object, prefix)) ? edited(object, withoutAddresses) : object));
 }

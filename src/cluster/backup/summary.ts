@@ -7,7 +7,7 @@ const volumeDir = new RegExp(`^${NODE_DIR}/volumes/([^/]+)$`);
 
 export const plural = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
 
-const some = (names: readonly string[]): string => `${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}`;
+const abbreviateList = (names: readonly string[]): string => `${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}`;
 
 export class Summary {
   #objects = 0;
@@ -38,22 +38,22 @@ export class Summary {
     return `${plural(this.#objects, "object")}${this.#hasVolumes ? ` and ${plural(this.#local.size, "volume")}` : ""}`;
   }
 
-  #elsewhere(): string[] {
+  #externalVolumes(): string[] {
     const names = this.#volumes.filter((name) => !this.#local.has(name));
     const where = "it is outside this data directory, such as on a joined machine or with a CSI driver";
     return names.length > 0
-      ? [`The data of ${plural(names.length, "volume")} is not in the backup, because ${where}: ${some(names)}.`]
+      ? [`The data of ${plural(names.length, "volume")} is not in the backup, because ${where}: ${abbreviateList(names)}.`]
       : [];
   }
 
   backupNotes(isRunning: boolean): string[] {
     const left = `The data of ${plural(this.#local.size, "volume")} is not in the backup; --volumes includes it.`;
     const live = "Volumes were copied file by file while pods ran; for a consistent copy of a database, stop its pods first.";
-    return [...(this.#local.size === 0 ? [] : !this.#hasVolumes ? [left] : isRunning ? [live] : []), ...this.#elsewhere()];
+    return [...(this.#local.size === 0 ? [] : !this.#hasVolumes ? [left] : isRunning ? [live] : []), ...this.#externalVolumes()];
   }
 
   restoreNotes(): string[] {
-    const empty = `The backup was taken without --volumes, so these volumes are empty: ${some([...this.#local])}.`;
-    return [...(this.#local.size > 0 && !this.#hasVolumes ? [empty] : []), ...this.#elsewhere()];
+    const empty = `The backup was taken without --volumes, so these volumes are empty: ${abbreviateList([...this.#local])}.`;
+    return [...(this.#local.size > 0 && !this.#hasVolumes ? [empty] : []), ...this.#externalVolumes()];
   }
 }

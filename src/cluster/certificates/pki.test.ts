@@ -7,13 +7,13 @@ import { Pki } from "./pki.ts";
 
 const spec = { name: "apiserver", commonName: "kube-apiserver", hosts: ["localhost", "127.0.0.1"] };
 
-async function folder(): Promise<{ dir: string; pki: Pki } & Disposable> {
+async function tempDir(): Promise<{ dir: string; pki: Pki } & Disposable> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-pki-"));
   return { dir, pki: Pki.open(dir), [Symbol.dispose]: () => rmSync(dir, { recursive: true, force: true }) };
 }
 
 test("a certificate is kept while it covers the requested names, and only the owner can read keys", async () => {
-  using at = await folder();
+  using at = await tempDir();
   const first = at.pki.leaf(spec);
   expect(Pki.open(at.dir).leaf(spec)).toEqual(first);
   const wider = at.pki.leaf({ ...spec, hosts: [...spec.hosts, "example.test"] });
@@ -24,7 +24,7 @@ test("a certificate is kept while it covers the requested names, and only the ow
 });
 
 test("a certificate left incomplete by a killed start or a power cut is reissued", async () => {
-  using at = await folder();
+  using at = await tempDir();
   const good = (pair: { cert: string }) => new X509Certificate(pair.cert).verify(new X509Certificate(at.pki.ca.cert).publicKey);
   at.pki.leaf(spec);
   at.pki.leaf({ name: "other", commonName: "other" });
@@ -45,7 +45,7 @@ test("a certificate left incomplete by a killed start or a power cut is reissued
 });
 
 test("a key that an earlier version wrote as PKCS#8 becomes readable for Java, and its certificate stays", async () => {
-  using at = await folder();
+  using at = await tempDir();
   const made = at.pki.leaf(spec);
   const file = join(at.dir, "apiserver.key");
   const pkcs8 = createPrivateKey(made.key).export({ type: "pkcs8", format: "pem" }) as string;
@@ -57,7 +57,7 @@ test("a key that an earlier version wrote as PKCS#8 becomes readable for Java, a
 });
 
 test("a replaceable CA that a power cut left incomplete is recreated", async () => {
-  using at = await folder();
+  using at = await tempDir();
   const open = async () => Pki.renewable(join(at.dir, "front-proxy"), "front-proxy-ca").ca.cert;
   const first = await open();
   expect(await open()).toBe(first);
@@ -68,7 +68,7 @@ test("a replaceable CA that a power cut left incomplete is recreated", async () 
 });
 
 test("certificates issued while the clock was ahead are valid after it is corrected", async () => {
-  using at = await folder();
+  using at = await tempDir();
   const HOUR = 3_600_000;
   for (const { cert } of [at.pki.ca, at.pki.leaf(spec)])
     expect(Date.parse(new X509Certificate(cert).validFrom)).toBeLessThan(Date.now() - 14 * HOUR);

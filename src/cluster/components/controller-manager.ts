@@ -9,7 +9,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
 import { enabledControllers, unimplementedWarnings } from "../../controllers/table.ts";
 import { portOptions } from "../model/port-settings.ts";
-import { type ComponentFlags, managed, naming, resolveArguments, type Warn } from "./model/arguments.ts";
+import { type ComponentFlags, managed, withFieldInErrors, resolveArguments, type Warn } from "./model/arguments.ts";
 import { ofOwnProcess } from "./model/shared-process.ts";
 import { each } from "./model/unused-flags.ts";
 import { unusedManagerFlags } from "./upstream/controller-manager.ts";
@@ -57,7 +57,7 @@ export function checkControllers(controllers: readonly string[], gates: FeatureG
 
 /** Converts --controller-manager-arg to options. Throws a UsageError that names the argument. */
 export function configureControllers(args: readonly string[], cluster: Features, warn: Warn) {
-  return naming(managerFlags, async () => {
+  return withFieldInErrors(managerFlags, async () => {
     const { values, given, settings } = await resolveArguments(managerFlags, args, cluster, warn);
     checkControllers(values.controllers, gatesOf(settings), warn);
     const flag = "use-service-account-credentials";

@@ -8,7 +8,7 @@ import { CredentialProviders } from "../../kubelet/images/providers.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
 import { SysctlAllowlist } from "../../pod/sysctls.ts";
 import { checkNodeLabel } from "../model/node-spec.ts";
-import { type ComponentFlags, managed, naming, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
+import { type ComponentFlags, managed, withFieldInErrors, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
 import { each } from "./model/unused-flags.ts";
 import { kubeletConfig, unusedKubeletFlags } from "./upstream/kubelet.ts";
 
@@ -60,7 +60,7 @@ export function credentialProvidersOf(o: Settings<typeof flags>): CredentialProv
  * @param args without `config`, as `expandConfig` returns them
  */
 export function configureKubelet(args: readonly string[], cluster: Features, warn: Warn) {
-  return naming(kubeletFlags, async () => {
+  return withFieldInErrors(kubeletFlags, async () => {
     const { values, given, settings } = await resolveArguments(kubeletFlags, args, cluster, warn);
     try {
       for (const label of Object.entries(settings.nodeLabels ?? {})) checkNodeLabel(label.join("="));

@@ -2,7 +2,7 @@
 import type { Features } from "../../api/features/gates.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { configureKubelet, kubeletFlags } from "./kubelet.ts";
-import { type ComponentFlags, expandConfig, naming, type Warn } from "./model/arguments.ts";
+import { type ComponentFlags, expandConfig, withFieldInErrors, type Warn } from "./model/arguments.ts";
 import { locatePaths } from "./model/paths.ts";
 import { configureProxy, proxyFlags } from "./proxy.ts";
 
@@ -15,7 +15,7 @@ export async function expandNodeArguments(
   warn: Warn,
 ): Promise<NodeArguments> {
   const expand = (c: ComponentFlags, args: readonly string[] | undefined, inline: object | undefined) =>
-    naming(c, () => expandConfig(c, locatePaths(c, args ?? [], dataDir), inline, warn));
+    withFieldInErrors(c, () => expandConfig(c, locatePaths(c, args ?? [], dataDir), inline, warn));
   return {
     kubeletArgs: await expand(kubeletFlags, spec.kubeletArgs, spec.kubeletConfig),
     proxyArgs: await expand(proxyFlags, spec.proxyArgs, spec.proxyConfig),

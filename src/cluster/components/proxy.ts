@@ -4,7 +4,7 @@ import { bool, choice, lenient, type Option, text } from "../../api/options/opti
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
-import { type ComponentFlags, managed, naming, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
+import { type ComponentFlags, managed, withFieldInErrors, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
 import { each } from "./model/unused-flags.ts";
 import { proxyConfig, unusedProxyFlags } from "./upstream/proxy.ts";
 
@@ -51,7 +51,7 @@ export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
  * @param args without `config`, as `expandConfig` returns them
  */
 export function configureProxy(args: readonly string[], cluster: Features, warn: Warn): Promise<ProxyOverrides> {
-  return naming(proxyFlags, async () => {
+  return withFieldInErrors(proxyFlags, async () => {
     const { values, given, settings } = await resolveArguments(proxyFlags, args, cluster, warn);
     checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
     const addresses = (flag: "metrics-bind-address" | "healthz-bind-address") =>

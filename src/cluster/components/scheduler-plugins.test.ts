@@ -12,13 +12,13 @@ test("the example plugin picks the cheapest node within a pod's budget", async (
   const plugins = await loadPlugins([example("prices.ts")]);
   const at = (name: string, price?: string) => node(name, price ? { labels: { "example.com/price": price } } : {});
   await using c = await clusterWith({ configuration, plugins }, at("gold", "9"), at("silver"), at("tin", "2"));
-  const thrifty = (name: string, limit: string) => {
+  const cheapPod = (name: string, limit: string) => {
     const made = pod(name, { spec: { schedulerName: "thrifty" } });
     return { ...made, metadata: { ...made.metadata, annotations: { "example.com/most-to-pay": limit } } };
   };
-  await c.create(thrifty("web", "6"));
+  await c.create(cheapPod("web", "6"));
   expect(await c.bound("web")).toBe("tin");
-  await c.create(thrifty("poor", "1"));
+  await c.create(cheapPod("poor", "1"));
   expect((await c.refused("poor")).message).toStartWith("0/3 nodes are available: 3 node(s) were too expensive.");
 });
 

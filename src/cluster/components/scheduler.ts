@@ -7,7 +7,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { Scheduler, SchedulerOptions } from "../../scheduler/mod.ts";
 import { schedulerOptions } from "../../scheduler/settings.ts";
 import { portOptions } from "../model/port-settings.ts";
-import { type ComponentFlags, expandConfig, naming, resolveArguments, splitArgument, type Warn } from "./model/arguments.ts";
+import { type ComponentFlags, expandConfig, withFieldInErrors, resolveArguments, splitArgument, type Warn } from "./model/arguments.ts";
 import { parseConfig } from "./model/component-config.ts";
 import { ofOwnProcess } from "./model/shared-process.ts";
 import { loadPlugins, pluginFlag } from "./scheduler-plugins.ts";
@@ -48,7 +48,7 @@ export function configureScheduler(
   cluster: Features,
   warn: Warn,
 ): Promise<SchedulerFactory> {
-  return naming(schedulerFlags, async () => {
+  return withFieldInErrors(schedulerFlags, async () => {
     const expanded = await expandConfig(schedulerFlags, args, inline, warn);
     const { values, settings } = await resolveArguments(schedulerFlags, expanded, cluster, warn);
     const file = args.map(splitArgument).findLast(([name]) => name === "config")?.[1];

@@ -31,7 +31,7 @@ async function balancer(backends: readonly Backend[], states: Record<string, Sta
   const b = new Balancer({
     listen: { host: "127.0.0.1", port: 0 },
     backends,
-    look({ name }, signal) {
+    probe({ name }, signal) {
       if (states[name] === "ready") return Promise.resolve();
       if (states[name] === "refuses") return Promise.reject(Object.assign(new Error("refused"), { code: "ECONNREFUSED" }));
       return new Promise((_, failed) => signal.addEventListener("abort", () => failed(signal.reason as Error)));
@@ -57,14 +57,14 @@ async function client(b: Balancer): Promise<Client> {
     socket.once("data", (bytes) => done(String(bytes)));
     socket.once("error", failed);
   });
-  const told: Client = { name, socket, over: false, ended: Promise.resolve() };
-  told.ended = new Promise((done) =>
+  const connection: Client = { name, socket, over: false, ended: Promise.resolve() };
+  connection.ended = new Promise((done) =>
     socket.once("close", () => {
-      told.over = true;
+      connection.over = true;
       done();
     }),
   );
-  return told;
+  return connection;
 }
 
 const names = async (b: Balancer, n: number) => new Set((await Promise.all(Array.from({ length: n }, () => client(b)))).map((c) => c.name));
@@ -95,23 +95,23 @@ test("a frozen server gets no new connections, and its existing ones are closed"
 
 test("probes delayed by local load close no connections", async () => {
   const backends = [await apiserver("a"), await apiserver("b")];
-  let looks = 0;
-  const patience = 10;
+  let probes = 0;
+  const probeTimeout = 10;
   const b = new Balancer({
     listen: { host: "127.0.0.1", port: 0 },
     backends,
-    patience,
-    async look({ name }) {
-      if (name === "b" || looks++ === 0) return;
-      await Bun.sleep(3 * patience);
+    probeTimeout,
+    async probe({ name }) {
+      if (name === "b" || probes++ === 0) return;
+      await Bun.sleep(3 * probeTimeout);
       throw new Error("timed out");
     },
   });
   await b.start();
   undo.push(() => b.stop());
-  await until("a look at each", () => looks > 0);
+  await until("a look at each", () => probes > 0);
   const clients = [await client(b), await client(b)];
-  await until("more looks in vain", () => looks > 3);
+  await until("more looks in vain", () => probes > 3);
   expect(clients.map((c) => c.over)).toEqual([false, false]);
 });
 
@@ -122,8 +122,8 @@ test("a server that misses probes but answers clients keeps its connections four
   const b = new Balancer({
     listen: { host: "127.0.0.1", port: 0 },
     backends: [busy, other],
-    patience: 60_000,
-    async look({ name }) {
+    probeTimeout: 60_000,
+    async probe({ name }) {
       if (name === "other" || !served || served.over) return;
       for (const socket of busy.sockets) socket.write("an answer");
       await once(served.socket, "data");
@@ -145,9 +145,9 @@ test("a silent server that is starved of CPU keeps its connections until it is f
   const b = new Balancer({
     listen: { host: "127.0.0.1", port: 0 },
     backends,
-    patience: 60_000,
+    probeTimeout: 60_000,
     isBusy: () => missed <= 12,
-    async look({ name }) {
+    async probe({ name }) {
       if (name === "other" || !served || served.over) return;
       missed++;
       throw new DOMException("timed out", "TimeoutError");

@@ -23,9 +23,9 @@ const FAILURE_THRESHOLD = 2;
  * Weight of a probe timeout while the server still answers clients. Disconnecting them would leave the outcome of their
  * writes unknown.
  */
-const BUSY_STRIKE = 0.25;
+const BUSY_WEIGHT = 0.25;
 /** Weight of a failed probe while the server waits for CPU or disk, which gives it about half a minute. */
-const STARVED_STRIKE = 1 / 16;
+const STARVED_WEIGHT = 1 / 16;
 /** Milliseconds. */
 const CONNECT_TIMEOUT = 2000;
 
@@ -41,20 +41,20 @@ export interface BalancerOptions {
   otherHosts?: readonly string[] | undefined;
   backends: readonly Backend[];
   /** The readiness probe. Rejects if the server is not ready, with the code ECONNREFUSED if it is not listening. */
-  look(backend: Backend, signal: AbortSignal): Promise<void>;
+  probe(backend: Backend, signal: AbortSignal): Promise<void>;
   /** Whether a server's process has work to do right now. One that is frozen or partitioned has none. */
   isBusy?(backend: Backend): boolean;
   /** The probe timeout in milliseconds. Default 1000. */
-  patience?: number;
+  probeTimeout?: number;
 }
 
 interface Target extends Backend {
   /** Whether the last probe succeeded. */
   ready: boolean;
   /** Consecutive failed probes, weighted. */
-  strikes: number;
+  failures: number;
   /** Whether it has sent data to a client since the last probe began. */
-  spoke: boolean;
+  hasSentData: boolean;
   /** The close function of each open connection. */
   connections: Set<() => void>;
 }
@@ -70,7 +70,7 @@ export class Balancer implements Component {
 
   constructor(options: BalancerOptions) {
     this.#options = options;
-    this.#backends = options.backends.map((b) => ({ ...b, ready: false, strikes: 0, spoke: false, connections: new Set() }));
+    this.#backends = options.backends.map((b) => ({ ...b, ready: false, failures: 0, hasSentData: false, connections: new Set() }));
   }
 
   get port(): number {
@@ -148,7 +148,7 @@ export class Balancer implements Component {
       if (client.destroyed) return end();
       client.pipe(upstream).pipe(client);
       upstream.on("data", () => {
-        backend.spoke = true;
+        backend.hasSentData = true;
       });
     });
   }
@@ -159,42 +159,42 @@ export class Balancer implements Component {
 
   async #watch(backend: Target): Promise<void> {
     const { signal } = this.#stop;
-    const { patience = PROBE_TIMEOUT } = this.#options;
+    const { probeTimeout = PROBE_TIMEOUT } = this.#options;
     for (let seen = false; !signal.aborted; ) {
       const began = performance.now();
-      backend.spoke = false;
+      backend.hasSentData = false;
       try {
-        await this.#options.look(backend, AbortSignal.any([signal, AbortSignal.timeout(patience)]));
+        await this.#options.probe(backend, AbortSignal.any([signal, AbortSignal.timeout(probeTimeout)]));
         if (!backend.ready) log.info("An API server is ready", { name: backend.name });
         backend.ready = true;
-        backend.strikes = 0;
+        backend.failures = 0;
         seen = true;
       } catch (error) {
         if (signal.aborted) return;
-        this.#failed(backend, error as NodeJS.ErrnoException, performance.now() - began > patience * OVERRUN_FACTOR);
+        this.#failed(backend, error as NodeJS.ErrnoException, performance.now() - began > probeTimeout * OVERRUN_FACTOR);
       }
-      const probeSoon = seen ? backend.strikes > 0 && backend.strikes < FAILURE_THRESHOLD : backend.strikes <= MAX_FAST_PROBES;
+      const probeSoon = seen ? backend.failures > 0 && backend.failures < FAILURE_THRESHOLD : backend.failures <= MAX_FAST_PROBES;
       await delay(probeSoon ? FAST_PROBE_INTERVAL : PROBE_INTERVAL);
     }
   }
 
-  #strike(backend: Target, error: Error): number {
-    if (this.#options.isBusy?.(backend)) return STARVED_STRIKE;
-    return backend.spoke && error.name === "TimeoutError" ? BUSY_STRIKE : 1;
+  #failureWeight(backend: Target, error: Error): number {
+    if (this.#options.isBusy?.(backend)) return STARVED_WEIGHT;
+    return backend.hasSentData && error.name === "TimeoutError" ? BUSY_WEIGHT : 1;
   }
 
   #failed(backend: Target, error: NodeJS.ErrnoException, late: boolean): void {
     const refused = error.code === "ECONNREFUSED" || error.code === "ConnectionRefused";
-    if (refused) backend.strikes += FAILURE_THRESHOLD;
-    else if (!late) backend.strikes += this.#strike(backend, error);
+    if (refused) backend.failures += FAILURE_THRESHOLD;
+    else if (!late) backend.failures += this.#failureWeight(backend, error);
     if (backend.ready)
       log.warn("An API server is not ready; sending new connections to the others", { name: backend.name, err: error.message });
     backend.ready = false;
     // During a partition its clients would hang forever. Disconnecting them helps only if another server is ready.
     const others = this.#backends.some((b) => b.ready);
     // When all servers fail, they share a cause, so the first to recover must not get the others disconnected.
-    if (!others && !refused && backend.connections.size > 0) backend.strikes = 0;
-    if (backend.strikes < FAILURE_THRESHOLD || backend.connections.size === 0 || !others) return;
+    if (!others && !refused && backend.connections.size > 0) backend.failures = 0;
+    if (backend.failures < FAILURE_THRESHOLD || backend.connections.size === 0 || !others) return;
     log.warn("Closing the connections to an unresponsive API server", { name: backend.name, connections: backend.connections.size });
     this.#closeConnections(backend);
   }

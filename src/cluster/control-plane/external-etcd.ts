@@ -10,7 +10,7 @@ const STARTUP_TIMEOUT = 4000;
 const PROBE_TIMEOUT = 2000;
 
 /** Rejects within seconds if etcd does not respond. */
-export async function lookAt(settings: EtcdSettings): Promise<void> {
+export async function probeEtcd(settings: EtcdSettings): Promise<void> {
   const store = new ExternalEtcd(settings);
   await store.start();
   await store.stop();

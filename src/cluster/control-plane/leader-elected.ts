@@ -5,7 +5,7 @@ import { logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 
 /** The timeout for releasing the lease, in milliseconds. */
-const RELEASE = 1000;
+const RELEASE_TIMEOUT = 1000;
 
 export interface LeaderElectedOptions {
   name: string;
@@ -64,7 +64,7 @@ export class LeaderElected implements Component {
     await this.#component?.stop();
     this.#stop.abort();
     // Without a quorum the lease cannot be released, so it expires.
-    await waitAtMost(this.#running, RELEASE);
+    await waitAtMost(this.#running, RELEASE_TIMEOUT);
   }
 
   async #run(Elector: typeof import("../../client/leaderelection.ts").LeaderElector, identity: string): Promise<void> {

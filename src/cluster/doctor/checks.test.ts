@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { judge } from "./checks.ts";
+import { evaluate } from "./checks.ts";
 import type { Facts } from "./facts.ts";
 import { canStart } from "./finding.ts";
 
@@ -98,14 +98,14 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
 ];
 
 test("a machine that meets all requirements can start a cluster", () => {
-  const checks = judge(good);
+  const checks = evaluate(good);
   expect(checks.filter((c) => c.state !== "ok")).toEqual([]);
   expect(canStart(checks)).toBe(true);
 });
 
 for (const [name, state, facts, message, fix] of rows) {
   test(`${name}: ${message} (${state})`, () => {
-    const checks = judge({ ...good, ...facts });
+    const checks = evaluate({ ...good, ...facts });
     const check = checks.find((c) => c.name === name)!;
     expect(check.state as string).toBe(state);
     expect(check.message).toContain(message);

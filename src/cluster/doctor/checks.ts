@@ -11,7 +11,7 @@ const OPEN_FILES = 4096;
 const rules: readonly Rule<Facts>[] = [
   {
     name: "root",
-    judge: ({ root, rootless, sudoCommand }) => {
+    evaluate: ({ root, rootless, sudoCommand }) => {
       if (root) return ok("this user is root");
       if (rootless?.length === 0) return ok("this user can run a node without root");
       return missing("a node needs root, or what is listed as rootless; 'kubun up --control-plane-only' does not", sudoCommand);
@@ -20,7 +20,7 @@ const rules: readonly Rule<Facts>[] = [
   ...nodeRules,
   {
     name: "containerd",
-    judge: ({ containerd }) =>
+    evaluate: ({ containerd }) =>
       ({
         running: ok("running; a cluster uses it only with --container-runtime-endpoint"),
         installed: ok("installed, for --runtime containerd"),
@@ -29,21 +29,21 @@ const rules: readonly Rule<Facts>[] = [
   },
   {
     name: "networks",
-    judge: ({ networks }) => {
+    evaluate: ({ networks }) => {
       if ("error" in networks) return missing(networks.error);
       return ok([`pods ${networks.podCidr}, services ${networks.serviceCidr}`, ...networks.notes].join("; "));
     },
   },
   {
     name: "port",
-    judge: ({ running, port: { wanted, holder } }) => {
+    evaluate: ({ running, port: { wanted, holder } }) => {
       if (running) return ok(`the cluster runs at ${running}`);
       return holder ? ok(`${holder} uses port ${wanted}; the apiserver gets the next free port`) : ok(`${wanted} is free`);
     },
   },
   {
     name: "firewall",
-    judge: ({ root, firewall }) => {
+    evaluate: ({ root, firewall }) => {
       if (!root) return warning("not tested, which needs root");
       if (!Array.isArray(firewall)) return warning(`cannot be read (${firewall.error}): pods may not reach each other`);
       return firewall.length === 0
@@ -53,26 +53,26 @@ const rules: readonly Rule<Facts>[] = [
   },
   {
     name: "name servers", // wording-ignore: a value of the JSON output
-    judge: ({ nameServers }) =>
+    evaluate: ({ nameServers }) =>
       nameServers.length > 0
         ? ok(nameServers.join(", "))
         : warning("/etc/resolv.conf lists no IPv4 DNS server: pods may not resolve external names"),
   },
   {
     name: "proxy",
-    judge: ({ proxies }) => {
+    evaluate: ({ proxies }) => {
       const names = Object.keys(proxies).filter((n) => !/^no_proxy$/i.test(n));
       return ok(names.length > 0 ? `images are pulled through the proxy in ${names.join(", ")}` : "none is set");
     },
   },
   {
     name: "clock",
-    judge: ({ clockError }) =>
+    evaluate: ({ clockError }) =>
       clockError ? missing(clockError, "sudo timedatectl set-ntp true") : ok("within the validity of the certificates"),
   },
   {
     name: "kubectl",
-    judge: ({ kubectl, kubernetesVersion }) => {
+    evaluate: ({ kubectl, kubernetesVersion }) => {
       // kubectl may be one minor version older or newer than the cluster, by upstream's policy.
       const served = (kubernetesVersion ? [kubernetesVersion] : kubernetesVersions).map(minorOf);
       const [oldest, newest] = [served[0]! - 1, served.at(-1)! + 1];
@@ -85,7 +85,7 @@ const rules: readonly Rule<Facts>[] = [
   },
   {
     name: "limits",
-    judge: ({ limits }) => {
+    evaluate: ({ limits }) => {
       const low: [text: string, fix: string][] = [];
       if (limits.inotifyInstances < inotify.instances)
         low.push([`fs.inotify.max_user_instances is ${limits.inotifyInstances}`, `fs.inotify.max_user_instances=${inotify.instances}`]);
@@ -103,7 +103,7 @@ const rules: readonly Rule<Facts>[] = [
   },
 ];
 
-export const judge = (facts: Facts): Check[] => [
+export const evaluate = (facts: Facts): Check[] => [
   ...applyRules(rules, facts),
   ...(facts.rootless ?? []).map((check) => ({ ...check, name: "rootless" })),
 ];

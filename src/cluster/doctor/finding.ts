@@ -17,7 +17,7 @@ export interface Check extends Finding {
 
 export interface Rule<Facts> {
   name: string;
-  judge(facts: Facts): Finding;
+  evaluate(facts: Facts): Finding;
 }
 
 export const ok = (message: string): Finding => ({ state: "ok", message });
@@ -25,7 +25,7 @@ export const warning = (message: string, fix?: string): Finding => ({ state: "wa
 export const missing = (message: string, fix?: string): Finding => ({ state: "missing", message, ...(fix ? { fix } : {}) });
 
 export const applyRules = <Facts>(rules: readonly Rule<Facts>[], facts: Facts): Check[] =>
-  rules.map(({ name, judge }) => ({ name, ...judge(facts) }));
+  rules.map(({ name, evaluate }) => ({ name, ...evaluate(facts) }));
 
 /** Whether `kubun up` can start a cluster. */
 export const canStart = (checks: readonly Check[]): boolean => checks.every((c) => c.state !== "missing");

@@ -14,7 +14,7 @@ const minMinorVersions: Readonly<Record<string, number>> = { runc: 1, crun: 4 };
 export const nodeRules: readonly Rule<NodeFacts>[] = [
   {
     name: "programs",
-    judge: ({ missingPackages, installCommand, cniPluginsError }) => {
+    evaluate: ({ missingPackages, installCommand, cniPluginsError }) => {
       if (cniPluginsError) return missing(`containerd cannot use the CNI plugins (${cniPluginsError}): install version 0.8 or later`);
       if (missingPackages.length === 0) return ok("every program that a node runs is installed");
       const list = missingPackages.map((p) => `${p.name} is missing, which ${p.why}`).join("; ");
@@ -23,14 +23,14 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "namespaces",
-    judge: ({ root, namespacesError }) => {
+    evaluate: ({ root, namespacesError }) => {
       if (namespacesError) return missing(`cannot create a pod's namespaces, bridge and veth pair (${namespacesError}); ${IN_CONTAINER}`);
       return root ? ok("a pod's namespaces, bridge and veth pair can be created") : notTested;
     },
   },
   {
     name: "overlayfs",
-    judge: ({ root, overlay, supportsDiskImage }) => {
+    evaluate: ({ root, overlay, supportsDiskImage }) => {
       if (overlay === undefined) return root ? ok("the data directory can hold container images") : notTested;
       if (!overlay.worksOnOwnFs)
         return missing(`cannot mount an overlay in the data directory (${overlay.error}): choose another --data-dir; ${IN_CONTAINER}`);
@@ -44,7 +44,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "cgroups",
-    judge: ({ root, cgroups: { version, controllers, error, rootOccupied } }) => {
+    evaluate: ({ root, cgroups: { version, controllers, error, rootOccupied } }) => {
       if (controllers.length === 0 && version === 1) return missing("no cgroups are mounted", "sudo mount -t cgroup2 none /sys/fs/cgroup");
       if (error) return missing(`cannot create a cgroup (${error}); ${IN_CONTAINER}`);
       if (!controllers.includes("cpu"))
@@ -62,7 +62,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "OCI runtime",
-    judge: ({ ociRuntime }) => {
+    evaluate: ({ ociRuntime }) => {
       if (ociRuntime === undefined) return ok("not tested");
       if ("error" in ociRuntime) return missing(ociRuntime.error);
       const { name, version } = ociRuntime;
@@ -75,7 +75,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "nftables",
-    judge: ({ root, nftablesError, policyRulesError }) => {
+    evaluate: ({ root, nftablesError, policyRulesError }) => {
       const advice = "a node needs nft 1.0.2 or later, and a kernel with nftables and its nat, fib, numgen, hash and reject modules";
       if (nftablesError) return missing(`the rules for Services are rejected (${nftablesError}): ${advice}`);
       if (policyRulesError)
@@ -85,7 +85,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "bridges",
-    judge: ({ bridgeNetfilter }) =>
+    evaluate: ({ bridgeNetfilter }) =>
       ({
         loaded: ok("the kernel module br_netfilter is loaded"),
         loadable: ok("'kubun up' loads the kernel module br_netfilter"),
@@ -98,7 +98,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "SELinux",
-    judge: ({ selinuxEnforcing }) =>
+    evaluate: ({ selinuxEnforcing }) =>
       selinuxEnforcing
         ? warning(
             "SELinux is enforcing. kubun has no SELinux policy, does not label containers or volumes, and ignores seLinuxOptions. If pods fail with 'permission denied', see 'ausearch -m avc', or switch to permissive mode",
@@ -108,7 +108,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "disk",
-    judge: ({ clusterExists, disk: { free, files } }) => {
+    evaluate: ({ clusterExists, disk: { free, files } }) => {
       const text = `${free < GIB ? `${Math.floor(free / MIB)} MiB` : `${(free / GIB).toFixed(1)} GiB`} free for the data directory`;
       const advice = "free some space, or choose a --data-dir on another disk";
       // An existing cluster has to start, so that its user can delete what fills the disk.

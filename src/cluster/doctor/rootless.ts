@@ -54,14 +54,14 @@ const DELEGATE = "/etc/systemd/system/user@.service.d";
 const rules: readonly Rule<RootlessFacts>[] = [
   {
     name: "programs",
-    judge: ({ missingPackages, installCommand }) =>
+    evaluate: ({ missingPackages, installCommand }) =>
       missingPackages.length > 0
         ? missing(`not installed: ${missingPackages.join(", ")}`, installCommand && `sudo ${installCommand}`)
         : ok("installed"),
   },
   {
     name: "user namespaces",
-    judge: ({ kernel, sysctls, userNamespaceError }) => {
+    evaluate: ({ kernel, sysctls, userNamespaceError }) => {
       if (kernel.localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0) return missing(`Linux ${kernel} is older than ${MIN_KERNEL}`);
       if (userNamespaceError === undefined) return ok("allowed");
       return missing(
@@ -72,7 +72,7 @@ const rules: readonly Rule<RootlessFacts>[] = [
   },
   {
     name: "subordinate IDs",
-    judge: ({ user, ids }) =>
+    evaluate: ({ user, ids }) =>
       ids >= MIN_IDS
         ? ok(String(ids))
         : missing(
@@ -82,7 +82,7 @@ const rules: readonly Rule<RootlessFacts>[] = [
   },
   {
     name: "cgroups",
-    judge: ({ user, cgroup }) => {
+    evaluate: ({ user, cgroup }) => {
       if ("chosen" in cgroup)
         return cgroup.isWritable ? ok(cgroup.chosen) : missing(`KUBUN_CGROUP=${cgroup.chosen} is not a cgroup of this user`);
       if (cgroup.version === 1) return missing("systemd delegates only cgroup v2: boot with systemd.unified_cgroup_hierarchy=1");
@@ -100,7 +100,7 @@ const rules: readonly Rule<RootlessFacts>[] = [
   },
   {
     name: "bridges",
-    judge: ({ hasBridgeNetfilter }) =>
+    evaluate: ({ hasBridgeNetfilter }) =>
       hasBridgeNetfilter
         ? ok("br_netfilter is loaded")
         : missing(
@@ -110,7 +110,7 @@ const rules: readonly Rule<RootlessFacts>[] = [
   },
   {
     name: "TUN device",
-    judge: ({ hasTun }) => (hasTun ? ok("usable") : missing("this user cannot open /dev/net/tun", "sudo chmod 666 /dev/net/tun")),
+    evaluate: ({ hasTun }) => (hasTun ? ok("usable") : missing("this user cannot open /dev/net/tun", "sudo chmod 666 /dev/net/tun")),
   },
 ];
 

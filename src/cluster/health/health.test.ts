@@ -66,8 +66,8 @@ test.each([
   [{ ffree: 0 }, ["InodesExhausted"]],
   [{ files: 0, ffree: 0 }, []],
 ])("a file system with %j", (usage, expected) => {
-  const ample = { bsize: 2 ** 20, blocks: 9000, bavail: 8000, files: 9000, ffree: 8000 };
-  expect(codes(usageProblems("/data", { ...ample, ...usage }))).toEqual(expected);
+  const mostlyFree = { bsize: 2 ** 20, blocks: 9000, bavail: 8000, files: 9000, ffree: 8000 };
+  expect(codes(usageProblems("/data", { ...mostlyFree, ...usage }))).toEqual(expected);
 });
 
 test("a node is blamed for sandboxes only if unrelated pods fail and none has succeeded since", () => {

@@ -2,13 +2,18 @@ import { expect, test } from "bun:test";
 import { describeFaults, type Faults, faultChains, forget, formatRate, isNone, none, partition, queueCommands, shape } from "./faults.ts";
 
 const names = (host: number) => ["one", "two", "three", "four"][host]!;
-const told = (faults: Faults) => [0, 1, 2, 3].map((host) => describeFaults(faults, host, names).join("; "));
+const descriptions = (faults: Faults) => [0, 1, 2, 3].map((host) => describeFaults(faults, host, names).join("; "));
 const rules = (faults: Faults) =>
   Object.fromEntries(faultChains(faults, (host) => `kn${host}`).chains.flatMap((c) => (c.rules.length > 0 ? [[c.name, c.rules]] : [])));
 
 test("a partition drops packets between its groups, but not within them", () => {
   const faults = partition(none, [0, 1], [2, 3], false);
-  expect(told(faults)).toEqual(["cut off from three, four", "cut off from three, four", "cut off from one, two", "cut off from one, two"]);
+  expect(descriptions(faults)).toEqual([
+    "cut off from three, four",
+    "cut off from three, four",
+    "cut off from one, two",
+    "cut off from one, two",
+  ]);
   expect(rules(faults)).toEqual({
     "between-hosts": [
       'iifname "kn1" oifname "kn2" drop',
@@ -24,19 +29,24 @@ test("a partition drops packets between its groups, but not within them", () => 
 
 test("a one-way partition is reported on both sides, and the reverse one completes it", () => {
   const faults = partition(none, [1], [2], true);
-  expect(told(faults)).toEqual(["", "can't send to three", "hears nothing of two", ""]);
-  expect(told(partition(faults, [2], [1], true))).toEqual(["", "cut off from three", "cut off from two", ""]);
+  expect(descriptions(faults)).toEqual(["", "can't send to three", "hears nothing of two", ""]);
+  expect(descriptions(partition(faults, [2], [1], true))).toEqual(["", "cut off from three", "cut off from two", ""]);
 });
 
 test("new shaping replaces a host's previous shaping, and is removed with the host", () => {
   const before = shape(partition(none, [1], [2], false), [0, 1], { loss: 12.5, delay: 100, jitter: 10 });
   const faults = shape(before, [1], { loss: 0.1, rate: 1_500_000 });
-  expect(told(faults)).toEqual(["delay 100ms 10ms; loss 12.5%", "cut off from three; loss 0.1%; rate 1.5mbit", "cut off from two", ""]);
+  expect(descriptions(faults)).toEqual([
+    "delay 100ms 10ms; loss 12.5%",
+    "cut off from three; loss 0.1%; rate 1.5mbit",
+    "cut off from two",
+    "",
+  ]);
   expect(rules(faults)).toMatchObject({
     "from-hosts": ['iifname "kn1" numgen random mod 100000 < 100 drop'],
     "from-machine": ["numgen random mod 100000 < 12500 drop"],
   });
-  expect(told(forget(faults, 1))).toEqual(["delay 100ms 10ms; loss 12.5%", "", "", ""]);
+  expect(descriptions(forget(faults, 1))).toEqual(["delay 100ms 10ms; loss 12.5%", "", "", ""]);
   expect(isNone(forget(forget(faults, 1), 0))).toBe(true);
 });
 

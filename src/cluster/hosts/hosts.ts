@@ -10,7 +10,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { hostNetwork } from "./addresses.ts";
 import { type Faults, faultChains, faultsFile, forget, isNone, none, queueCommands, type Shaping } from "./faults.ts";
-import { FIRST_PLANE, furtherHosts, insideHost, outsideLink, uplinkOf } from "./namespaces.ts";
+import { FIRST_PLANE, insideHost, namespaceHostIndexes, outsideLink, uplinkOf } from "./namespaces.ts";
 
 export interface ClusterHost {
   /** 0 is the machine itself. */
@@ -29,7 +29,7 @@ export const readFaults = (cluster: Cluster): Faults => readJson<Faults>(faultsF
 
 /** A cluster and its hosts. Needs root. */
 export function openHosts({ cluster }: { cluster: ClusterFile }): { cluster: ClusterFile; hosts: ClusterHost[] } {
-  const namespaceIndexes = furtherHosts(cluster.id);
+  const namespaceIndexes = namespaceHostIndexes(cluster.id);
   const net = cluster.hostCidr && namespaceIndexes.length > 0 ? hostNetwork(cluster.hostCidr) : undefined;
   const name = (index: number) => (index < FIRST_PLANE ? nodeName(cluster, index) : `control-plane-${index - FIRST_PLANE + 1}`);
   const address = (index: number) => (index === 0 ? net?.gateway : net?.address(index));
@@ -55,7 +55,7 @@ async function checkShaping(shaping: Shaping): Promise<void> {
 export async function changeFaults(cluster: Cluster, change: (before: Faults) => Faults): Promise<void> {
   const before = readFaults(cluster);
   const after = change(before);
-  const changed = furtherHosts(cluster.id)
+  const changed = namespaceHostIndexes(cluster.id)
     .concat(0)
     .filter((host) => JSON.stringify(before.shaped[host]) !== JSON.stringify(after.shaped[host]));
   for (const host of changed) await checkShaping(after.shaped[host] ?? {});

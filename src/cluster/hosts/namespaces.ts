@@ -141,7 +141,7 @@ export async function removeHosts(clusterId: string): Promise<void> {
 
 const inside = (namespace: string) => ["nsenter", `--net=/run/netns/${namespace}`, "--"];
 /** The indexes of the hosts other than the machine itself. */
-export const furtherHosts = (clusterId: string): number[] =>
+export const namespaceHostIndexes = (clusterId: string): number[] =>
   namespaces(clusterId)
     .flatMap((name) => {
       const [, kind, number] = /-(node|control-plane)(\d+)$/.exec(name) ?? [];

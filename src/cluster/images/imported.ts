@@ -1,7 +1,7 @@
 // The images that came to the first node by `kubun image`, and that every pod may use. Those that its kubelet pulled may be private.
 import { join } from "node:path";
 import { parseReference, repository } from "../../api/rules/image-reference.ts";
-import { IMAGES_FOLDER, PullRecords } from "../../kubelet/images/pull-records.ts";
+import { IMAGE_MANAGER_DIR, PullRecords } from "../../kubelet/images/pull-records.ts";
 import type { NodeImages } from "../../runtime/targets/target.ts";
 
 export interface ImportedImage {
@@ -12,7 +12,7 @@ export interface ImportedImage {
 
 /** @param nodeDir the node's directory, which only root can read */
 export async function importedImages(images: NodeImages, nodeDir: string): Promise<ImportedImage[]> {
-  const records = new PullRecords(join(nodeDir, "kubelet", IMAGES_FOLDER));
+  const records = new PullRecords(join(nodeDir, "kubelet", IMAGE_MANAGER_DIR));
   const tagged = (await images.list()).flatMap(({ id, names }) => names.map((name) => ({ name, id })));
   return tagged.filter(({ name, id }) => !records.wasPulled(name, repository(parseReference(name)), id));
 }

@@ -32,7 +32,7 @@ export async function otherMachines(dir: DataDir, cluster: ClusterFile): Promise
  * Returns the machines that count this one as a member, and whether it is the cluster's last. Without a quorum, it uses
  * the last known peers, because the missing vote may be its own.
  */
-export async function standingOf(dir: DataDir, cluster: ClusterFile): Promise<{ peers: string[]; isLast: boolean }> {
+export async function membershipStatus(dir: DataDir, cluster: ClusterFile): Promise<{ peers: string[]; isLast: boolean }> {
   if (await findSuccessor(dir, cluster)) return { peers: [], isLast: false };
   const name = nodeName(cluster, 0);
   const records = await fetchRecords(dir, cluster, PROBE_TIMEOUT).catch(() => undefined);

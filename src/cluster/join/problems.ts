@@ -6,7 +6,7 @@ const MAX_CLOCK_SKEW = 300_000;
 /** Minor versions that a kubelet may be older than its API server (Kubernetes' version skew policy). */
 const MAX_VERSION_SKEW = 3;
 
-function roughly(milliseconds: number): string {
+function formatDuration(milliseconds: number): string {
   const minutes = Math.round(milliseconds / 60_000);
   return minutes < 120 ? `${minutes} minutes` : minutes < 2880 ? `${Math.round(minutes / 60)} hours` : `${Math.round(minutes / 1440)} days`;
 }
@@ -16,7 +16,7 @@ export function clockProblem(own: number, server: number): string | undefined {
   const skew = Math.abs(own - server);
   if (skew <= MAX_CLOCK_SKEW) return undefined;
   const [here, there] = [own, server].map((time) => new Date(time).toISOString().replace(/\.\d+/, ""));
-  return `this machine's clock is ${roughly(skew)} ${own < server ? "behind" : "ahead of"} the API server's (${here} here, ${there} there): synchronize both clocks, for example with 'timedatectl set-ntp true'`;
+  return `this machine's clock is ${formatDuration(skew)} ${own < server ? "behind" : "ahead of"} the API server's (${here} here, ${there} there): synchronize both clocks, for example with 'timedatectl set-ntp true'`;
 }
 
 /** Both versions are as in /version: "v1.35.12+kubun". */

@@ -30,7 +30,7 @@ import { isSupervised } from "../processes/supervisor.ts";
 function portHolder(
   own: string | undefined,
   everywhere: boolean,
-  asked: boolean,
+  isRequested: boolean,
   reserved: readonly Neighbour[],
 ): (port: number) => string | undefined {
   const all = listeners();
@@ -39,7 +39,7 @@ function portHolder(
     const holder = holderOf(port, all, everywhere);
     const cluster = clusters.find((c) => c.port === port);
     const isTaken = isLinux ? holder !== undefined : !canListen(port);
-    if (!isTaken && (asked || !cluster)) return undefined;
+    if (!isTaken && (isRequested || !cluster)) return undefined;
     if (cluster?.dataDir) return `the kubun cluster in ${cluster.dataDir}`;
     return (holder && processOf(holder)) ?? (isLinux ? "another user's program" : "another program");
   };

@@ -120,7 +120,7 @@ export async function checkData(dir: DataDir, stored: ClusterFile | undefined, {
   if (wrongClock) throw new UsageError(wrongClock);
   refuse(stored && stateProblems(dir, stored, false, Date.now()).find(preventsStart));
   if (stored && readMembership(dir)?.joining) checkDiskSpace(dir);
-  if (etcd) await (await import("../control-plane/external-etcd.ts")).lookAt(etcd);
+  if (etcd) await (await import("../control-plane/external-etcd.ts")).probeEtcd(etcd);
   const faults =
     stored &&
     existsSync(faultsFile(stored)) &&

@@ -37,15 +37,16 @@ export async function readAfterStart(dir: DataDir): Promise<ClusterFile | undefi
 export async function upgradeOf(
   dir: DataDir,
   stored: ClusterFile,
-  asked: KubernetesVersion | undefined,
+  requested: KubernetesVersion | undefined,
 ): Promise<KubernetesVersion | undefined> {
   const own = versionOf(stored);
-  if (asked === own) return undefined;
-  if (!asked) return !readMembership(dir) || (await keepsRunning(stored)) ? undefined : versionToFollow(own, await peersOf(dir, stored));
-  checkUpgrade(own, asked, await peersOf(dir, stored));
+  if (requested === own) return undefined;
+  if (!requested)
+    return !readMembership(dir) || (await keepsRunning(stored)) ? undefined : versionToFollow(own, await peersOf(dir, stored));
+  checkUpgrade(own, requested, await peersOf(dir, stored));
   if (!isSupervised(stored) && (await keepsRunning(stored)))
     throw new SpecError(
-      `{kubernetesVersion} ${asked}: the cluster runs in the foreground or as a service: for a service, pass the flag to 'kubun install'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
+      `{kubernetesVersion} ${requested}: the cluster runs in the foreground or as a service: for a service, pass the flag to 'kubun install'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
     );
-  return asked;
+  return requested;
 }

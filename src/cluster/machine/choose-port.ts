@@ -1,22 +1,22 @@
 import { SpecError } from "../model/spec-error.ts";
 
 /** How many ports after the wanted one are tried. */
-const NEIGHBOURHOOD = 100;
+const SEARCH_RANGE = 100;
 
-/** Returns the wanted port if it is free, and otherwise a later one. With `asked`, only the wanted port is accepted. */
+/** Returns the wanted port if it is free, and otherwise a later one. With `isRequested`, only the wanted port is accepted. */
 export function choosePort(
   wanted: number,
-  asked: boolean,
+  isRequested: boolean,
   holder: (port: number) => string | undefined,
 ): { port: number; notes: string[] } {
   const by = wanted === 0 ? undefined : holder(wanted);
   if (by === undefined) return { port: wanted, notes: [] };
-  const last = Math.min(wanted + NEIGHBOURHOOD, 65535);
+  const last = Math.min(wanted + SEARCH_RANGE, 65535);
   let port = wanted + 1;
   while (port <= last && holder(port) !== undefined) port++;
   // If all of them are taken, any free port is used.
   if (port > last) port = 0;
-  if (asked)
+  if (isRequested)
     throw new SpecError(
       `{apiServer.port} ${wanted} is in use by another process (${by}): choose another port${port ? `, such as ${port}` : ""}, or 0 for a free one`,
     );

@@ -27,13 +27,13 @@ export interface Neighbour {
 const networksFile = (runDir: string) => join(runDir, "networks.json");
 
 /** Records this cluster's networks for clusters that start later. */
-export function tellNeighbours(runDir: string, self: Neighbour): void {
+export function recordForNeighbours(runDir: string, self: Neighbour): void {
   mkdirSync(runDir, { recursive: true, mode: 0o700 });
   writeAtomic(networksFile(runDir), JSON.stringify(self));
 }
 
 export const claimNetworks = (dataDir: string, { id, runDir, podCidr, serviceCidr, ipv6, port }: ClusterFile): void =>
-  tellNeighbours(runDir, { id, dataDir, podCidr, serviceCidr, ipv6, port });
+  recordForNeighbours(runDir, { id, dataDir, podCidr, serviceCidr, ipv6, port });
 
 /** Reads the CIDRs from the proxy's nftables table, for versions that wrote no networks.json. */
 export function networksOfTable(table: string): Pick<Neighbour, "podCidr" | "serviceCidr"> {

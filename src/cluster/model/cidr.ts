@@ -10,9 +10,9 @@ export function parseCidr(text: string): Network {
   if (!address || rest !== undefined || !/^\d+$/.test(prefix) || Number(prefix) > widthOf(address.family))
     throw new RangeError('must be a network such as "10.244.0.0/16"');
   const network = networkOf(address, Number(prefix));
-  const meant = formatNetwork(network);
+  const suggestion = formatNetwork(network);
   if (network.base !== address.value || prefix !== String(network.prefix))
-    throw new RangeError(`has bits set after its /${network.prefix} prefix; did you mean ${meant}?`);
+    throw new RangeError(`has bits set after its /${network.prefix} prefix; did you mean ${suggestion}?`);
   return network;
 }
 

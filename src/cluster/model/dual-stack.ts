@@ -54,8 +54,8 @@ export function checkIPv6({ podCidr, serviceCidr }: NetworksV6, others: readonly
 /** Throws a UsageError if the IPv6 pod CIDR has too few subnets for the nodes. The last subnet is reserved for the hosts. */
 export function checkNodesV6({ podCidr }: NetworksV6, nodes: number): void {
   if (podCidr === undefined || nodes === 1) return;
-  const most = 2 ** (64 - parseNetwork(podCidr).prefix) - 1;
-  if (nodes > most)
+  const maxNodes = 2 ** (64 - parseNetwork(podCidr).prefix) - 1;
+  if (nodes > maxNodes)
     throw new SpecError(
       `{networking.podCIDR} ${podCidr} has no /64 for each of ${nodes} nodes, and one for their hosts: choose a larger CIDR`,
     );

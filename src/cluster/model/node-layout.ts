@@ -10,7 +10,7 @@ import { isNodeDir } from "./layout.ts";
 import { SpecError } from "./spec-error.ts";
 
 /** The data directory. */
-interface Folder {
+interface Directory {
   readonly path: string;
   /** The path of something in it. */
   file(...parts: string[]): string;
@@ -69,7 +69,7 @@ export interface NodeHome {
   cgroupRoot: string;
 }
 
-export function nodeHome(dir: Folder, cluster: Pick<ClusterFile, "id" | "runDir">, index: number): NodeHome {
+export function nodeHome(dir: Directory, cluster: Pick<ClusterFile, "id" | "runDir">, index: number): NodeHome {
   const root = cgroupRootOf(cluster.id);
   const name = index === 0 ? "node" : `node${index + 1}`;
   const dirs = { dir: dir.file(name), runtimeDir: existsSync(dir.file(RUNTIME_FS)) ? dir.file(RUNTIME_FS, name) : dir.file(name) };
@@ -80,7 +80,7 @@ export function nodeHome(dir: Folder, cluster: Pick<ClusterFile, "id" | "runDir"
 export const cniConfDirOf = (home: NodeHome): string => join(home.dir, "cni/net.d");
 
 /** The nodes that the data directory holds, also after a crash. */
-export function nodeHomes(dir: Folder, cluster: Pick<ClusterFile, "id" | "runDir">): NodeHome[] {
+export function nodeHomes(dir: Directory, cluster: Pick<ClusterFile, "id" | "runDir">): NodeHome[] {
   if (!existsSync(dir.path)) return [];
   return readdirSync(dir.path)
     .flatMap((name) => (isNodeDir(name) ? [Number(name.slice(4) || 1) - 1] : []))

@@ -47,10 +47,10 @@ export function selectorOf(subject: Subject): [flag: string, value: string] {
   const name = subject.name ?? storedCluster(subject)?.name;
   if (name === undefined) return ["--data-dir", subject.path];
   // Root and a user can each have a cluster of this name.
-  const hasNamesake = stateDirs()
+  const isNameAmbiguous = stateDirs()
     .map((state) => namedDir(name, state))
     .some((path) => existsSync(path) && realPath(path) !== subject.path);
-  return hasNamesake ? ["--data-dir", subject.path] : ["--name", name];
+  return isNameAmbiguous ? ["--data-dir", subject.path] : ["--name", name];
 }
 
 function program(withSudo: boolean): string[] {

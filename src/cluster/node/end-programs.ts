@@ -13,7 +13,7 @@ export interface PodStopOptions {
   /** Caps each pod's grace period, in seconds. 0 kills immediately. */
   gracePeriod?: number;
   /** Aborts the wait. */
-  hurry?: AbortSignal;
+  skipWait?: AbortSignal;
   /** Receives a progress message if the wait is long. */
   waiting?(text: string): void;
 }
@@ -40,14 +40,14 @@ async function stopNodePods(home: NodeHome, cluster: ClusterFile, ending: PodSto
     ending.waiting?.(`waiting up to ${seconds} s for pods to stop: ${names.join(", ")}`);
   try {
     await component?.start();
-    await endPods({ rootDir, runtimeEndpoint: endpoint, limit: ending.gracePeriod, hurry: ending.hurry, waiting });
+    await endPods({ rootDir, runtimeEndpoint: endpoint, limit: ending.gracePeriod, skipWait: ending.skipWait, waiting });
   } finally {
     await component?.stop();
   }
 }
 
 /** Stops the pods of these nodes concurrently. After a failure they are killed when their containers are removed. */
-export async function endPrograms(homes: readonly NodeHome[], cluster: ClusterFile, ending: PodStopOptions = {}): Promise<void> {
+export async function stopPods(homes: readonly NodeHome[], cluster: ClusterFile, ending: PodStopOptions = {}): Promise<void> {
   if (ending.gracePeriod === 0) return;
   const ends = await Promise.allSettled(homes.map((home) => stopNodePods(home, cluster, ending)));
   for (const [i, end] of ends.entries())
@@ -56,8 +56,8 @@ export async function endPrograms(homes: readonly NodeHome[], cluster: ClusterFi
 }
 
 /** Options for interactive commands: prints progress, and lets Ctrl-C end the wait. */
-export function interactiveStop(): Required<Pick<PodStopOptions, "hurry" | "waiting">> {
-  const hurry = new AbortController();
-  process.once("SIGINT", () => hurry.abort());
-  return { hurry: hurry.signal, waiting: (text) => void process.stdout.write(`${text}\nCtrl-C kills them now.\n`) };
+export function interactiveStop(): Required<Pick<PodStopOptions, "skipWait" | "waiting">> {
+  const skipWait = new AbortController();
+  process.once("SIGINT", () => skipWait.abort());
+  return { skipWait: skipWait.signal, waiting: (text) => void process.stdout.write(`${text}\nCtrl-C kills them now.\n`) };
 }

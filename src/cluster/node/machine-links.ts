@@ -76,8 +76,8 @@ export class MachineLinks implements Component {
   #connected: readonly Peer[] | undefined;
   #isKnown = false;
   #isKernelChanged = false;
-  #trouble: string | undefined;
-  /** The part of `#trouble` that cuts pods off. */
+  #problem: string | undefined;
+  /** The part of `#problem` that cuts pods off. */
   #disconnection: string | undefined;
   #outageSince: number | undefined;
 
@@ -100,7 +100,7 @@ export class MachineLinks implements Component {
 
   /** Whether the cluster has other machines to connect to. */
   get isActive(): boolean {
-    return this.#uplink.address !== undefined || this.#trouble !== undefined;
+    return this.#uplink.address !== undefined || this.#problem !== undefined;
   }
 
   /** What the Node should report about the machine. Undefined until the other machines are known. Callers poll it every second. */
@@ -161,7 +161,7 @@ export class MachineLinks implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#trouble ?? this.#probe.problem;
+    return this.#problem ?? this.#probe.problem;
   }
 
   /** Routes and firewall rules stay, as pods do. */
@@ -190,8 +190,8 @@ export class MachineLinks implements Component {
       this.#isKernelChanged = true;
       this.#resync?.now();
     });
-    const changed = (): boolean => this.#firewall.generation() !== this.#opened?.generation && this.#trouble === undefined;
-    const options = { clock: realClock, changed, failed: () => this.#trouble !== undefined, period: PERIOD };
+    const changed = (): boolean => this.#firewall.generation() !== this.#opened?.generation && this.#problem === undefined;
+    const options = { clock: realClock, changed, failed: () => this.#problem !== undefined, period: PERIOD };
     this.#resync = new Resync(options, () => this.#sync(), this.#end.signal);
   }
 
@@ -216,9 +216,9 @@ export class MachineLinks implements Component {
     this.#known.resolve();
     this.#options.synced();
     if (peers.some(({ probe }) => probe)) this.#probe.start();
-    const trouble = failures.join("; ") || undefined;
-    if (trouble && trouble !== this.#trouble) log.warn("Failed to connect this node with the other machines; will retry", { err: trouble });
-    this.#trouble = trouble;
+    const problem = failures.join("; ") || undefined;
+    if (problem && problem !== this.#problem) log.warn("Failed to connect this node with the other machines; will retry", { err: problem });
+    this.#problem = problem;
   }
 
   async #connect(peers: readonly Peer[]): Promise<void> {

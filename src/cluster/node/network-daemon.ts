@@ -28,7 +28,7 @@ export class NetworkDaemon implements Component {
   #daemon: Component;
   #wanted: Uplink;
   #changes: Promise<unknown> = Promise.resolve();
-  #trouble: string | undefined;
+  #problem: string | undefined;
 
   constructor(options: NetworkDaemonOptions) {
     this.#options = options;
@@ -51,7 +51,7 @@ export class NetworkDaemon implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#trouble ?? this.#daemon.notReady();
+    return this.#problem ?? this.#daemon.notReady();
   }
 
   async stop(): Promise<void> {
@@ -73,14 +73,14 @@ export class NetworkDaemon implements Component {
         this.#daemon = this.#options.make(uplink);
         await this.#daemon.start();
         this.#options.started();
-        this.#trouble = undefined;
+        this.#problem = undefined;
         return;
       } catch (error) {
         if (signal.aborted) return;
         const { message } = error as Error;
-        if (message !== this.#trouble)
+        if (message !== this.#problem)
           log.error("Failed to restart the pod network on another interface; will retry", error, { link: uplink.link });
-        this.#trouble = message;
+        this.#problem = message;
         await wait(realClock, RETRY_INTERVAL, signal);
       }
     }

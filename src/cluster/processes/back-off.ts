@@ -2,7 +2,7 @@
 import { backoffDelay } from "../../platform/time/backoff.ts";
 
 /** Milliseconds after which a process counts as working, so that its next restart is immediate. */
-export const SETTLED = 30_000;
+export const STABLE_AFTER = 30_000;
 /** Restarts in a row that are reported as a crash loop. */
 export const CRASH_LOOP = 3;
 

@@ -10,7 +10,7 @@ import { endGroup, ProcessGroup } from "./process-group.ts";
 import { type ComponentStatus, serveControl } from "./status-socket.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "process-group-"));
-const nobody: ComponentStatus = {
+const emptyRow: ComponentStatus = {
   name: "kubelet",
   node: "n0",
   healthy: true,
@@ -142,7 +142,7 @@ test("a leftover process is adopted only if it runs the current code", async () 
   execFileSync("mkfifo", [join(data, "never")]);
   const left = group("old");
   mkdirSync(join(data, "run"));
-  const control = serveControl(join(data, "run"), () => [{ ...nobody, pid }]);
+  const control = serveControl(join(data, "run"), () => [{ ...emptyRow, pid }]);
   try {
     await left.start(0);
     pid = Number(readFileSync(join(data, "pid"), "utf8"));

@@ -13,7 +13,7 @@ import { waitAtMost } from "../../platform/time/wait.ts";
 import { caFingerprint } from "../certificates/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";
-import { CRASH_LOOP, restartDelay, SETTLED } from "./back-off.ts";
+import { CRASH_LOOP, restartDelay, STABLE_AFTER } from "./back-off.ts";
 import { endProcesses, findProcesses } from "./find.ts";
 import { DATA_DIR, type GroupCommand, launch } from "./launch.ts";
 import { type ComponentStatus, fetchComponents, reconnectComponents } from "./status-socket.ts";
@@ -192,7 +192,7 @@ export class ProcessGroup {
   #crashLoop(index: number): string | undefined {
     const { count = 0, why } = this.#exits.get(index) ?? {};
     const child = this.#children.get(index);
-    if (count < CRASH_LOOP || (child && performance.now() - child.since > SETTLED)) return undefined;
+    if (count < CRASH_LOOP || (child && performance.now() - child.since > STABLE_AFTER)) return undefined;
     return `${this.#title(index)} exited ${count} times in a row; the last time: ${why}`;
   }
 
@@ -258,7 +258,7 @@ export class ProcessGroup {
 
   #scheduleRestart(index: number, since: number, why: string): void {
     if (this.#stopping) return;
-    const failures = performance.now() - since > SETTLED ? 0 : (this.#exits.get(index)?.count ?? 0);
+    const failures = performance.now() - since > STABLE_AFTER ? 0 : (this.#exits.get(index)?.count ?? 0);
     this.#exits.set(index, { count: failures + 1, why });
     const delay = restartDelay(failures);
     const { command, name } = this.#options;

@@ -10,7 +10,7 @@ import { parentOf } from "../../platform/process-table.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { type Problem, problem } from "../model/problems.ts";
-import { CRASH_LOOP, restartDelay, SETTLED } from "./back-off.ts";
+import { CRASH_LOOP, restartDelay, STABLE_AFTER } from "./back-off.ts";
 import { endProcesses, findProcesses } from "./find.ts";
 import { armWatchdog } from "./watchdog.ts";
 
@@ -104,7 +104,7 @@ export function supervise(options: SuperviseOptions): Supervised {
   for (const supervisor of earlier) signal(supervisor, "SIGKILL");
   if (restarts > 0) log.warn("The main process was restarted by its supervisor", { restarts });
   const forget = () => rmSync(restartsFile(options), { force: true });
-  const settled = setTimeout(forget, SETTLED).unref();
+  const settled = setTimeout(forget, STABLE_AFTER).unref();
   armWatchdog();
   return {
     restart() {

@@ -33,10 +33,10 @@ function stagesDone({ trusted, issuer }: KeyState, newCa: string): number {
  * the workers, whose certificates and tokens they sign.
  */
 export function nextStep<M extends MachineState>(machines: readonly M[], newCa: string): { stage: Stage; machines: M[] } | undefined {
-  const least = Math.min(...machines.map((machine) => stagesDone(machine, newCa)));
-  const stage = stages[least];
+  const minStagesDone = Math.min(...machines.map((machine) => stagesDone(machine, newCa)));
+  const stage = stages[minStagesDone];
   if (!stage) return undefined;
-  const behind = machines.filter((machine) => stagesDone(machine, newCa) === least);
+  const behind = machines.filter((machine) => stagesDone(machine, newCa) === minStagesDone);
   const plane = behind.find(({ isControlPlane }) => isControlPlane);
   return { stage, machines: plane ? [plane] : behind.slice(0, WORKER_BATCH) };
 }

@@ -89,10 +89,10 @@ function writeUnit(root: string, init: Init, service: Service, undo: Undo): void
   writeDurable(at(root, file), init.text(service), init.mode);
   rmSync(at(root, link), { force: true });
   symlinkSync(file, at(root, link));
-  const folder = at(root, workingDirOf(service.name));
-  mkdirSync(dirname(folder), { recursive: true });
+  const directory = at(root, workingDirOf(service.name));
+  mkdirSync(dirname(directory), { recursive: true });
   // An existing directory keeps the ACL for the cluster's owner.
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
 }
 
 /** Resolves once a cluster serves, or waits for other machines. OpenRC has no readiness notification. */

@@ -3,7 +3,7 @@ import type { Service } from "./service.ts";
 import { leavesPrograms, MARK, PROGRAM, settingsOf, unitOf, workingDirOf } from "./service.ts";
 
 /** Seconds that a component may take to stop. `up` stops its components one after another. */
-const STOP = 90;
+const STOP_TIMEOUT = 90;
 
 /** A unit for systemd 232 or later. */
 export function systemdUnit({ name: command, service }: Service): string {
@@ -20,7 +20,7 @@ ExecStart=${PROGRAM} ${command} --config=${settingsOf(command)}
 WorkingDirectory=${workingDirOf(command)}
 # It may wait for other components, or for images.
 TimeoutStartSec=infinity
-TimeoutStopSec=${STOP}
+TimeoutStopSec=${STOP_TIMEOUT}
 Restart=on-failure
 RestartSec=2
 # Exit code 2 is a configuration error, which a restart does not fix.
@@ -51,7 +51,7 @@ output_log="/var/log/${unit}.log"
 error_log="/var/log/${unit}.log"
 respawn_delay="2"
 respawn_max="0"
-retry="TERM/${STOP}/KILL/5"
+retry="TERM/${STOP_TIMEOUT}/KILL/5"
 rc_ulimit="-n 1048576"
 
 depend() {

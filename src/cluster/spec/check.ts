@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { featuresOf } from "../../api/features/gates.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { naming } from "../components/model/arguments.ts";
+import { withFieldInErrors } from "../components/model/arguments.ts";
 import { type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { missingInputs } from "./files.ts";
@@ -25,7 +25,7 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
   if (spec.schedulerArgs?.length || spec.schedulerConfig) {
     const create = await schedulerFactoryOf(spec, { dataDir }, warnOf("kube-scheduler"));
     // The scheduler validates its profiles when it is constructed, and calls the API only once it is started.
-    await naming({ name: "scheduler" }, () => create({ transport: {} as ApiTransport }));
+    await withFieldInErrors({ name: "scheduler" }, () => create({ transport: {} as ApiTransport }));
   }
   if (hasNodeArguments(spec)) {
     const { configureNode, expandNodeArguments } = await import("../components/node.ts");

@@ -64,6 +64,6 @@ async function openFirewall({ cluster, group, progress }: Start, network: PodNet
   const keeper = await firewallKeeper(cluster, links, network && firstNode(cluster));
   group.adopt(keeper);
   await keeper.start();
-  const trouble = keeper.notReady();
-  if (trouble) progress.step({ name: keeper.name, state: "failed", note: trouble, took: 0 });
+  const problem = keeper.notReady();
+  if (problem) progress.step({ name: keeper.name, state: "failed", note: problem, took: 0 });
 }

@@ -35,7 +35,7 @@ async function listable(api: ApiTransport, note: Note): Promise<Target[]> {
 }
 
 /** CI systems publish artifacts, so a Secret keeps only its keys. */
-function shown({ group, resource }: Target, { metadata: { managedFields: _, ...metadata }, ...object }: KubeObject): object {
+function redacted({ group, resource }: Target, { metadata: { managedFields: _, ...metadata }, ...object }: KubeObject): object {
   const whole = { metadata, ...object };
   return group === "" && resource === "secrets" ? redactSecret(whole as coreV1.Secret, () => "REDACTED") : whole;
 }
@@ -47,7 +47,7 @@ async function saveObjects(api: ApiTransport, dir: string, note: Note): Promise<
     const list = await api.list(target).catch(note(name));
     if (!list?.items.length) continue;
     const type = { apiVersion: list.apiVersion, kind: list.kind?.replace(/List$/, "") };
-    writeFileSync(join(dir, `${name}.yaml`), list.items.map((item) => encodeYaml({ ...type, ...shown(target, item) })).join("---\n"));
+    writeFileSync(join(dir, `${name}.yaml`), list.items.map((item) => encodeYaml({ ...type, ...redacted(target, item) })).join("---\n"));
   }
 }
 

@@ -15,7 +15,7 @@ export interface JoinToken {
   key?: string | undefined;
 }
 
-const FORM = /^([a-z0-9]{6})\.([a-z0-9]{16})\.([0-9a-f]{64})\.([a-z0-9]{1,8})(?:\.([0-9a-f]+))?$/;
+const TOKEN_PATTERN = /^([a-z0-9]{6})\.([a-z0-9]{16})\.([0-9a-f]{64})\.([a-z0-9]{1,8})(?:\.([0-9a-f]+))?$/;
 
 /** ID.SECRET.HASH.EXPIRY[.KEY]. The expiry is in seconds and base 36, 0 for none. */
 export const formatToken = ({ id, secret, caHash, expires = 0, key }: JoinToken): string =>
@@ -23,7 +23,7 @@ export const formatToken = ({ id, secret, caHash, expires = 0, key }: JoinToken)
 
 /** Throws a UsageError, which does not repeat the secret. */
 export function parseToken(text: string): JoinToken {
-  const [, id = "", secret = "", caHash, expiry = "", key] = FORM.exec(text.trim()) ?? [];
+  const [, id = "", secret = "", caHash, expiry = "", key] = TOKEN_PATTERN.exec(text.trim()) ?? [];
   if (!caHash) throw new UsageError("--token is not a complete join token: copy the whole line that 'kubun token create' prints");
   return { id, secret, caHash, expires: Number.parseInt(expiry, 36) * 1000 || undefined, key };
 }

@@ -7,7 +7,7 @@ import type { Flag } from "../model/flags.ts";
 export type ServersOverrides = ReadonlyMap<string, readonly string[]>;
 
 /** These resources are written in one transaction with their IP and port allocations, so they cannot move. */
-const together = ["/services", "networking.k8s.io/ipaddresses"];
+const notOverridable = ["/services", "networking.k8s.io/ipaddresses"];
 
 export const serversOverrides: Flag<ServersOverrides> = {
   placeholder: "LIST",
@@ -21,7 +21,8 @@ export const serversOverrides: Flag<ServersOverrides> = {
       if (group === undefined || !resource || !servers)
         throw new Error("must be of format: group/resource#servers, where servers are URLs, semicolon separated");
       const name = `${group}/${resource}`;
-      if (together.includes(name)) throw new Error(`${name} must be stored in the same etcd as the ClusterIP and node port allocations`);
+      if (notOverridable.includes(name))
+        throw new Error(`${name} must be stored in the same etcd as the ClusterIP and node port allocations`);
       found.set(name, servers.split(";"));
     }
     return found;

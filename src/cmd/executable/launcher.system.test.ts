@@ -9,7 +9,7 @@ import { threadFiles } from "../../platform/threads.ts";
 import { lacks } from "../../testing/needs.ts";
 
 const OWNER = 61_000;
-const STRANGER = 61_001;
+const OTHER_USER = 61_001;
 
 const PROGRAM = `import { isExecutable, selfCommand } from "./platform/program.ts";
 console.log(isExecutable ? "executable" : "sources", "v1");
@@ -84,20 +84,20 @@ describe.skipIf(lacks("root", "setpriv", "git", "busybox"))("bin/kubun", () => {
   });
 
   test("runs the sources where it cannot write, and the executable once the owner has compiled it", async () => {
-    expect(await kubun(STRANGER)).toBe("sources v1");
+    expect(await kubun(OTHER_USER)).toBe("sources v1");
     expect(await kubun(0, `unshare --mount sh -c 'mount -o bind,ro "$PWD" "$PWD" && "$PWD/bin/kubun"'`)).toBe("sources v1");
     expect(existsSync(join(root, "dist"))).toBe(false);
     await kubun();
     await sh("touch src/main.ts");
-    expect(await kubun(STRANGER)).toBe("executable v1");
+    expect(await kubun(OTHER_USER)).toBe("executable v1");
   });
 
   test.each([
-    [`chown ${STRANGER} dist/kubun`, "compiled executable v1"],
+    [`chown ${OTHER_USER} dist/kubun`, "compiled executable v1"],
     ["chmod g+w dist/kubun", "compiled executable v1"],
     ["chmod o+w dist", "compiled executable v1"],
     ["mv dist/kubun other; ln -s ../other dist/kubun", "compiled executable v1"],
-    [`chown ${STRANGER} dist`, "sources v1"],
+    [`chown ${OTHER_USER} dist`, "sources v1"],
     ["mv dist other; ln -s other dist", "sources v1"],
   ])("root does not run a planted file after: %s", async (change, expected) => {
     await kubun();

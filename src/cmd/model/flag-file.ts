@@ -100,8 +100,8 @@ export function parseValue(name: string, flag: Flag<unknown>, value: unknown): u
 
 function unknown(c: AnyCommand, name: string): string {
   const known = Object.keys(c.flags).filter((other) => c.flags[other] !== configFlag && !c.flags[other]!.hidden);
-  const meant = nearest(dashed(name), known);
-  return `unknown flag ${JSON.stringify(name)}; ${meant ? `did you mean ${JSON.stringify(meant)}?` : `'kubun ${c.name} --help' lists them`}`;
+  const suggestion = nearest(dashed(name), known);
+  return `unknown flag ${JSON.stringify(name)}; ${suggestion ? `did you mean ${JSON.stringify(suggestion)}?` : `'kubun ${c.name} --help' lists them`}`;
 }
 
 /** Converts a YAML value to command-line flag values. */

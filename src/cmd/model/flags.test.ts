@@ -91,7 +91,7 @@ test("help shows defaults as upstream does, and omits zero values", () => {
     none: integer("N", 0, "none"),
   };
   const help = helpText(command({ name: "demo", summary: "", flags, run: async () => {} }), 80);
-  const told = Object.keys(flags).map((name) =>
+  const defaults = Object.keys(flags).map((name) =>
     / {2}(\S.*)$/
       .exec(
         help
@@ -101,7 +101,7 @@ test("help shows defaults as upstream does, and omits zero values", () => {
       )![1]!
       .trim(),
   );
-  expect(told).toEqual([
+  expect(defaults).toEqual([
     "resync (default 12h0m0s)",
     "timeout (default 5m0s)",
     "interval (default 100ms)",

@@ -160,8 +160,8 @@ function unknownFlag(c: Pick<AnyCommand, "name" | "flags" | "suggestions">, arg:
   // A single letter is too little for a suggestion, unless only one flag begins with it.
   const begun = known.filter((name) => name.startsWith(written));
   const name = written.length > 1 ? nearest(written, known) : begun.length === 1 ? begun[0] : undefined;
-  const meant = c.suggestions?.[arg] ?? (name && `--${name}`);
-  const hint = meant ? `did you mean ${meant}?` : seeHelp(c.name);
+  const suggestion = c.suggestions?.[arg] ?? (name && `--${name}`);
+  const hint = suggestion ? `did you mean ${suggestion}?` : seeHelp(c.name);
   return new UsageError(`unknown ${arg.startsWith("--") ? "flag" : "shorthand flag"}: ${arg} (${hint})`);
 }
 

@@ -65,11 +65,14 @@ test("an unimplemented flag causes a warning, is ignored if it has its default, 
     "audit-file": refuses("there is no audit log"),
     strict: refusesOn("it is never strict"),
   };
-  const told = (given: Record<string, string>) => checkUnused(unused, (name) => given[name]);
-  expect(told({ "a-period": "1m", b: "false", "audit-file": "", strict: "false" })).toEqual([]);
-  expect(told({ "a-period": "2m", c: "true" })).toEqual(["--a-period is ignored: it is always a minute", "--c is ignored: there is none"]);
-  expect(() => told({ "audit-file": "/x" })).toThrow("--audit-file=/x is not supported: there is no audit log");
-  expect(() => told({ strict: "true" })).toThrow("--strict=true is not supported");
+  const warningsFor = (given: Record<string, string>) => checkUnused(unused, (name) => given[name]);
+  expect(warningsFor({ "a-period": "1m", b: "false", "audit-file": "", strict: "false" })).toEqual([]);
+  expect(warningsFor({ "a-period": "2m", c: "true" })).toEqual([
+    "--a-period is ignored: it is always a minute",
+    "--c is ignored: there is none",
+  ]);
+  expect(() => warningsFor({ "audit-file": "/x" })).toThrow("--audit-file=/x is not supported: there is no audit log");
+  expect(() => warningsFor({ strict: "true" })).toThrow("--strict=true is not supported");
 });
 
 describe("every flag has an effect or a warning", () => {
@@ -83,15 +86,15 @@ describe("every flag has an effect or a warning", () => {
       for (const [name, { why, boolean, silent }] of Object.entries(component.unused)) {
         expect(flags[name]!.help, `${name} is implemented, so its row is false`).toBe(why);
         const value = boolean ? String(!silent.includes("true")) : "7";
-        const said: string[] = [];
+        const logged: string[] = [];
         try {
           if ("managed" in component)
-            await resolveArguments<Options, Options>(component, [`${name}=${value}`], {}, (text) => said.push(text));
-          else said.push(...checkUnused(component.unused, (flag) => (flag === name ? value : undefined)));
+            await resolveArguments<Options, Options>(component, [`${name}=${value}`], {}, (text) => logged.push(text));
+          else logged.push(...checkUnused(component.unused, (flag) => (flag === name ? value : undefined)));
         } catch (error) {
-          said.push((error as Error).message);
+          logged.push((error as Error).message);
         }
-        expect(said, name).toEqual([expect.stringContaining(why)]);
+        expect(logged, name).toEqual([expect.stringContaining(why)]);
       }
     },
   );

@@ -3,12 +3,12 @@ import { whileWorking } from "./working.ts";
 
 test("slow work prints progress on a terminal, but quick work and pipes get none", async () => {
   const lines: string[] = [];
-  const said = Promise.withResolvers<void>();
+  const printed = Promise.withResolvers<void>();
   const write = (text: string) => {
     lines.push(text);
-    if (lines.length === 2) said.resolve();
+    if (lines.length === 2) printed.resolve();
   };
-  expect(await whileWorking("stopping", () => said.promise.then(() => 7), { isTTY: true, write }, 1)).toBe(7);
+  expect(await whileWorking("stopping", () => printed.promise.then(() => 7), { isTTY: true, write }, 1)).toBe(7);
   expect(lines).toEqual(["… stopping, 2 s\n", "… stopping, 12 s\n"]);
   await whileWorking("stopping", async () => {}, { isTTY: true, write }, 1);
   await whileWorking("stopping", () => Bun.sleep(5), { write }, 1);

@@ -67,7 +67,7 @@ async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<v
 }
 
 /** The flags that select the server. */
-interface Asked {
+interface ServerFlags {
   endpoints: string;
   cacert: string | undefined;
   cert: string | undefined;
@@ -77,7 +77,7 @@ interface Asked {
   "command-timeout": number;
 }
 
-async function* streamed(values: Asked): AsyncGenerator<Uint8Array> {
+async function* streamed(values: ServerFlags): AsyncGenerator<Uint8Array> {
   const { address, secure } = endpoint(values.endpoints);
   const [{ connect, createClient }, { Auth, Maintenance }] = await Promise.all([
     import("../../rpc/client.ts"),

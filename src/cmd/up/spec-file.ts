@@ -83,9 +83,9 @@ function unknownField(path: string, prefix: string): string {
   ];
   const elsewhere = fields.find(({ flag, field }) => flag === dashed(name) || field.toLowerCase().endsWith(`.${name.toLowerCase()}`));
   const sibling = nearest(name, siblings);
-  const meant = elsewhere?.field ?? (sibling && prefix + sibling);
-  if (!meant && dashed(name) in allFlags) return `is not part of a ${KIND}: give --${dashed(name)} on the command line`;
-  return `unknown field; ${meant ? `did you mean ${meant}?` : `there are ${siblings.join(", ")}`}`;
+  const suggestion = elsewhere?.field ?? (sibling && prefix + sibling);
+  if (!suggestion && dashed(name) in allFlags) return `is not part of a ${KIND}: give --${dashed(name)} on the command line`;
+  return `unknown field; ${suggestion ? `did you mean ${suggestion}?` : `there are ${siblings.join(", ")}`}`;
 }
 
 /** The fields that the file sets. */

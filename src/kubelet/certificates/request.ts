@@ -8,7 +8,7 @@ import { newRequest } from "../../platform/crypto/certificate-request.ts";
 import { logger } from "../../platform/log.ts";
 
 /** Milliseconds to wait for the request's approval. */
-const PATIENCE = 900_000;
+const APPROVAL_TIMEOUT = 900_000;
 
 const refusalOf = ({ status }: CertificateSigningRequest) => status?.conditions?.find((c) => c.type === "Denied" || c.type === "Failed");
 
@@ -55,7 +55,7 @@ export async function requestCertificate(
     signerName,
   });
   const isAnswered = (csr: CertificateSigningRequest) => Boolean(csr.status?.certificate || refusalOf(csr));
-  const answered = await waitFor(transport, certificateSigningRequests, name, isAnswered, { timeout: PATIENCE, signal });
+  const answered = await waitFor(transport, certificateSigningRequests, name, isAnswered, { timeout: APPROVAL_TIMEOUT, signal });
   const refusal = refusalOf(answered);
   if (refusal) throw new CertificateRefused(name, refusal);
   return { cert: atob(answered.status!.certificate!), key };

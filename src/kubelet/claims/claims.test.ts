@@ -19,7 +19,7 @@ setDefaultTimeout(20_000);
 const dir = mkdtempSync(join(tmpdir(), "kubun-claims-"));
 const log = logger("claims-test");
 const api = new MemoryApi();
-const drivers = new DeviceDrivers({ transport: api, nodeName: "n", log, patience: 50 });
+const drivers = new DeviceDrivers({ transport: api, nodeName: "n", log, wipingDelay: 50 });
 const registry = new PluginRegistry({ rootDir: dir, handlers: { DRAPlugin: drivers }, log });
 const claims = resource(api, resourceClaims, "ns");
 let driver: TestDriver;
@@ -53,7 +53,7 @@ const devicesOf = (m: ClaimManager, pod: core.Pod) => m.devicesOf(pod, pod.spec.
 beforeAll(async () => {
   await registry.start();
   driver = await testDriver(dir);
-  await registry.look();
+  await registry.rescan();
   await until("the registration", isRegistered);
 });
 beforeEach(() => {
@@ -158,7 +158,7 @@ test("an unregistered driver's ResourceSlices are deleted, and its claims cannot
   await slices.create(slice("mine", DRIVER));
   await slices.create(slice("theirs", "other.example.com"));
   await driver.stop();
-  await registry.look();
+  await registry.rescan();
   expect(() => drivers.get(DRIVER)).toThrow(`DRA driver ${DRIVER} is not registered`);
   await until("its slice to go", async () => (await slices.list()).items.map((s) => s.metadata.name).join() === "theirs");
 });

@@ -31,7 +31,7 @@ export interface DriversOptions {
   healthChanged?: (() => void) | undefined;
   log: Logger;
   /** Milliseconds that a driver may be down before its ResourceSlices are deleted. */
-  patience?: number;
+  wipingDelay?: number;
 }
 
 /** gRPC service names, as drivers register them. */
@@ -112,7 +112,7 @@ export class DeviceDrivers implements PluginHandler {
   async unregister(name: string): Promise<void> {
     this.#plugins.get(name)?.forEach(close);
     this.#plugins.delete(name);
-    this.#away(name);
+    this.#scheduleWipe(name);
   }
 
   stop(): void {
@@ -132,7 +132,7 @@ export class DeviceDrivers implements PluginHandler {
     for (const [name, plugins] of this.#plugins) {
       const there = await Promise.all(plugins.map(answers));
       if (!this.#plugins.has(name)) continue;
-      if (!there.includes(true)) this.#away(name);
+      if (!there.includes(true)) this.#scheduleWipe(name);
       else {
         clearTimeout(this.#pendingWipes.get(name));
         this.#pendingWipes.delete(name);
@@ -140,9 +140,9 @@ export class DeviceDrivers implements PluginHandler {
     }
   }
 
-  #away(name: string): void {
+  #scheduleWipe(name: string): void {
     if (this.#pendingWipes.has(name) || this.#stopped) return;
-    const timer = setTimeout(() => void this.#wipeResourceSlices(name), this.#o.patience ?? WIPING_DELAY);
+    const timer = setTimeout(() => void this.#wipeResourceSlices(name), this.#o.wipingDelay ?? WIPING_DELAY);
     timer.unref?.();
     this.#pendingWipes.set(name, timer);
   }

@@ -64,10 +64,10 @@ export class ObjectCache {
       const informer = new Informer<KubeObject>(this.#transport, of, selection);
       entry = { informer, users };
       this.#entries.set(key, entry);
-      const tell = () => {
+      const notify = () => {
         for (const uid of users) this.#changed(uid);
       };
-      informer.on({ add: (_, initial) => initial || tell(), update: tell, delete: tell });
+      informer.on({ add: (_, initial) => initial || notify(), update: notify, delete: notify });
       informer.start();
     }
     entry.users.add(pod.metadata.uid ?? "");

@@ -74,15 +74,15 @@ export class TokenManager {
   }
 
   #request(key: string, pod: coreV1.Pod, p: coreV1.ServiceAccountTokenProjection): Promise<Entry> {
-    const asked = this.#ask(pod, p);
-    this.#entries.set(key, asked);
-    asked.catch(() => {
-      if (this.#entries.get(key) === asked) this.#entries.delete(key);
+    const requested = this.#requestToken(pod, p);
+    this.#entries.set(key, requested);
+    requested.catch(() => {
+      if (this.#entries.get(key) === requested) this.#entries.delete(key);
     });
-    return asked;
+    return requested;
   }
 
-  async #ask(pod: coreV1.Pod, p: coreV1.ServiceAccountTokenProjection): Promise<Entry> {
+  async #requestToken(pod: coreV1.Pod, p: coreV1.ServiceAccountTokenProjection): Promise<Entry> {
     const request: authenticationV1.TokenRequest = {
       apiVersion: "authentication.k8s.io/v1",
       kind: "TokenRequest",

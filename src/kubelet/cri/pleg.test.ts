@@ -15,12 +15,12 @@ import { Pleg } from "./pleg.ts";
 const labels = { [POD_UID_LABEL]: "u1" };
 
 /** A runtime that has empty lists and emits these events. */
-function telling(events: readonly object[]) {
-  const asked: string[] = [];
+function runtimeWithEvents(events: readonly object[]) {
+  const calls: string[] = [];
   const lists =
     (name: string) =>
     async ({ filter }: { filter?: object }) => {
-      if (filter) asked.push(name);
+      if (filter) calls.push(name);
       return { items: [], containers: [] };
     };
   const runtime = {
@@ -31,17 +31,17 @@ function telling(events: readonly object[]) {
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
     },
   };
-  return { cri: { runtime } as unknown as Cri, asked };
+  return { cri: { runtime } as unknown as Cri, calls };
 }
 
 async function follow(events: readonly object[]) {
-  const { cri, asked } = telling(events);
+  const { cri, calls } = runtimeWithEvents(events);
   const { promise: changed, resolve } = Promise.withResolvers<string>();
   const pleg = new Pleg({ cri, log: logger("kubelet"), changed: resolve, trouble: () => {} });
   await pleg.start();
   expect(await changed).toBe("u1");
   pleg.stop();
-  return { pod: pleg.get("u1"), asked };
+  return { pod: pleg.get("u1"), calls };
 }
 
 const podSandboxStatus = { id: "s1", metadata: { uid: "u1" }, labels, state: PodSandboxState.SANDBOX_READY, network: { ip: "10.0.0.2" } };
@@ -49,13 +49,13 @@ const running: Partial<ContainerStatus> = { id: "c1", state: ContainerState.CONT
 const started = { containerId: "c1", containerEventType: ContainerEventType.CONTAINER_STARTED_EVENT, podSandboxStatus };
 
 test("an event with the pod's state needs no CRI call", async () => {
-  const { pod, asked } = await follow([{ ...started, containersStatuses: [running] }]);
+  const { pod, calls } = await follow([{ ...started, containersStatuses: [running] }]);
   expect(pod.sandboxes).toMatchObject([{ id: "s1", ready: true, ips: ["10.0.0.2"] }]);
   expect(pod.containers).toMatchObject([{ id: "c1", sandboxId: "s1", state: "running" }]);
-  expect(asked).toEqual([]);
+  expect(calls).toEqual([]);
 });
 
 test("the runtime is queried if an event lacks its container's status", async () => {
-  const { asked } = await follow([{ ...started, containersStatuses: [] }]);
-  expect(asked).toEqual(["sandboxes", "containers"]);
+  const { calls } = await follow([{ ...started, containersStatuses: [] }]);
+  expect(calls).toEqual(["sandboxes", "containers"]);
 });

@@ -265,7 +265,7 @@ export class Pleg {
     this.#expected.add(uid);
     const before = this.#seen.get(uid);
     let wait = FIRST_POLL_DELAY;
-    const look = async () => {
+    const poll = async () => {
       try {
         await this.refresh(uid);
       } catch (error) {
@@ -279,7 +279,7 @@ export class Pleg {
     const again = () => {
       wait *= 1.3;
       if (wait >= LIST_PERIOD || this.#stop.signal.aborted) this.#expected.delete(uid);
-      else setTimeout(() => void look(), wait).unref?.();
+      else setTimeout(() => void poll(), wait).unref?.();
     };
     again();
   }
@@ -316,12 +316,12 @@ export class Pleg {
   /** Builds a pod's state from an event, without a CRI call. */
   async #podFromEvent(uid: string, { podSandboxStatus, containersStatuses }: pb.ContainerEventResponse): Promise<RuntimePod> {
     const sandbox = toSandbox(podSandboxStatus!);
-    const told = await Promise.all(containersStatuses.map((status) => this.#toContainer(status, sandbox.id)));
+    const reported = await Promise.all(containersStatuses.map((status) => this.#toContainer(status, sandbox.id)));
     const known = this.get(uid);
     const pod: RuntimePod = {
       ...podOf(podSandboxStatus!.labels, podSandboxStatus!.annotations)!,
       sandboxes: [sandbox, ...known.sandboxes.filter((s) => s.id !== sandbox.id)].sort((a, b) => b.createdAt - a.createdAt),
-      containers: newestFirst([...told, ...known.containers.filter((c) => c.sandboxId !== sandbox.id)]),
+      containers: newestFirst([...reported, ...known.containers.filter((c) => c.sandboxId !== sandbox.id)]),
     };
     this.#keep(pod);
     return pod;

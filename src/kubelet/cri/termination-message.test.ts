@@ -9,7 +9,7 @@ import { terminationMessage } from "./termination-message.ts";
 
 test("the termination message is read only from a regular file", async () => {
   const dir = mkdtempSync(join(tmpdir(), "last-words-"));
-  const said = (name: string) =>
+  const messageOf = (name: string) =>
     terminationMessage(
       create(ContainerStatusSchema, {
         annotations: { "io.kubernetes.container.terminationMessagePath": "/dev/termination-log" },
@@ -21,9 +21,9 @@ test("the termination message is read only from a regular file", async () => {
     writeFileSync(join(dir, "secret"), "of the host");
     symlinkSync("secret", join(dir, "link"));
     mkfifo(join(dir, "pipe"), 0o600);
-    expect(await said("words")).toBe("done");
-    expect(await said("link")).toStartWith(`Error on reading termination log ${join(dir, "link")}: ELOOP`);
-    expect(await said("pipe")).toBe("");
+    expect(await messageOf("words")).toBe("done");
+    expect(await messageOf("link")).toStartWith(`Error on reading termination log ${join(dir, "link")}: ELOOP`);
+    expect(await messageOf("pipe")).toBe("");
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

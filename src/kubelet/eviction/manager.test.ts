@@ -45,7 +45,7 @@ const pod = (name: string, priority: number) => makePod({ priority, terminationG
 test("memory pressure sets the condition and evicts pods one at a time, lowest priority first", async () => {
   const pods = [pod("critical", SYSTEM_CLUSTER_CRITICAL), pod("important", 10), pod("other", 0)];
   const { manager, ended, warned, events } = node(pods, [{ signal: "memory.available", value: ENDLESS, grace: 0 }]);
-  await manager.look();
+  await manager.synchronize();
   expect(manager.conditions).toEqual(["MemoryPressure"]);
   expect(warned).toEqual(["changed", "EvictionThresholdMet: Attempting to reclaim memory"]);
   expect(ended).toEqual([["other", expect.objectContaining({ reason: "Evicted", grace: 1, disruption: true })]]);
@@ -55,9 +55,9 @@ test("memory pressure sets the condition and evicts pods one at a time, lowest p
 
 test("a soft threshold allows a grace period, and disk pressure first reclaims unused data", async () => {
   const { manager, ended, warned } = node([pod("a", 0)], [{ signal: "nodefs.available", value: ENDLESS, grace: 5000 }]);
-  await manager.look(0);
+  await manager.synchronize(0);
   expect(ended).toEqual([]);
-  await manager.look(5000);
+  await manager.synchronize(5000);
   expect(warned).toEqual(["changed", "EvictionThresholdMet: Attempting to reclaim ephemeral-storage", "reclaimed"]);
   expect(ended.map(([name, why]) => [name, why.grace])).toEqual([["a", 7]]);
   expect([...manager.evictions]).toEqual([["nodefs.available", 1]]);
@@ -65,6 +65,6 @@ test("a soft threshold allows a grace period, and disk pressure first reclaims u
 
 test("critical pods are never evicted", async () => {
   const { manager, ended } = node([pod("critical", SYSTEM_CLUSTER_CRITICAL)], [{ signal: "pid.available", value: ENDLESS, grace: 0 }]);
-  await manager.look();
+  await manager.synchronize();
   expect([manager.conditions, ended]).toEqual([["PIDPressure"], []]);
 });

@@ -92,7 +92,7 @@ export class EvictionManager {
     this.#ending = [];
     try {
       // Check again right after an eviction.
-      await this.look();
+      await this.synchronize();
     } catch (error) {
       this.#o.log.warn("Eviction manager: failed to synchronize", { err: rpcMessage(error) });
     }
@@ -100,16 +100,16 @@ export class EvictionManager {
   }
 
   /** Checks limits and thresholds once, and evicts pods as needed. */
-  async look(now = performance.now()): Promise<void> {
+  async synchronize(now = performance.now()): Promise<void> {
     const { context, memoryForPods } = this.#o;
     this.#images ??= await imageFsPath(context);
     const seen = observe(context, this.#images, memoryForPods);
-    const verdict = this.#pressure.look(seen, now);
+    const verdict = this.#pressure.synchronize(seen, now);
     const before = [...this.#conditions].sort().join();
     this.#conditions = verdict.conditions;
     if (before !== [...verdict.conditions].sort().join()) this.#o.changed();
     if (this.#o.storageLimits && (await this.#holdToLimits(this.#images))) return;
-    await this.#relieve(verdict, seen, this.#images);
+    await this.#reclaimOrEvict(verdict, seen, this.#images);
   }
 
   async #holdToLimits(images: string): Promise<boolean> {
@@ -127,7 +127,7 @@ export class EvictionManager {
     return any;
   }
 
-  async #relieve({ due: [threshold] }: Verdict, seen: Observations, images: string): Promise<void> {
+  async #reclaimOrEvict({ due: [threshold] }: Verdict, seen: Observations, images: string): Promise<void> {
     if (!threshold) return;
     const { context, log, reclaimDisk, memoryForPods } = this.#o;
     const { resource, condition } = signals[threshold.signal];

@@ -39,11 +39,14 @@ export function ranked(uses: readonly PodUse[], signal: Signal): PodUse[] {
   const of = new Map(
     uses.map((use) => {
       const used = usedOf[resource](use);
-      const asked = podRequests(use.pod.spec).get(resource) ?? 0;
+      const requested = podRequests(use.pod.spec).get(resource) ?? 0;
       // A pod without stats counts as exceeding its requests the most.
       return [
         use,
-        { exceeds: used === undefined || (resource !== "pids" && used > asked), beyond: used === undefined ? Infinity : used - asked },
+        {
+          exceeds: used === undefined || (resource !== "pids" && used > requested),
+          beyond: used === undefined ? Infinity : used - requested,
+        },
       ];
     }),
   );

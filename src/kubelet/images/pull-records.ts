@@ -38,15 +38,15 @@ const MAX_SECRETS = 100;
 
 const fileName = (key: string) => `sha256-${hash("sha256", key)}`;
 
-function write(folder: string, key: string, record: object): void {
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  writeAtomic(join(folder, fileName(key)), JSON.stringify(record), 0o600);
+function write(directory: string, key: string, record: object): void {
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  writeAtomic(join(directory, fileName(key)), JSON.stringify(record), 0o600);
 }
 
 /** Removes a record, and its directories if they are then empty. */
-function remove(folder: string, name: string): void {
-  rmSync(join(folder, name), { force: true });
-  for (const dir of [folder, dirname(folder)]) {
+function remove(directory: string, name: string): void {
+  rmSync(join(directory, name), { force: true });
+  for (const dir of [directory, dirname(directory)]) {
     if (!existsSync(dir) || readdirSync(dir).length > 0) return;
     rmdirSync(dir);
   }
@@ -55,7 +55,7 @@ function remove(folder: string, name: string): void {
 const isSame = (a: SecretUse, b: SecretUse) => a.uid === b.uid && a.namespace === b.namespace && a.name === b.name;
 
 /** Below a kubelet's root, as upstream has it. */
-export const IMAGES_FOLDER = "image_manager";
+export const IMAGE_MANAGER_DIR = "image_manager";
 
 export interface VerificationSettings {
   readonly imagePullCredentialsVerificationPolicy?: string;

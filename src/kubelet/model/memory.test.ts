@@ -33,18 +33,18 @@ test("only Burstable containers get swap, in proportion to their memory request"
 });
 
 test("only the cgroup files that the kernel has are set", () => {
-  const told = (of: NodeMemory) => memoryControls(...sized(burstable), 100n, of);
-  expect(told(node(1))).toEqual({ unified: {}, memorySwapLimitInBytes: 100n, hugepageLimits: [] });
-  expect(told(node(2, { swap: 0 })).unified).toEqual({ "memory.swap.max": "0", "memory.oom.group": "1" });
-  expect(told(node(2, { singleProcessOOMKill: true })).unified).toEqual({ "memory.swap.max": String(GIB / 2) });
-  expect(told(node(2, { hasCgroupFile: () => false }))).toEqual({ unified: {}, memorySwapLimitInBytes: 0n, hugepageLimits: [] });
+  const controlsOn = (of: NodeMemory) => memoryControls(...sized(burstable), 100n, of);
+  expect(controlsOn(node(1))).toEqual({ unified: {}, memorySwapLimitInBytes: 100n, hugepageLimits: [] });
+  expect(controlsOn(node(2, { swap: 0 })).unified).toEqual({ "memory.swap.max": "0", "memory.oom.group": "1" });
+  expect(controlsOn(node(2, { singleProcessOOMKill: true })).unified).toEqual({ "memory.swap.max": String(GIB / 2) });
+  expect(controlsOn(node(2, { hasCgroupFile: () => false }))).toEqual({ unified: {}, memorySwapLimitInBytes: 0n, hugepageLimits: [] });
 });
 
 test("a container has the huge pages that it or its pod asks for, and none of other sizes", () => {
   const hugePages = { "hugepages-2Mi": GIB, "hugepages-1Gi": GIB, "hugepages-64Ki": 0 };
   const limits = { "hugepages-2Mi": "4Mi" };
-  for (const asked of [sized({ limits }), sized({}, { resources: { limits } })])
-    expect(memoryControls(...asked, 0n, node(2, { hugePages })).hugepageLimits).toEqual([
+  for (const requested of [sized({ limits }), sized({}, { resources: { limits } })])
+    expect(memoryControls(...requested, 0n, node(2, { hugePages })).hugepageLimits).toEqual([
       { pageSize: "2MB", limit: 4n << 20n },
       { pageSize: "1GB", limit: 0n },
     ]);

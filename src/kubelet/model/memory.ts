@@ -42,11 +42,11 @@ export function memoryControls(pod: coreV1.Pod, container: coreV1.Container, lim
   if (!node.singleProcessOOMKill && node.hasCgroupFile("memory.oom.group")) unified["memory.oom.group"] = "1";
   if (node.memoryThrottling && node.hasCgroupFile("memory.high"))
     unified["memory.high"] = String(memoryHigh(container, Number(limit), node) ?? "max");
-  const asked = (resource: string) => toBytes(container.resources?.limits?.[resource] ?? pod.spec.resources?.limits?.[resource] ?? "0");
+  const limitOf = (resource: string) => toBytes(container.resources?.limits?.[resource] ?? pod.spec.resources?.limits?.[resource] ?? "0");
   return {
     unified,
     // cgroup v1 has one limit for memory and swap together.
     memorySwapLimitInBytes: node.hasCgroupFile("memory.memsw.limit_in_bytes") ? limit : 0n,
-    hugepageLimits: hugePageLimits(node.hugePages, asked).map(([pageSize, bytes]) => ({ pageSize, limit: BigInt(bytes) })),
+    hugepageLimits: hugePageLimits(node.hugePages, limitOf).map(([pageSize, bytes]) => ({ pageSize, limit: BigInt(bytes) })),
   };
 }

@@ -1,14 +1,14 @@
-export interface Tally {
+export interface StartCount {
   tried: number;
   failed: number;
 }
 
 /** Counts sandbox starts, in total and for pods with user namespaces. */
 export class StartCounts {
-  readonly pods: Tally = { tried: 0, failed: 0 };
-  readonly userNamespaced: Tally = { tried: 0, failed: 0 };
+  readonly pods: StartCount = { tried: 0, failed: 0 };
+  readonly userNamespaced: StartCount = { tried: 0, failed: 0 };
 
-  add({ hostUsers }: { hostUsers?: boolean }, what: keyof Tally): void {
+  add({ hostUsers }: { hostUsers?: boolean }, what: keyof StartCount): void {
     this.pods[what]++;
     if (hostUsers === false) this.userNamespaced[what]++;
   }

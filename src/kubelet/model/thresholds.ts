@@ -147,7 +147,7 @@ export class Pressure {
     this.#transition = transition;
   }
 
-  look(seen: Observations, now: number): Verdict {
+  synchronize(seen: Observations, now: number): Verdict {
     const known = new Set(this.#due.map(keyOf));
     const met = this.#thresholds.filter((t) => holds(t, seen, false) || (known.has(keyOf(t)) && holds(t, seen, true)));
     this.#since = new Map(met.map((t) => [keyOf(t), { threshold: t, at: this.#since.get(keyOf(t))?.at ?? now }]));

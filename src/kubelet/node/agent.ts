@@ -337,7 +337,7 @@ export class NodeAgent {
     try {
       await transport.patch(target, "merge", { spec: { holderIdentity: name, leaseDurationSeconds: LEASE_SECONDS, renewTime } });
     } catch (error) {
-      if (!isNotFound(error)) return this.#leaseTrouble(error);
+      if (!isNotFound(error)) return this.#leaseError(error);
       const uid = this.#node?.metadata.uid;
       const lease: coordinationV1.Lease = {
         apiVersion: "coordination.k8s.io/v1",
@@ -354,12 +354,12 @@ export class NodeAgent {
       } catch (again) {
         // The Lease namespace may not exist yet.
         if (isNotFound(again)) this.#timers.push(setTimeout(() => void this.#lease(), 200));
-        else this.#leaseTrouble(again);
+        else this.#leaseError(again);
       }
     }
   }
 
-  #leaseTrouble(error: unknown): void {
+  #leaseError(error: unknown): void {
     if (this.#stop.signal.aborted || isConflict(error)) return;
     this.#o.log.warn("Failed to ensure lease exists, will retry", { err: error });
   }

@@ -30,12 +30,12 @@ const architectures: Record<string, string> = { x64: "amd64", arm64: "arm64", ia
 export const architecture = architectures[process.arch] ?? process.arch;
 
 /** @param directory the sysfs hugepages directory of the machine or of a NUMA node */
-export function hugePagesIn(folder: string): HugePages {
-  const sizes = (existsSync(folder) ? readdirSync(folder) : []).flatMap((name) => /^hugepages-(\d+)kB$/.exec(name)?.[1] ?? []);
+export function hugePagesIn(directory: string): HugePages {
+  const sizes = (existsSync(directory) ? readdirSync(directory) : []).flatMap((name) => /^hugepages-(\d+)kB$/.exec(name)?.[1] ?? []);
   return Object.fromEntries(
     sizes.map((kB) => {
       const size = Number(kB) * 1024;
-      return [hugePagesResource(size), size * Number(read(`${folder}/hugepages-${kB}kB/nr_hugepages`) ?? 0)];
+      return [hugePagesResource(size), size * Number(read(`${directory}/hugepages-${kB}kB/nr_hugepages`) ?? 0)];
     }),
   );
 }

@@ -111,7 +111,7 @@ export class CsiDrivers implements PluginHandler {
     await this.#drivers.get(name)?.channel.close();
     this.#drivers.delete(name);
     await this.#serialize(() => this.#updateCsiNode(name, undefined));
-    await this.#serialize(() => this.#tellNode(name, undefined, {}));
+    await this.#serialize(() => this.#updateNode(name, undefined, {}));
   }
 
   /** All drivers share the Node's annotation and the CSINode. */
@@ -130,7 +130,7 @@ export class CsiDrivers implements PluginHandler {
     const info = await node.nodeGetInfo({}, { timeout: TIMEOUT });
     if (!info.nodeId) throw new Error("error adding CSI driver node info: driverNodeID must not be empty");
     const topology = info.accessibleTopology?.segments ?? {};
-    await this.#serialize(() => this.#tellNode(name, info.nodeId, topology));
+    await this.#serialize(() => this.#updateNode(name, info.nodeId, topology));
     await this.ensureCsiNode();
     await this.#serialize(() =>
       this.#updateCsiNode(name, {
@@ -142,7 +142,7 @@ export class CsiDrivers implements PluginHandler {
     );
   }
 
-  async #tellNode(driver: string, id: string | undefined, topology: Record<string, string>): Promise<void> {
+  async #updateNode(driver: string, id: string | undefined, topology: Record<string, string>): Promise<void> {
     const target = { ...nodes, name: this.#nodeName };
     const { metadata } = await this.#transport.get<coreV1.Node>(target);
     for (const [key, value] of Object.entries(topology)) {
@@ -154,8 +154,8 @@ export class CsiDrivers implements PluginHandler {
     }
     const ids = JSON.parse(metadata.annotations?.[NODE_IDS] ?? "{}") as Record<string, string>;
     const { [driver]: before, ...others } = ids;
-    const isTold = before === id && Object.keys(topology).every((key) => metadata.labels?.[key] !== undefined);
-    if (isTold) return;
+    const isUpToDate = before === id && Object.keys(topology).every((key) => metadata.labels?.[key] !== undefined);
+    if (isUpToDate) return;
     const after = id === undefined ? others : { ...others, [driver]: id };
     await this.#transport.patch(target, "merge", {
       metadata: { annotations: { [NODE_IDS]: Object.keys(after).length > 0 ? JSON.stringify(after) : null }, labels: topology },

@@ -35,7 +35,7 @@ export function csiHost({ transport, drivers, tokens, rootDir, nodeName, changed
     secret: (namespace, name) => transport.get<coreV1.Secret>({ ...secrets, namespace, name }),
     token: (pod, { audience, expirationSeconds }) => tokens.issue(pod, { audience, expirationSeconds, path: "" }),
     recount: (name) => drivers.recount(name),
-    tellClaim: ({ metadata: { namespace, name } }, status) =>
+    patchClaimStatus: ({ metadata: { namespace, name } }, status) =>
       transport.patch({ ...persistentVolumeClaims, namespace, name: name!, subresource: "status" }, "merge", { status }),
   };
 }

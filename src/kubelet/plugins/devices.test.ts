@@ -30,7 +30,7 @@ async function change(work: () => unknown): Promise<void> {
   await changes.promise;
 }
 
-const asks = (uid: string, count: number, resource = RESOURCE): [coreV1.Pod, coreV1.Container] => {
+const podRequesting = (uid: string, count: number, resource = RESOURCE): [coreV1.Pod, coreV1.Container] => {
   const pod = makePod({ containers: [{ name: "c", image: "i", resources: { limits: { [resource]: String(count) } } }] }, { uid });
   return [pod, pod.spec.containers[0]!];
 };
@@ -72,22 +72,22 @@ test("capacity counts all devices, and allocatable only healthy ones", () => {
 });
 
 test("a device belongs to one container until its pod has ended, and the same is given when it starts again", async () => {
-  const first = await devices.allocate(...asks("a", 1));
+  const first = await devices.allocate(...podRequesting("a", 1));
   expect(first?.ids).toEqual({ [RESOURCE]: ["lamp0"] });
   expect(first?.given[0]).toMatchObject({ envs: { LAMPS: "lamp0" }, devices: [{ containerPath: "/dev/lamp0" }] });
-  const [again, other] = await Promise.all([devices.allocate(...asks("a", 1)), devices.allocate(...asks("b", 1))]);
+  const [again, other] = await Promise.all([devices.allocate(...podRequesting("a", 1)), devices.allocate(...podRequesting("b", 1))]);
   expect([again?.ids, other?.ids]).toEqual([{ [RESOURCE]: ["lamp0"] }, { [RESOURCE]: ["lamp1"] }]);
-  await expect(devices.allocate(...asks("c", 1))).rejects.toThrow(
+  await expect(devices.allocate(...podRequesting("c", 1))).rejects.toThrow(
     `requested number of devices unavailable for ${RESOURCE}. Requested: 1, Available: 0`,
   );
   expect(devices.heldBy("b", "c")).toEqual([{ resource: RESOURCE, id: "lamp1", node: 1 }]);
   expect(devices.healthy().map(({ id }) => id)).toEqual(["lamp0", "lamp1"]);
   active.delete("a");
-  expect((await devices.allocate(...asks("c", 1)))?.ids).toEqual({ [RESOURCE]: ["lamp0"] });
+  expect((await devices.allocate(...podRequesting("c", 1)))?.ids).toEqual({ [RESOURCE]: ["lamp0"] });
 });
 
 test("containers reuse the devices of init containers, but not those of sidecars", async () => {
-  const [pod, main] = asks("e", 1);
+  const [pod, main] = podRequesting("e", 1);
   const admit = (restartPolicy?: "Always") =>
     devices.admit({ ...pod, spec: { ...pod.spec, initContainers: [{ ...main, name: "init", restartPolicy }] } }, () => []);
   active.add("e");
@@ -108,20 +108,20 @@ test.each([
   });
   next.restore([]);
   expect(next.resources().allocatable).toEqual({ [RESOURCE]: "0" });
-  for (const uid of ["b", "new"]) await expect(next.allocate(...asks(uid, 1))).rejects.toThrow("has not registered yet");
+  for (const uid of ["b", "new"]) await expect(next.allocate(...podRequesting(uid, 1))).rejects.toThrow("has not registered yet");
   queue.push(["Healthy", health]);
   await change(() => next.register({ name: RESOURCE, endpoint: join(devicesDir(dir), "lamp.sock"), versions: ["v1beta1"] }));
   const before = allocateCalls;
-  expect((await next.allocate(...asks("b", 1)))?.given[0]?.envs?.LAMPS).toBe(id);
+  expect((await next.allocate(...podRequesting("b", 1)))?.given[0]?.envs?.LAMPS).toBe(id);
   expect(allocateCalls - before).toBe(calls);
 });
 
 test("an extended resource needs no plugin, unless a plugin provided it before", async () => {
-  expect(await devices.allocate(...asks("b", 1, "example.com/number"))).toBeUndefined();
+  expect(await devices.allocate(...podRequesting("b", 1, "example.com/number"))).toBeUndefined();
   const next = newManager();
   next.restore([runtimePod([], [container("c", { devices: { "example.com/old": ["x"] } })])]);
   await next.stop();
-  await expect(next.allocate(...asks("b", 1, "example.com/old"))).rejects.toThrow("has not registered yet");
+  await expect(next.allocate(...podRequesting("b", 1, "example.com/old"))).rejects.toThrow("has not registered yet");
 });
 
 test("recovered devices are allocatable again, and those of a stopped plugin are not", async () => {
@@ -129,7 +129,7 @@ test("recovered devices are allocatable again, and those of a stopped plugin are
   expect(devices.resources().allocatable).toEqual({ [RESOURCE]: "3" });
   expect(devices.byNodes()).toEqual({ [RESOURCE]: { 0: 2, 1: 1 } });
   active.clear();
-  expect((await devices.allocate(...asks("d", 1), [1]))?.ids).toEqual({ [RESOURCE]: ["lamp1"] });
+  expect((await devices.allocate(...podRequesting("d", 1), [1]))?.ids).toEqual({ [RESOURCE]: ["lamp1"] });
   await change(() => listener.close());
   expect(devices.resources()).toEqual({ capacity: { [RESOURCE]: "3" }, allocatable: { [RESOURCE]: "0" } });
   expect(existsSync(join(devicesDir(dir), "kubelet.sock"))).toBe(true);

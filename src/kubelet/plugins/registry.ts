@@ -71,12 +71,12 @@ export class PluginRegistry {
   async start(): Promise<void> {
     await mkdir(this.#dir, { recursive: true, mode: 0o750 });
     try {
-      this.#watcher = watchDirectory(this.#dir, () => void this.look());
+      this.#watcher = watchDirectory(this.#dir, () => void this.rescan());
     } catch (error) {
       // The inotify watch limit may be exhausted.
       this.#o.log.warn("Failed to watch the plugin registration directory; falling back to polling", { path: this.#dir, err: error });
     }
-    void this.look();
+    void this.rescan();
   }
 
   stop(): void {
@@ -86,7 +86,7 @@ export class PluginRegistry {
   }
 
   /** Registers new sockets and unregisters removed ones. */
-  look(): Promise<void> {
+  rescan(): Promise<void> {
     if (this.#scanning) this.#again = true;
     else
       this.#scanning = this.#scan()
@@ -97,7 +97,7 @@ export class PluginRegistry {
           this.#scanning = undefined;
           if (this.#again && !this.#stopped) {
             this.#again = false;
-            void this.look();
+            void this.rescan();
           }
         });
     return this.#scanning!;
@@ -126,7 +126,7 @@ export class PluginRegistry {
     }
     clearTimeout(this.#timer);
     if ((!isMissing && this.#watcher) || this.#stopped) return;
-    this.#timer = setTimeout(() => void this.look(), RETRY);
+    this.#timer = setTimeout(() => void this.rescan(), RETRY);
     this.#timer.unref?.();
   }
 

@@ -37,22 +37,22 @@ test("a change of a referenced object resets only config errors", () => {
   const attempts = new Attempts();
   attempts.failed(c, new WaitError("CreateContainerConfigError", "no map"));
   attempts.failed({ name: "b" }, new WaitError("CrashLoopBackOff", "x", { retryAfter: 10_000 }));
-  attempts.forgiveConfig();
+  attempts.resetConfigErrors();
   expect([attempts.left(c) <= 0, attempts.left({ name: "b" }) > 0]).toEqual([true, true]);
 });
 
 test("an image is looked up once, until it fails or changes", async () => {
   const attempts = new Attempts();
-  let asked = 0;
+  let lookups = 0;
   const ok = () => {
-    asked++;
+    lookups++;
     return Promise.resolve({ ref: "r", user: {} });
   };
   await attempts.image(c, ok);
   await attempts.image(c, ok);
   await attempts.image({ ...c, image: "img:2" }, ok);
-  expect(asked).toBe(2);
+  expect(lookups).toBe(2);
   attempts.failed(c, new Error("x"));
   await attempts.image(c, ok);
-  expect(asked).toBe(3);
+  expect(lookups).toBe(3);
 });

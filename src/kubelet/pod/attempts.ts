@@ -58,13 +58,13 @@ export class Attempts {
   }
 
   /** Resets the retry delays after the pod changed. */
-  forgive(): void {
+  resetDelays(): void {
     this.#due.clear();
     this.#retries = 0;
   }
 
   /** Resets the retry delays of config errors, after a referenced object changed. */
-  forgiveConfig(): void {
+  resetConfigErrors(): void {
     for (const [name, { reason }] of this.reasons) if (reason === "CreateContainerConfigError") this.#due.delete(name);
     this.#retries = 0;
   }

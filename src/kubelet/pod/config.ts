@@ -129,8 +129,8 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
   const lookup = (name: string) => env.get(name);
   const budget = new TextBudget();
   for (const [name, value] of parts.env) budget.spend(name.length + value.length);
-  const asked = node.gates.enabled("ContainerStopSignals") ? container.lifecycle?.stopSignal : undefined;
-  const signal = asked?.replace("+", "PLUS").replace(/MAX-/, "MAXMINUS");
+  const stopSignalName = node.gates.enabled("ContainerStopSignals") ? container.lifecycle?.stopSignal : undefined;
+  const signal = stopSignalName?.replace("+", "PLUS").replace(/MAX-/, "MAXMINUS");
   const users = node.users.of(pod);
   const { targetId } = parts;
   const actual = (path: string) => node.paths?.actual(path) ?? path;

@@ -8,25 +8,25 @@ import { gracePeriod, type KillContext, killContainer, killPod, resetContainers 
 
 /** A runtime that records calls. Hooks and stops wait for `work`. */
 function node(work: { hook?: () => Promise<unknown>; stop?: (id: string) => Promise<unknown> } = {}) {
-  const asked: string[] = [];
+  const requests: string[] = [];
   const events: string[] = [];
   const runtime = {
     execSync: async ({ containerId }: { containerId: string }) => {
-      asked.push(`hook ${containerId}`);
+      requests.push(`hook ${containerId}`);
       await work.hook?.();
       return { exitCode: 0, stdout: Buffer.alloc(0), stderr: Buffer.alloc(0) };
     },
     stopContainer: async ({ containerId, timeout }: { containerId: string; timeout: bigint }) => {
-      asked.push(`stop ${containerId} ${timeout}`);
+      requests.push(`stop ${containerId} ${timeout}`);
       await work.stop?.(containerId);
-      asked.push(`ended ${containerId}`);
+      requests.push(`ended ${containerId}`);
     },
-    removeContainer: async ({ containerId }: { containerId: string }) => asked.push(`remove ${containerId}`),
-    stopPodSandbox: async () => asked.push("stop sandbox"),
+    removeContainer: async ({ containerId }: { containerId: string }) => requests.push(`remove ${containerId}`),
+    stopPodSandbox: async () => requests.push("stop sandbox"),
   };
   const event = (_: unknown, __: string, reason: string, message: string) => events.push(`${reason}: ${message}`);
   const context = { cri: { runtime }, events: { event }, hostIPs: [], log: logger("killer-test") } as unknown as KillContext;
-  return { context, asked, events };
+  return { context, requests, events };
 }
 
 const preStop = { exec: { command: ["save"] } };
@@ -52,55 +52,55 @@ test.each([
   [2, 2],
   [30, 30],
 ])("a grace period of %p seconds leaves %p between the stop signal and SIGKILL", async (given, seconds) => {
-  const { context, asked } = node();
+  const { context, requests } = node();
   await killContainer(context, { pod: makePod(), container: container("a"), grace: new Grace(given) });
-  expect(asked[0]).toBe(`stop a-0 ${seconds}`);
+  expect(requests[0]).toBe(`stop a-0 ${seconds}`);
 });
 
 test("a hook that uses the whole grace period leaves two seconds for the program", async () => {
-  const { context, asked, events } = node({ hook: never });
+  const { context, requests, events } = node({ hook: never });
   await killContainer(context, { pod: makePod({ containers: [hooked("a")] }), container: container("a"), grace: new Grace(0.05) });
-  expect(asked.slice(0, 2)).toEqual(["hook a-0", "stop a-0 2"]);
+  expect(requests.slice(0, 2)).toEqual(["hook a-0", "stop a-0 2"]);
   expect(events).toEqual(["Killing: Stopping container a"]);
 });
 
 test("a failing hook does not block termination", async () => {
-  const { context, asked, events } = node();
+  const { context, requests, events } = node();
   const lifecycle = { preStop: { httpGet: { port: "none" } } };
   await killContainer(context, {
     pod: makePod({ containers: [{ name: "a", lifecycle }] }),
     container: container("a"),
     grace: new Grace(9),
   });
-  expect(asked).toEqual(["stop a-0 9", "ended a-0"]);
+  expect(requests).toEqual(["stop a-0 9", "ended a-0"]);
   expect(events).toEqual(["Killing: Stopping container a", "FailedPreStopHook: PreStopHook failed"]);
 });
 
 test("a shorter grace period stops a container sooner, but lets its hook finish first", async () => {
   const hook = Promise.withResolvers<void>();
   const stop = Promise.withResolvers<void>();
-  const { context, asked } = node({ hook: () => hook.promise, stop: () => stop.promise });
+  const { context, requests } = node({ hook: () => hook.promise, stop: () => stop.promise });
   const grace = new Grace(60);
   const killed = killContainer(context, { pod: makePod({ containers: [hooked("a")] }), container: container("a"), grace });
   grace.shorten(20);
   await Bun.sleep(5);
-  expect(asked).toEqual(["hook a-0"]);
+  expect(requests).toEqual(["hook a-0"]);
   hook.resolve();
   await Bun.sleep(5);
   grace.shorten(40);
   grace.shorten(5);
   stop.resolve();
   await killed;
-  expect(asked.slice(0, 3)).toEqual(["hook a-0", "stop a-0 20", "stop a-0 5"]);
+  expect(requests.slice(0, 3)).toEqual(["hook a-0", "stop a-0 20", "stop a-0 5"]);
 });
 
 test("sidecars end last and in reverse; their hooks run at once", async () => {
-  const { context, asked } = node({ stop: () => Bun.sleep(2) });
+  const { context, requests } = node({ stop: () => Bun.sleep(2) });
   const sidecar = (name: string) => hooked(name, { restartPolicy: "Always" });
   const pod = makePod({ initContainers: [sidecar("s"), { name: "i" }, sidecar("t")], containers: [{ name: "a" }] });
   const live = [container("a"), container("s"), container("t"), exited("i", 0)];
   await killPod(context, pod, runtimePod([sandbox()], live), new Grace(10));
-  expect(asked).toEqual([
+  expect(requests).toEqual([
     ...["stop a-0 10", "hook t-0", "hook s-0", "ended a-0"],
     ...["stop t-0 10", "ended t-0", "stop s-0 10", "ended s-0", "stop sandbox"],
   ]);
@@ -115,7 +115,7 @@ test("an orphaned pod keeps its grace period and hooks", () => {
 });
 
 test("a restart of all containers gives each two seconds, and runs no hook", async () => {
-  const { context, asked } = node();
+  const { context, requests } = node();
   await resetContainers(context, makePod({ containers: [hooked("a")] }), [container("a", { id: "a" })]);
-  expect(asked).toEqual(["stop a 2", "ended a", "remove a"]);
+  expect(requests).toEqual(["stop a 2", "ended a", "remove a"]);
 });

@@ -1,4 +1,4 @@
-// Admits pods, runs their workers, and removes orphaned pods from the runtime and the disk.
+// Admits pods, runs their workers (upstream's podWorkers), and removes orphaned pods from the runtime and the disk.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -280,13 +280,13 @@ export class PodManager {
     await Promise.all([...pleg.all.values()].filter((rt) => !this.#workers.has(rt.uid)).map((rt) => this.#orphan(rt)));
     await this.#o.context.claims.reconcile(new Set([...this.#workers.keys(), ...pleg.all.keys()]));
     try {
-      await this.#orphanedFolders();
+      await this.#orphanedDirs();
     } catch (error) {
       this.#o.log.error("Failed to clean up orphaned pod directories", error);
     }
   }
 
-  async #orphanedFolders(): Promise<void> {
+  async #orphanedDirs(): Promise<void> {
     const { pleg, volumes } = this.#o.context;
     for (const uid of await volumes.known()) {
       if (this.#workers.has(uid) || pleg.all.has(uid)) continue;

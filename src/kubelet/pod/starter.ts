@@ -148,8 +148,8 @@ async function mountedImages(ctx: PodContext, { pod, container, sandbox, signal 
   const found = await Promise.all(
     wanted.map(async ({ name, image }) => {
       const { reference = "", pullPolicy } = image!;
-      const asked = { ...container, image: reference, imagePullPolicy: pullPolicy ?? "IfNotPresent" };
-      const { ref } = await ensureImage(ctx, pod, asked, sandbox.config, signal);
+      const imageRequest = { ...container, image: reference, imagePullPolicy: pullPolicy ?? "IfNotPresent" };
+      const { ref } = await ensureImage(ctx, pod, imageRequest, sandbox.config, signal);
       return [name, { image: ref, userSpecifiedImage: reference, annotations: sandbox.config.annotations }] as const;
     }),
   );

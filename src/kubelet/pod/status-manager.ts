@@ -1,4 +1,5 @@
-// Writes pod statuses to the API server. Each pod has at most one patch in flight, and the latest status is sent next.
+// The status manager writes pod statuses to the API server. Each pod has at most one patch in flight, and
+// the latest status is sent next.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isConflict, isForbidden, isNotFound } from "../../api/status.ts";

@@ -16,7 +16,7 @@ beforeEach(() => {
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 /** A node on which each pod removal step fails once. */
-function troubledNode() {
+function flakyNode() {
   const tried = new Map<string, number>();
   const step = async (name: string): Promise<void> => {
     const times = (tried.get(name) ?? 0) + 1;
@@ -54,7 +54,7 @@ function troubledNode() {
 }
 
 test("a pod is removed even if each step fails once", async () => {
-  const { context, tried } = troubledNode();
+  const { context, tried } = flakyNode();
   const logs = join(dir, "logs", "ns_p_u1");
   mkdirSync(logs, { recursive: true });
   const done = Promise.withResolvers<string>();
@@ -68,7 +68,7 @@ test("a pod is removed even if each step fails once", async () => {
 });
 
 test("tokens that expired during a suspend are renewed within a minute of the resume", async () => {
-  const { context } = troubledNode();
+  const { context } = flakyNode();
   const rt = runtimePod([sandbox()], [container("a")]);
   let until = Date.now() + 48 * 60_000;
   const renewed: number[] = [];
@@ -107,7 +107,7 @@ test("tokens that expired during a suspend are renewed within a minute of the re
 });
 
 test("a container that is being replaced is shown as ended only if that takes longer than a second", async () => {
-  const { context } = troubledNode();
+  const { context } = flakyNode();
   let rt = runtimePod([sandbox()], [container("a")]);
   const ready: (string | undefined)[] = [];
   const stopping = Promise.withResolvers<void>();
@@ -140,7 +140,7 @@ test("a container that is being replaced is shown as ended only if that takes lo
 });
 
 test("after a reboot, every old sandbox is stopped before a new one is created", async () => {
-  const { context } = troubledNode();
+  const { context } = flakyNode();
   const rt = runtimePod([sandbox({ id: "s1", attempt: 1, ready: false }), sandbox({ id: "s0", ready: false })], []);
   const stopped: string[] = [];
   const stoppedAtCreation = Promise.withResolvers<string[]>();

@@ -1,5 +1,5 @@
-// The pod worker syncs the runtime with one pod's spec and publishes its status. It is driven by events rather than by
-// a periodic sync.
+// The pod worker syncs the runtime with one pod's spec (upstream's SyncPod) and publishes its status. It is driven by
+// events rather than by a periodic sync.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -124,7 +124,7 @@ export class PodWorker {
     if (this.#syncType === "sync") this.#syncType = "update";
     if (pod.metadata.labels !== before.metadata.labels || pod.metadata.annotations !== before.metadata.annotations)
       this.#volumes.invalidate();
-    if (!deepEqual(pod.spec, before.spec)) this.#attempts.forgive();
+    if (!deepEqual(pod.spec, before.spec)) this.#attempts.resetDelays();
     if (pod.metadata.deletionTimestamp) {
       this.#statusAtDeletion ??= pod.status;
       this.#abort.abort();
@@ -173,7 +173,7 @@ export class PodWorker {
   /** An object that the pod refers to changed. */
   objectChanged(): void {
     this.#volumes.invalidate();
-    this.#attempts.forgiveConfig();
+    this.#attempts.resetConfigErrors();
     this.#retry.reset();
     this.wake();
   }

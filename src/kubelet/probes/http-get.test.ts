@@ -106,8 +106,8 @@ describe("the response", () => {
     const moved = await raw(`HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:${last.port}/new?a=1\r\n\r\n`);
     expect(await ask(moved.port)).toEqual({ status: 200, body: "ok" });
     expect(last.seen[0]).toStartWith("GET /new?a=1 HTTP/1.1\r\n");
-    const away = await raw("HTTP/1.1 302 Found\r\nLocation: http://192.0.2.9/\r\nContent-Length: 4\r\n\r\naway");
-    expect(await ask(away.port)).toEqual({ status: 302, body: "away" });
+    const otherHost = await raw("HTTP/1.1 302 Found\r\nLocation: http://192.0.2.9/\r\nContent-Length: 4\r\n\r\naway");
+    expect(await ask(otherHost.port)).toEqual({ status: 302, body: "away" });
     const endless = Bun.serve({
       port: 0,
       hostname: "127.0.0.1",

@@ -1,4 +1,4 @@
-// Runs the probes of running containers and keeps their results by container
+// The probe manager runs the probes of running containers and keeps their results by container
 // (upstream's pkg/kubelet/prober).
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";

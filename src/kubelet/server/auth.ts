@@ -37,15 +37,15 @@ export class Authorizer {
     const user = await this.#auth.authenticate(certificate, authorization);
     if (!user) throw new HttpError(401, "Unauthorized");
     const verb = verbs[method] ?? "get";
-    const fine = subresources.find(([prefix]) => path === prefix || path.startsWith(`${prefix}/`))?.[1];
+    const fineGrained = subresources.find(([prefix]) => path === prefix || path.startsWith(`${prefix}/`))?.[1];
     // nodes/proxy also grants the fine-grained subresources.
-    for (const subresource of fine ? [fine, "proxy"] : ["proxy"]) {
+    for (const subresource of fineGrained ? [fineGrained, "proxy"] : ["proxy"]) {
       const resourceAttributes = { verb, version: "v1", resource: "nodes", subresource, name: this.#node };
       if (await this.#auth.allows(user, { resourceAttributes })) return;
     }
     throw new HttpError(
       403,
-      `Forbidden (user=${user.name}, verb=${verb}, resource=nodes, subresource(s)=[${fine ? `${fine} proxy` : "proxy"}])\n`,
+      `Forbidden (user=${user.name}, verb=${verb}, resource=nodes, subresource(s)=[${fineGrained ? `${fineGrained} proxy` : "proxy"}])\n`,
     );
   }
 }

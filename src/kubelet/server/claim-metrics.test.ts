@@ -11,9 +11,9 @@ const pod = (name: string, volumes: coreV1.Volume[]): coreV1.Pod => ({
 });
 
 test("a shared PVC is reported once, and measured once a minute", async () => {
-  const looked: string[] = [];
+  const measured: string[] = [];
   const usage = async ({ metadata }: coreV1.Pod) => {
-    looked.push(metadata.name!);
+    measured.push(metadata.name!);
     const found = { capacity: size(100), free: size(70), used: size(30) };
     if (metadata.name === "going") throw new Error("ENOENT");
     return new Map<string, VolumeUsage & { claim?: string }>([
@@ -34,6 +34,6 @@ test("a shared PVC is reported once, and measured once a minute", async () => {
     'kubelet_volume_stats_inodes_used{namespace="ns",persistentvolumeclaim="c"} 3',
   ]);
   expect(await metrics.text([], 59_000)).toBe(text);
-  expect(looked).toEqual(["a", "going", "b"]);
+  expect(measured).toEqual(["a", "going", "b"]);
   expect(await metrics.text([], 60_000)).not.toContain("ns");
 });

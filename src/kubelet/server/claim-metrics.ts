@@ -37,7 +37,7 @@ export class ClaimMetrics {
   text(pods: readonly coreV1.Pod[], now = performance.now()): Promise<string> {
     if (this.#text === undefined || now - this.#at >= PERIOD) {
       this.#at = now;
-      this.#text = this.#look(pods);
+      this.#text = this.#measure(pods);
       this.#text.catch(() => {
         this.#text = undefined;
       });
@@ -45,7 +45,7 @@ export class ClaimMetrics {
     return this.#text;
   }
 
-  async #look(pods: readonly coreV1.Pod[]): Promise<string> {
+  async #measure(pods: readonly coreV1.Pod[]): Promise<string> {
     // Pods that share a claim see the same volume.
     const claims = new Map<string, [labels: Record<string, string>, usage: VolumeUsage]>();
     await Promise.all(

@@ -56,10 +56,10 @@ test("tail returns the requested lines while the container writes, and follow ad
   const collect = async (options: LogOptions) => {
     writeFileSync(path, line(0, "first") + line(1, "second") + line(2, "third"));
     const gone = new AbortController();
-    let asked = 0;
+    let accesses = 0;
     // Called after the tail is located and before it is read.
     const running = () => {
-      if (asked++ === 0) appendFileSync(path, line(3, "more"));
+      if (accesses++ === 0) appendFileSync(path, line(3, "more"));
       return true;
     };
     let text = "";

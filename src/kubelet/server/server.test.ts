@@ -18,7 +18,7 @@ const streaming = new StreamingServer(logger("runtime"));
 let server: KubeletServer;
 let ca: string;
 let admin: { cert: string; key: string };
-let stranger: { cert: string; key: string };
+let untrusted: { cert: string; key: string };
 
 /** A runtime whose exec echoes its request. */
 const exec = async ({ cmd, stdout, stderr }: { cmd: string[]; stdout: boolean; stderr: boolean }) => {
@@ -32,7 +32,7 @@ beforeAll(async () => {
   const pki = Pki.open(join(dir, "pki"));
   ca = pki.ca.cert;
   admin = pki.leaf({ name: "admin", commonName: "admin", organizations: ["system:masters"] });
-  stranger = await Pki.open(join(dir, "other")).leaf({ name: "admin", commonName: "admin", organizations: ["system:masters"] });
+  untrusted = await Pki.open(join(dir, "other")).leaf({ name: "admin", commonName: "admin", organizations: ["system:masters"] });
   const tls = { ...pki.leaf({ name: "kubelet", commonName: "node", hosts: ["127.0.0.1"] }), clientCa: ca };
   const found = { containers: [{ name: "c", state: "running", id: "c1" }], sandboxes: [] };
   server = await KubeletServer.start({
@@ -61,7 +61,7 @@ test("only /healthz is served to clients without a certificate from the cluster 
   expect((await get("/configz")).status).toBe(401);
   expect(await (await get("/flagz", admin)).text()).toEndWith("\nmax-pods=110\n");
   expect((await get("/flagz")).status).toBe(401);
-  expect((await get("/configz", stranger)).status).toBe(401);
+  expect((await get("/configz", untrusted)).status).toBe(401);
   expect(await (await get("/healthz")).text()).toBe("ok");
 });
 
@@ -89,11 +89,11 @@ test("a command's output comes through, and its connections leave nothing behind
     return TLSSocket + HTTPParser + Tunnel;
   };
   expect(await once()).toEndWith(" c1\n");
-  const most = connections() + 15;
+  const maxConnections = connections() + 15;
   for (let i = 0; i < 40; i++) await once();
   const deadline = Date.now() + 10_000;
-  while (connections() > most && Date.now() < deadline) await Bun.sleep(20);
-  expect(connections()).toBeLessThanOrEqual(most);
+  while (connections() > maxConnections && Date.now() < deadline) await Bun.sleep(20);
+  expect(connections()).toBeLessThanOrEqual(maxConnections);
 });
 
 async function restricted(settings: Partial<ServerSettings>, context: object = {}): Promise<{ address: string } & AsyncDisposable> {

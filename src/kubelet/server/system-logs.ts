@@ -7,8 +7,8 @@ import { HttpError, type Reply } from "./http.ts";
 const escapes: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&#34;", "'": "&#39;" };
 const escaped = (text: string) => text.replace(/[&<>"']/g, (c) => escapes[c]!);
 
-async function page(folder: string): Promise<string> {
-  const entries = await readdir(folder, { withFileTypes: true });
+async function page(directory: string): Promise<string> {
+  const entries = await readdir(directory, { withFileTypes: true });
   const names = entries.map((e) => (e.isDirectory() ? `${e.name}/` : e.name)).sort();
   const links = names.map((name) => `<a href="./${escaped(name.split("/").map(encodeURIComponent).join("/"))}">${escaped(name)}</a>\n`);
   return `<!doctype html>\n<pre>\n${links.join("")}</pre>\n`;
@@ -21,14 +21,14 @@ async function page(folder: string): Promise<string> {
 export async function systemLogs(
   parts: readonly string[],
   reply: Pick<Reply, "begin" | "write" | "end" | "text" | "signal">,
-  folder = "/var/log",
+  directory = "/var/log",
 ): Promise<void> {
   const missing = () => new HttpError(404, "404 page not found\n");
   const real = (path: string) =>
     realpath(path).catch((error: NodeJS.ErrnoException) => {
       throw ["ENOENT", "ENOTDIR", "ELOOP"].includes(error.code ?? "") ? missing() : error;
     });
-  const root = await real(folder);
+  const root = await real(directory);
   const path = await real(join(root, ...parts));
   if (path !== root && !path.startsWith(`${root}/`)) throw missing();
   const found = await stat(path);

@@ -51,7 +51,7 @@ function shape(key: string, usage: Usage, seen: Map<string, Usage>, psi: Pressur
 
 const used = ({ bytes, inodes }: DiskUsage) => ({ usedBytes: bytes, inodesUsed: inodes });
 
-const room = ({ free, capacity }: Pick<VolumeUsage, "free" | "capacity">) => ({
+const capacityOf = ({ free, capacity }: Pick<VolumeUsage, "free" | "capacity">) => ({
   availableBytes: free.bytes,
   capacityBytes: capacity.bytes,
   inodesFree: free.inodes,
@@ -62,7 +62,7 @@ function diskOf(path: string) {
   const { total, available, inodes, inodesFree } = fileSystem(path);
   return {
     time: iso(Date.now()),
-    ...room({ free: { bytes: available, inodes: inodesFree }, capacity: { bytes: total, inodes } }),
+    ...capacityOf({ free: { bytes: available, inodes: inodesFree }, capacity: { bytes: total, inodes } }),
     ...used({ bytes: total - available, inodes: inodes - inodesFree }),
   };
 }
@@ -98,7 +98,7 @@ async function podStats(context: PodContext, pod: coreV1.Pod, containers: readon
     ...(net ? { network: net } : {}),
     volume: Array.from(storage.volumes, ([volume, { claim, ...found }]) => ({
       time,
-      ...room(found),
+      ...capacityOf(found),
       ...used(found.used),
       name: volume,
       ...(claim ? { pvcRef: { name: claim, namespace } } : {}),
@@ -155,7 +155,7 @@ export async function summary(context: PodContext, pods: readonly coreV1.Pod[], 
 
 /** Returns the machine's PID limit and process count. */
 export function processes(): { time: string; maxpid: number; curproc: number } {
-  const most = ["pid_max", "threads-max"].map((name) => Number(readFileSync(`/proc/sys/kernel/${name}`, "utf8")));
+  const limits = ["pid_max", "threads-max"].map((name) => Number(readFileSync(`/proc/sys/kernel/${name}`, "utf8")));
   const running = readFileSync("/proc/loadavg", "utf8").split(" ")[3]!.split("/")[1];
-  return { time: iso(Date.now()), maxpid: Math.min(...most), curproc: Number(running) };
+  return { time: iso(Date.now()), maxpid: Math.min(...limits), curproc: Number(running) };
 }

@@ -18,9 +18,9 @@ export interface TestDriver {
 
 /** One device for each claim: "gpu.example.com/device=NAME". */
 export async function testDriver(rootDir: string): Promise<TestDriver> {
-  const folder = join(rootDir, "plugins", DRIVER);
-  const [own, registration] = [join(folder, "dra.sock"), join(registryDir(rootDir), `${DRIVER}-reg.sock`)];
-  for (const dir of [folder, registryDir(rootDir)]) mkdirSync(dir, { recursive: true });
+  const directory = join(rootDir, "plugins", DRIVER);
+  const [own, registration] = [join(directory, "dra.sock"), join(registryDir(rootDir), `${DRIVER}-reg.sock`)];
+  for (const dir of [directory, registryDir(rootDir)]) mkdirSync(dir, { recursive: true });
   const calls: string[] = [];
   const driver: TestDriver = {
     calls,

@@ -25,15 +25,15 @@ const NAMESPACE = "default";
 /** Waits until the callback returns a value. Throws with the last value seen after `timeout` ms. */
 export async function eventually<T>(
   what: string,
-  look: () => Promise<T | undefined> | T | undefined,
+  probe: () => Promise<T | undefined> | T | undefined,
   timeout = 60_000,
-  tell?: () => unknown,
+  describe?: () => unknown,
 ): Promise<T> {
   const deadline = Date.now() + timeout;
   for (;;) {
-    const found = await look();
+    const found = await probe();
     if (found !== undefined && (found as unknown) !== false) return found;
-    if (Date.now() > deadline) throw new Error(`not in time: ${what}${tell ? `; ${JSON.stringify(await tell(), null, 1)}` : ""}`);
+    if (Date.now() > deadline) throw new Error(`not in time: ${what}${describe ? `; ${JSON.stringify(await describe(), null, 1)}` : ""}`);
     await Bun.sleep(5);
   }
 }

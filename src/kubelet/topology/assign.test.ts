@@ -92,8 +92,8 @@ test.each([
 });
 
 test("CPUs and memory are aligned with the devices, until those nodes are full", () => {
-  const trains = pod(sized("a", 1, 1, { [GPU]: "1" }));
-  const outcomes = admitted({ topologyManagerPolicy: "single-numa-node" }, trains, trains, trains);
+  const gpuPod = pod(sized("a", 1, 1, { [GPU]: "1" }));
+  const outcomes = admitted({ topologyManagerPolicy: "single-numa-node" }, gpuPod, gpuPod, gpuPod);
   expect(places(outcomes)).toEqual(["cpus 1 memory 1", "cpus 1 memory 1", "TopologyAffinityError"]);
   expect(outcomes[0]).toMatchObject({ a: { deviceNodes: [1] } });
 });

@@ -95,14 +95,14 @@ class Assigner {
 
   demand({ resources }: coreV1.Container): Demand {
     const isGuaranteed = qosClass(this.#spec) === "Guaranteed" && !this.#spec.resources;
-    const asked = Object.entries({ ...resources?.limits, ...resources?.requests }).map(
+    const requested = Object.entries({ ...resources?.limits, ...resources?.requests }).map(
       ([resource, quantity]) => [resource, amount(resource, quantity) / (resource === "cpu" ? 1000 : 1)] as const,
     );
     const counts = ([resource, n]: readonly [string, number]) =>
       resource === "cpu"
         ? isGuaranteed && this.#policies.cpuManagerPolicy === "static" && Number.isInteger(n)
         : Object.hasOwn(this.#supply.amounts, resource) && (isGuaranteed || !isMemory(resource));
-    return new Map(asked.filter((entry) => entry[1] > 0 && counts(entry)));
+    return new Map(requested.filter((entry) => entry[1] > 0 && counts(entry)));
   }
 
   /** The kernel allocates from any of a container's nodes, so the node sets of two containers must be equal or disjoint. */
@@ -149,10 +149,10 @@ class Assigner {
   give(container: coreV1.Container, lenders: readonly string[], podNodes: number[] | undefined): void {
     const demand = this.demand(container);
     if (demand.size === 0) return;
-    const lent = lenders.flatMap((name) => this.given.get(name) ?? []);
+    const lenderShares = lenders.flatMap((name) => this.given.get(name) ?? []);
     const borrowed: Pool = {
-      cpus: this.#supply.cpus.filter((cpu) => lent.some((share) => share.cpus.includes(cpu.id))),
-      amounts: lent.reduce<Amounts>((all, share) => plus(all, share.holds), {}),
+      cpus: this.#supply.cpus.filter((cpu) => lenderShares.some((share) => share.cpus.includes(cpu.id))),
+      amounts: lenderShares.reduce<Amounts>((all, share) => plus(all, share.holds), {}),
     };
     const free = this.#free;
     const pool = { cpus: [...borrowed.cpus, ...free.cpus], amounts: plus(free.amounts, borrowed.amounts) };
@@ -182,8 +182,8 @@ export function assign(spec: coreV1.PodSpec, supply: Supply, others: readonly As
   const together = lasting(spec);
   const sidecars = together.filter((container) => !spec.containers.includes(container));
   const inits = (spec.initContainers ?? []).filter((container) => !together.includes(container));
-  const most = combine([combine(demands(spec.containers), sum), ...demands(inits)], Math.max);
-  const podNodes = policies.topologyManagerScope === "pod" ? assigner.align(combine([most, ...demands(sidecars)], sum)) : undefined;
+  const peak = combine([combine(demands(spec.containers), sum), ...demands(inits)], Math.max);
+  const podNodes = policies.topologyManagerScope === "pod" ? assigner.align(combine([peak, ...demands(sidecars)], sum)) : undefined;
   for (const container of together) assigner.give(container, [], podNodes);
   // Init containers run one after the other, and before those whose shares they borrow.
   const lenders = [...spec.containers, ...inits].map(({ name }) => name);

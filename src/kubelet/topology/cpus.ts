@@ -5,8 +5,8 @@ const groups = (cpus: readonly Cpu[], by: "core" | "node") => [...Map.groupBy(cp
 
 /** Returns the smallest group with at least `count` CPUs, or else the largest. */
 function fitting(all: Cpu[][], count: number): Cpu[] {
-  const most = Math.min(count, Math.max(...all.map((group) => group.length)));
-  return all.sort((a, b) => a.length - b.length).find((group) => group.length >= most)!;
+  const needed = Math.min(count, Math.max(...all.map((group) => group.length)));
+  return all.sort((a, b) => a.length - b.length).find((group) => group.length >= needed)!;
 }
 
 /** Takes `count` free CPUs from as few NUMA nodes and cores as possible. Throws if there are too few. */

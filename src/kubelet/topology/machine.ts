@@ -49,9 +49,9 @@ export function machineMemory(): Amounts {
   const online = readText(`${NODES}/online`);
   const amounts: Record<string, Record<number, number>> = {};
   for (const node of online === undefined ? [0] : parseCpus(online)) {
-    const folder = `${NODES}/node${node}`;
-    const kB = /MemTotal:\s+(\d+) kB/.exec(readText(`${folder}/meminfo`) ?? "")?.[1];
-    const huge = hugePagesIn(online === undefined ? "/sys/kernel/mm/hugepages" : `${folder}/hugepages`);
+    const directory = `${NODES}/node${node}`;
+    const kB = /MemTotal:\s+(\d+) kB/.exec(readText(`${directory}/meminfo`) ?? "")?.[1];
+    const huge = hugePagesIn(online === undefined ? "/sys/kernel/mm/hugepages" : `${directory}/hugepages`);
     const memory = Object.values(huge).reduce((left, bytes) => left - bytes, kB === undefined ? totalmem() : Number(kB) * 1024);
     for (const [resource, bytes] of Object.entries({ memory, ...huge })) amounts[resource] = { ...amounts[resource], [node]: bytes };
   }

@@ -135,18 +135,18 @@ export class TopologyManager {
 
   async #updateCpusets(): Promise<void> {
     this.#release();
-    const told = new Map<string, string>();
+    const applied = new Map<string, string>();
     for (const { uid, containers } of [...this.#o.pleg.all.values()])
       for (const { id, name } of containers.filter(isLive)) {
         const cpusetCpus = this.#cpusOf(uid, name);
         try {
           if (this.#appliedCpusets.get(id) !== cpusetCpus)
             await this.#o.cri.runtime.updateContainerResources({ containerId: id, linux: { cpusetCpus } });
-          told.set(id, cpusetCpus);
+          applied.set(id, cpusetCpus);
         } catch (error) {
           this.#o.log.warn("Failed to update the container's cpuset; will retry", { container: id, err: rpcMessage(error) });
         }
       }
-    this.#appliedCpusets = told;
+    this.#appliedCpusets = applied;
   }
 }

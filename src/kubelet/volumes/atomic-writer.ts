@@ -26,12 +26,12 @@ const SLICE = 4;
 
 const DATA_LINK = "..data";
 /** Matches valid targets of `..data`. In earlier releases, containers could write to these volumes and change the link. */
-const TIMED = /^\.\.\d{4}(_\d\d){5}\.\d+$/;
+const TIMESTAMPED_DIR = /^\.\.\d{4}(_\d\d){5}\.\d+$/;
 
 async function current(dir: string): Promise<string | undefined> {
   try {
     const name = await readlink(join(dir, DATA_LINK));
-    return TIMED.test(name) ? name : undefined;
+    return TIMESTAMPED_DIR.test(name) ? name : undefined;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;
@@ -85,14 +85,14 @@ export interface Ownership {
   fsGroup?: number;
 }
 
-async function writeInside(folder: PathHandle, [name, ...rest]: string[], content: FileContent, ownership: Ownership): Promise<void> {
+async function writeInside(directory: PathHandle, [name, ...rest]: string[], content: FileContent, ownership: Ownership): Promise<void> {
   const { fsGroup } = ownership;
   if (rest.length > 0) {
-    using child = folder.ensureDirectory(name!, 0o755);
+    using child = directory.ensureDirectory(name!, 0o755);
     if (fsGroup !== undefined) await chown(child.path, 0, fsGroup);
     return writeInside(child, rest, content, ownership);
   }
-  const fd = openSync(`${folder.path}/${name}`, "wx", content.mode);
+  const fd = openSync(`${directory.path}/${name}`, "wx", content.mode);
   try {
     writeFileSync(fd, content.data);
     if (content.uid !== undefined || fsGroup !== undefined) fchownSync(fd, content.uid ?? 0, fsGroup ?? 0);

@@ -9,7 +9,7 @@ import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { type Claimed, type ClaimPlugin, VolumeError, type VolumeHost, type VolumeSources } from "./plugin.ts";
 
 /** The fields of a PersistentVolume's spec that are not volume sources. */
-type About = Exclude<keyof coreV1.PersistentVolumeSpec, keyof coreV1.PersistentVolumeSource>;
+type NonSourceField = Exclude<keyof coreV1.PersistentVolumeSpec, keyof coreV1.PersistentVolumeSource>;
 
 const isDevice = (path: string) =>
   stat(path).then(
@@ -31,7 +31,7 @@ async function sourceOf(volume: coreV1.PersistentVolume, { localVolumesDir }: Vo
     volumeMode,
     local: recorded,
     ...source
-  }: coreV1.PersistentVolumeSource & Partial<Pick<coreV1.PersistentVolumeSpec, About>> = volume.spec;
+  }: coreV1.PersistentVolumeSource & Partial<Pick<coreV1.PersistentVolumeSpec, NonSourceField>> = volume.spec;
   const local = recorded && { ...recorded, path: localPathOf(volume, localVolumesDir)! };
   if (local) await checkResponsive(local.path);
   if (local && volumeMode !== "Block" && (await isDevice(local.path))) return { localDevice: local };

@@ -10,4 +10,4 @@ export async function configMapFiles(ref: Keyed, input: RenderInput): Promise<Pa
   return map ? pick(entries, ref, input, "config") : new Map();
 }
 
-export const configMap = rendered({ type: "configMap", folder: "configmap", inMemory: false, files: configMapFiles });
+export const configMap = rendered({ type: "configMap", dirName: "configmap", inMemory: false, files: configMapFiles });

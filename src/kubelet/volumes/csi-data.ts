@@ -34,25 +34,25 @@ export async function readData(mount: string): Promise<VolumeData | undefined> {
   return text === undefined ? undefined : (JSON.parse(text) as VolumeData);
 }
 
-const folders = async (path: string): Promise<string[]> => ((await readdir(path).catch(none)) ?? []).map((name) => join(path, name));
+const subdirectories = async (path: string): Promise<string[]> => ((await readdir(path).catch(none)) ?? []).map((name) => join(path, name));
 
 /** Lists a pod's CSI mounts from their data files. */
 async function mountsOf(podDir: string): Promise<{ mount: string; data: VolumeData }[]> {
-  const all = await folders(join(podDir, "volumes", "kubernetes.io~csi"));
+  const all = await subdirectories(join(podDir, "volumes", "kubernetes.io~csi"));
   const found = await Promise.all(all.map(async (dir) => ({ mount: join(dir, "mount"), data: await readData(join(dir, "mount")) })));
   return found.flatMap(({ mount, data }) => (data ? [{ mount, data }] : []));
 }
 
 /** Lists the node's staged volumes. */
 export async function staged(rootDir: string): Promise<VolumeData[]> {
-  const drivers = await folders(join(rootDir, "plugins", "kubernetes.io", "csi"));
-  const volumes = (await Promise.all(drivers.map(folders))).flat();
+  const drivers = await subdirectories(join(rootDir, "plugins", "kubernetes.io", "csi"));
+  const volumes = (await Promise.all(drivers.map(subdirectories))).flat();
   return (await Promise.all(volumes.map((dir) => readData(join(dir, "globalmount"))))).flatMap((data) => data ?? []);
 }
 
 /** Whether a pod has mounted the volume, or is mounting it, at another path than this one. */
 export async function isUsed(rootDir: string, { driverName, volumeHandle }: VolumeData, besides: string): Promise<boolean> {
-  for (const pod of await folders(join(rootDir, "pods")))
+  for (const pod of await subdirectories(join(rootDir, "pods")))
     for (const { mount, data } of await mountsOf(pod))
       if (mount !== besides && data.driverName === driverName && data.volumeHandle === volumeHandle) return true;
   return false;

@@ -47,15 +47,15 @@ export async function expandIfDue(
   const { status = {} } = claim;
   if (!isDue(status, size)) return;
   if (status.allocatedResourceStatuses?.storage === "NodeResizePending")
-    await host.csi.tellClaim(claim, { allocatedResourceStatuses: { storage: "NodeResizeInProgress" } });
+    await host.csi.patchClaimStatus(claim, { allocatedResourceStatuses: { storage: "NodeResizeInProgress" } });
   try {
     await grow(volume, size);
   } catch (error) {
     if (!isFinal(error)) throw error;
-    await host.csi.tellClaim(claim, failed(claim, size, error));
+    await host.csi.patchClaimStatus(claim, failed(claim, size, error));
     // The driver cannot expand the volume online, so pods keep the current size.
     if (error.code === Code.FailedPrecondition) return;
     throw error;
   }
-  await host.csi.tellClaim(claim, done(status, size));
+  await host.csi.patchClaimStatus(claim, done(status, size));
 }

@@ -14,7 +14,7 @@ import { KeyedLock } from "../model/keyed-lock.ts";
 import { isUsed, readData, type VolumeData, writeData } from "./csi-data.ts";
 import { isFinal } from "./csi-errors.ts";
 import { expandIfDue } from "./csi-expansion.ts";
-import { attachmentName, inlineHandle, stagingFolder, uniqueName } from "./csi-names.ts";
+import { attachmentName, inlineHandle, stagingDir, uniqueName } from "./csi-names.ts";
 import { capability, podInfo, takesGroup } from "./csi-requests.ts";
 import { giveToGroup } from "./ownership.ts";
 import { AttachLimitError, VolumeError, type VolumeHost, type VolumePlace, type VolumeSource } from "./plugin.ts";
@@ -65,7 +65,7 @@ async function find(source: VolumeSource<"csi">, { pod, host, name, volume, read
 }
 
 const stagingPath = (host: VolumeHost, driver: string, handle: string): string =>
-  join(host.csi.rootDir, "plugins", "kubernetes.io", "csi", stagingFolder(driver, handle), "globalmount");
+  join(host.csi.rootDir, "plugins", "kubernetes.io", "csi", stagingDir(driver, handle), "globalmount");
 
 /** Waits for the VolumeAttachment, if the driver needs one, and returns its publish context. */
 async function attached({ driver, object, handle }: Found, { host, signal }: VolumePlace): Promise<Record<string, string>> {
@@ -114,7 +114,7 @@ const capabilityOf = ({ driver, volume, fsType, label }: Found, group: number | 
     fsType,
     mountOptions: [...(volume?.spec.mountOptions ?? []), ...contextOptions(label)],
     ...(driver.can("VOLUME_MOUNT_GROUP") ? { group } : {}),
-    tellsWriters: driver.can("SINGLE_NODE_MULTI_WRITER"),
+    supportsMultiWriter: driver.can("SINGLE_NODE_MULTI_WRITER"),
   });
 
 async function stage(found: Found, { pod, host }: VolumePlace, publishContext: Record<string, string>): Promise<string> {
@@ -179,7 +179,7 @@ async function note(found: Found, place: VolumePlace): Promise<VolumeData> {
 async function publish(found: Found, place: VolumePlace, publishContext: Record<string, string>, staging: string): Promise<void> {
   const { driver, object, handle, volume } = found;
   const { pod, path, host } = place;
-  const asked = await tokens(found, place);
+  const accountTokens = await tokens(found, place);
   const isSecret = object?.spec.serviceAccountTokenInSecrets ?? false;
   const ref = volume ? volume.spec.csi!.nodePublishSecretRef : inlineSecret(place);
   const request = {
@@ -189,11 +189,11 @@ async function publish(found: Found, place: VolumePlace, publishContext: Record<
     targetPath: driver.pathFor(path),
     volumeCapability: capabilityOf(found, pod.spec.securityContext?.fsGroup),
     readonly: found.readOnly,
-    secrets: { ...(await secretOf(host, ref)), ...(isSecret ? asked : {}) },
+    secrets: { ...(await secretOf(host, ref)), ...(isSecret ? accountTokens : {}) },
     volumeContext: {
       ...found.attributes,
       ...(object?.spec.podInfoOnMount ? podInfo(pod, !volume) : {}),
-      ...(isSecret ? {} : asked),
+      ...(isSecret ? {} : accountTokens),
     },
   };
   await driver.node.nodePublishVolume(request, { timeout: TIMEOUT });

@@ -5,6 +5,6 @@ const sha256 = (text: string) => createHash("sha256").update(text).digest("hex")
 
 export const attachmentName = (handle: string, driver: string, node: string): string => `csi-${sha256(`${handle}${driver}${node}`)}`;
 export const inlineHandle = (podUid: string, volume: string): string => `csi-${sha256(`${podUid}${volume}`)}`;
-export const stagingFolder = (driver: string, handle: string): string => `${driver}/${sha256(handle)}`;
+export const stagingDir = (driver: string, handle: string): string => `${driver}/${sha256(handle)}`;
 /** The name in the Node's volumesInUse. */
 export const uniqueName = (driver: string, handle: string): string => `kubernetes.io/csi/${driver}^${handle}`;

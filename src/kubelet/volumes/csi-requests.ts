@@ -14,27 +14,27 @@ export interface CapabilityInput {
   /** The fsGroup, for drivers with VOLUME_MOUNT_GROUP. */
   group?: number;
   /** Whether the driver supports SINGLE_NODE_MULTI_WRITER. */
-  tellsWriters: boolean;
+  supportsMultiWriter: boolean;
 }
 
-function accessMode(mode: coreV1.PersistentVolumeAccessMode, tellsWriters: boolean): Mode {
+function accessMode(mode: coreV1.PersistentVolumeAccessMode, supportsMultiWriter: boolean): Mode {
   switch (mode) {
     case "ReadWriteMany":
       return Mode.MULTI_NODE_MULTI_WRITER;
     case "ReadOnlyMany":
       return Mode.MULTI_NODE_READER_ONLY;
     case "ReadWriteOncePod":
-      return tellsWriters ? Mode.SINGLE_NODE_SINGLE_WRITER : Mode.SINGLE_NODE_WRITER;
+      return supportsMultiWriter ? Mode.SINGLE_NODE_SINGLE_WRITER : Mode.SINGLE_NODE_WRITER;
     default:
-      return tellsWriters ? Mode.SINGLE_NODE_MULTI_WRITER : Mode.SINGLE_NODE_WRITER;
+      return supportsMultiWriter ? Mode.SINGLE_NODE_MULTI_WRITER : Mode.SINGLE_NODE_WRITER;
   }
 }
 
 export function capability(input: CapabilityInput): Capability {
-  const { accessModes = [], volumeMode, fsType = "", mountOptions = [], group, tellsWriters } = input;
+  const { accessModes = [], volumeMode, fsType = "", mountOptions = [], group, supportsMultiWriter } = input;
   const mount = { fsType, mountFlags: [...mountOptions], volumeMountGroup: group === undefined ? "" : String(group) };
   const accessType: Capability["accessType"] = volumeMode === "Block" ? { case: "block", value: {} } : { case: "mount", value: mount };
-  return { accessType, accessMode: { mode: accessMode(accessModes[0] ?? "ReadWriteOnce", tellsWriters) } };
+  return { accessType, accessMode: { mode: accessMode(accessModes[0] ?? "ReadWriteOnce", supportsMultiWriter) } };
 }
 
 /** The volume context for drivers with podInfoOnMount. */

@@ -5,7 +5,7 @@ const mounts = () => import("./csi-mounts.ts");
 
 export const csi: MountPlugin<"csi"> = {
   type: "csi",
-  folder: "csi",
+  dirName: "csi",
   inner: "mount",
   setUp: async (source, place) => (await mounts()).setUp(source, place),
   tearDown: async (path, host) => (await mounts()).tearDown(path, host),

@@ -13,7 +13,7 @@ export function downwardFiles(items: readonly coreV1.DownwardAPIVolumeFile[] = [
 
 export const downwardAPI = rendered({
   type: "downwardAPI",
-  folder: "downward-api",
+  dirName: "downward-api",
   inMemory: true,
   files: async ({ items }, input) => downwardFiles(items, input),
 });

@@ -67,7 +67,7 @@ export function hugePageSize({ spec }: coreV1.Pod, medium: string): number {
 /** Set up only once, to preserve containers' changes to ownership and permissions. */
 export const emptyDir: MountPlugin<"emptyDir"> = {
   type: "emptyDir",
-  folder: "empty-dir",
+  dirName: "empty-dir",
   async setUp(source, { pod, path, host }) {
     const group = pod.spec.securityContext?.fsGroup;
     const mode = (source.mode ?? 0o777) | (group === undefined ? 0 : 0o2770);

@@ -20,7 +20,7 @@ const find = (path: string): Promise<Stats | undefined> =>
 
 export const hostPath: MountPlugin<"hostPath"> = {
   type: "hostPath",
-  folder: "host-path",
+  dirName: "host-path",
   path: ({ path }) => path,
   async setUp({ path: named, type = "" }, { path, host: { paths } }) {
     // /etc/cni exists for pods even where the machine has none.

@@ -4,7 +4,7 @@ import type { MountPlugin } from "./plugin.ts";
 
 export const image: MountPlugin<"image"> = {
   type: "image",
-  folder: "image",
+  dirName: "image",
   path: () => "",
   async setUp() {},
 };

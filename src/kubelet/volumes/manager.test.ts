@@ -10,7 +10,7 @@ async function setUp(readOnly: readonly boolean[], claimMetadata: object = {}): 
   const calls: string[] = [];
   const plugin: MountPlugin = {
     type: "nfs",
-    folder: "nfs",
+    dirName: "nfs",
     async setUp(_, place) {
       calls.push(place.readOnly ? "mount ro" : "mount rw");
       await turn();

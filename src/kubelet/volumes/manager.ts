@@ -147,7 +147,7 @@ export class VolumeManager {
     const found = [...(this.#found.get(pod.metadata.uid!) ?? [])].filter(
       ([, { claim, plugin, block }]) => !block && (claim || !plugin.path),
     );
-    const told = await Promise.all(
+    const usages = await Promise.all(
       found.map(async ([name, { path, claim, plugin }]) => {
         try {
           const usage = await (plugin.usage?.(path, this.#options) ?? (claim ? fileSystemUsage(path) : directoryUsage(path)));
@@ -159,7 +159,7 @@ export class VolumeManager {
         }
       }),
     );
-    return new Map(told.flat());
+    return new Map(usages.flat());
   }
 
   /** Throws if a volume's file server is unresponsive, because preparing the mounts would block the kubelet. */
@@ -241,9 +241,9 @@ export class VolumeManager {
       return this.#resolve(pod, { ...behind.source, name }, behind, signal);
     }
     const { readOnly = false, claim, fsGroup, volume: behind } = claimed ?? {};
-    const folder = () => join(this.#pluginDir(pod.metadata.uid!, plugin), behind?.metadata.name ?? name);
+    const volumeDir = () => join(this.#pluginDir(pod.metadata.uid!, plugin), behind?.metadata.name ?? name);
     const named = plugin.path?.(source as never);
-    const path = named === undefined ? join(folder(), plugin.inner ?? "") : (this.#options.paths?.actual(named) ?? named);
+    const path = named === undefined ? join(volumeDir(), plugin.inner ?? "") : (this.#options.paths?.actual(named) ?? named);
     const live = plugin.live ?? false;
     this.#work.get(pod.metadata.uid!)?.desired.set(name, plugin);
     const place = {
@@ -273,7 +273,7 @@ export class VolumeManager {
 
   /** Returns the directory of a pod's volumes of one type. */
   #pluginDir(uid: string, plugin: MountPlugin): string {
-    return join(this.podDir(uid), "volumes", `kubernetes.io~${plugin.folder}`);
+    return join(this.podDir(uid), "volumes", `kubernetes.io~${plugin.dirName}`);
   }
 
   /** Runs the plugins' periodic work, such as expansion. Returns the errors with their pods. */
@@ -305,9 +305,9 @@ export class VolumeManager {
     this.#options.certificates?.forget(uid);
     for (const plugin of this.#plugins.values()) {
       if ("resolve" in plugin || !plugin.tearDown) continue;
-      const folder = this.#pluginDir(uid, plugin);
-      for (const name of await namesIn(folder))
-        await measure(plugin, "volume_unmount", () => plugin.tearDown!(join(folder, name, plugin.inner ?? ""), this.#options));
+      const pluginDir = this.#pluginDir(uid, plugin);
+      for (const name of await namesIn(pluginDir))
+        await measure(plugin, "volume_unmount", () => plugin.tearDown!(join(pluginDir, name, plugin.inner ?? ""), this.#options));
     }
     for (const [name, holder] of this.#holders) if (holder === uid) this.#holders.delete(name);
     if (!keepPodDir) return removePodDir(this.#options.rootDir, uid);

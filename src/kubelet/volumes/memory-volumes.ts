@@ -48,6 +48,6 @@ export class MemoryVolumes {
   }
 
   #path(pod: coreV1.Pod, name: string): string {
-    return join(podDir(this.#rootDir, pod.metadata.uid!), "volumes", `kubernetes.io~${emptyDir.folder}`, name);
+    return join(podDir(this.#rootDir, pod.metadata.uid!), "volumes", `kubernetes.io~${emptyDir.dirName}`, name);
   }
 }

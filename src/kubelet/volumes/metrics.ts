@@ -1,7 +1,7 @@
 import { metrics } from "../model/metrics.ts";
 import type { MountPlugin } from "./plugin.ts";
 
-export const pluginName = ({ folder }: MountPlugin): string => `kubernetes.io/${folder}`;
+export const pluginName = ({ dirName }: MountPlugin): string => `kubernetes.io/${dirName}`;
 
 /** Records an operation of a volume plugin in storage_operation_duration_seconds. */
 export async function measure(plugin: MountPlugin, operation: "volume_mount" | "volume_unmount", work: () => Promise<void>): Promise<void> {

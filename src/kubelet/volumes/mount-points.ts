@@ -25,9 +25,9 @@ export async function makeMountPoints(outer: Placed, mounts: readonly Placed[]):
       mkdirInside(outer.hostPath, path);
       continue;
     }
-    const folder = posix.dirname(path);
-    mkdirInside(outer.hostPath, folder);
-    await withPathInside(outer.hostPath, folder, async (at) => {
+    const directory = posix.dirname(path);
+    mkdirInside(outer.hostPath, directory);
+    await withPathInside(outer.hostPath, directory, async (at) => {
       const file = await open(`${at}/${posix.basename(path)}`, "wx").catch((error: NodeJS.ErrnoException) => {
         if (error.code !== "EEXIST") throw error;
       });

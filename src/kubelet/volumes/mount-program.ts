@@ -22,7 +22,7 @@ export const mountOptionsOf = (volume: coreV1.PersistentVolume | undefined): rea
   volume?.metadata.annotations?.["volume.beta.kubernetes.io/mount-options"]?.split(",") ?? volume?.spec.mountOptions ?? [];
 
 /** Runs a command. Throws VolumeError with its stderr if it fails. */
-export async function must(argv: readonly string[], timeout?: number): Promise<void> {
+export async function runOrThrow(argv: readonly string[], timeout?: number): Promise<void> {
   const { code, stderr } = await run(argv, { timeout });
   if (code !== 0) throw new VolumeError(`${argv.join(" ")}: ${stderr.trim() || `exit code ${code}`}`);
 }
@@ -34,5 +34,5 @@ export async function mountAt(path: string, prepare: () => Wanted | Promise<Want
   if (mountTable().some((m) => m.mountPoint === target)) return;
   const { type, source, options } = await prepare();
   await mkdir(target, { recursive: true });
-  await must(["mount", "-t", type, ...(options.length > 0 ? ["-o", options.join()] : []), "--", source, target], TIMEOUT);
+  await runOrThrow(["mount", "-t", type, ...(options.length > 0 ? ["-o", options.join()] : []), "--", source, target], TIMEOUT);
 }

@@ -10,7 +10,7 @@ const HOST = /^(\w[\w.-]*|\[[\da-fA-F:.]+\])$/;
 
 export const nfs: MountPlugin<"nfs"> = {
   type: "nfs",
-  folder: "nfs",
+  dirName: "nfs",
   async setUp({ server, path: exported, readOnly }, { path, volume, readOnly: isClaimReadOnly }) {
     if (!isIPv6(server) && !HOST.test(server))
       throw new VolumeError(`invalid NFS server ${JSON.stringify(server)}: must be a host name or an IP address`);

@@ -67,7 +67,7 @@ export interface CsiHost {
   secret(namespace: string, name: string): Promise<coreV1.Secret>;
   token(pod: coreV1.Pod, request: storageV1.TokenRequest): Promise<{ token: string; expirationTimestamp: string }>;
   /** Updates a PVC's status with a merge patch. */
-  tellClaim(claim: coreV1.PersistentVolumeClaim, status: object): Promise<unknown>;
+  patchClaimStatus(claim: coreV1.PersistentVolumeClaim, status: object): Promise<unknown>;
   /** Refreshes a driver's volume limit in the CSINode. */
   recount(driver: string): Promise<void>;
   /** Called when the volumes in use change. */
@@ -92,7 +92,7 @@ export interface VolumePlace {
 export interface MountPlugin<T extends VolumeType = VolumeType> {
   readonly type: T;
   /** The plugin's directory name: upstream's plugin name without "kubernetes.io/". */
-  readonly folder: string;
+  readonly dirName: string;
   /** Whether the volume projects API objects. Such a volume is read-only, and `setUp` refreshes it. */
   readonly live?: boolean;
   /** Returns the path in the pod spec, for volumes outside the pod's directory. */

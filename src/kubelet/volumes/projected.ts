@@ -56,7 +56,7 @@ async function filesOf(part: coreV1.VolumeProjection, index: number, input: Rend
 
 export const projected = rendered({
   type: "projected",
-  folder: "projected",
+  dirName: "projected",
   inMemory: true,
   async files({ sources }, input) {
     const reading = (sources ?? []).map((part, i) => filesOf(part, i, input));

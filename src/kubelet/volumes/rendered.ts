@@ -22,7 +22,7 @@ export interface RenderInput {
 /** How one kind of volume makes its files. */
 export interface Rendering<T extends VolumeType> {
   type: T;
-  folder: string;
+  dirName: string;
   /** Its files must never reach a disk. */
   inMemory: boolean;
   files(source: VolumeSource<T>, input: RenderInput): Promise<Payload>;
@@ -31,7 +31,7 @@ export interface Rendering<T extends VolumeType> {
 export function rendered<T extends "configMap" | "secret" | "downwardAPI" | "projected">(kind: Rendering<T>): MountPlugin<T> {
   return {
     type: kind.type,
-    folder: kind.folder,
+    dirName: kind.dirName,
     live: true,
     async setUp(source, { pod, name, path, host, signal }) {
       const payload = await kind.files(source, { pod, name, host, mode: source.defaultMode ?? DEFAULT_MODE, user: source.defaultUser });

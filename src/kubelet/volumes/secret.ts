@@ -10,7 +10,7 @@ export async function secretFiles(ref: Keyed, input: RenderInput): Promise<Paylo
 
 export const secret = rendered({
   type: "secret",
-  folder: "secret",
+  dirName: "secret",
   inMemory: true,
   files: ({ secretName, ...source }, input) => secretFiles({ ...source, name: secretName }, input),
 });

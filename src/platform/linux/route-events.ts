@@ -21,7 +21,7 @@ const NUD_FAILED = 0x20;
 const NUD_PERMANENT = 0x80;
 
 /** Ignores dynamically learned neighbors, which change constantly. */
-function matters(message: Buffer): boolean {
+function isRelevant(message: Buffer): boolean {
   const type = message.readUInt16LE(4);
   if (type !== RTM_NEWNEIGH && type !== RTM_DELNEIGH) return true;
   // ndmsg: the family, three bytes, the link, the state, and flags.
@@ -70,7 +70,7 @@ export class RouteEvents implements Disposable {
       }
       for (let at = 0; at + 16 <= length && !found; ) {
         const size = this.#buffer.readUInt32LE(at);
-        found = this.#buffer.readUInt32LE(at + 12) !== this.#own && matters(this.#buffer.subarray(at, at + size));
+        found = this.#buffer.readUInt32LE(at + 12) !== this.#own && isRelevant(this.#buffer.subarray(at, at + size));
         at += Math.max(16, (size + 3) & ~3);
       }
     }

@@ -77,8 +77,8 @@ export async function createUnderConmon(options: ConmonOptions): Promise<number>
   const answer = await readAll(channel);
   const { data, message } = parseAnswer(answer);
   if (data !== undefined && data > 0) return data;
-  const said = message ?? (existsSync(log) ? readFileSync(log, "utf8") : "");
-  throw new CreateError(lastMessage(said) || "conmon exited before the container was created");
+  const reported = message ?? (existsSync(log) ? readFileSync(log, "utf8") : "");
+  throw new CreateError(lastMessage(reported) || "conmon exited before the container was created");
 }
 
 function parseAnswer(text: string): { data?: number; message?: string } {

@@ -115,9 +115,9 @@ export class Containers {
 
   /** Lists matching containers after checking them for exits. */
   list(isMeant: (record: ContainerRecord) => boolean = () => true): ContainerRecord[] {
-    const meant = [...this.#all.values()].filter((e) => isMeant(e.record));
-    for (const entry of meant) this.#reconcile(entry);
-    return meant.map((e) => e.record);
+    const matching = [...this.#all.values()].filter((e) => isMeant(e.record));
+    for (const entry of matching) this.#reconcile(entry);
+    return matching.map((e) => e.record);
   }
 
   ofSandbox(sandboxId: string): ContainerRecord[] {

@@ -6,7 +6,7 @@ import { mountIdMapped } from "../../platform/linux/user-namespace.ts";
 import type { Mount } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 
-const folder = (dir: string) => join(dir, "mapped");
+const mountsDir = (dir: string) => join(dir, "mapped");
 
 /**
  * Creates the requested ID-mapped mounts in the container's directory, and returns mounts that point to them. The
@@ -18,8 +18,8 @@ export function mapMounts(dir: string, mounts: readonly Mount[], userNamespace: 
     const path = JSON.stringify(mount.containerPath);
     if (userNamespace === undefined)
       throw new RpcError(Code.InvalidArgument, `mount ${path} has ID mappings, but its pod has no user namespace`);
-    const target = join(folder(dir), String(index));
-    mkdirSync(folder(dir), { recursive: true, mode: 0o711 });
+    const target = join(mountsDir(dir), String(index));
+    mkdirSync(mountsDir(dir), { recursive: true, mode: 0o711 });
     if (statSync(mount.hostPath).isDirectory()) mkdirSync(target);
     else writeFileSync(target, "");
     try {
@@ -32,4 +32,4 @@ export function mapMounts(dir: string, mounts: readonly Mount[], userNamespace: 
   });
 }
 
-export const unmapMounts = (dir: string): void => void detachAllUnder(folder(dir));
+export const unmapMounts = (dir: string): void => void detachAllUnder(mountsDir(dir));

@@ -8,7 +8,7 @@ import { resolveInside } from "../images/layer.ts";
 import type { ImageRecord, ImageStore } from "../images/store.ts";
 import { mountRootfs, type OwnUsers } from "./rootfs.ts";
 
-const folder = (dir: string) => join(dir, "images");
+const mountsDir = (dir: string) => join(dir, "images");
 
 const isImage = (mount: Mount) => (mount.image?.image ?? "") !== "";
 
@@ -26,7 +26,7 @@ export function imagesOf(config: ContainerConfig, images: ImageStore): Map<Mount
 /** Mounts the images and points the container's mounts at them. */
 export function mountImages(dir: string, found: ReadonlyMap<Mount, ImageRecord>, images: ImageStore, users?: OwnUsers): void {
   for (const [index, [mount, image]] of [...found].entries()) {
-    const own = join(folder(dir), String(index));
+    const own = join(mountsDir(dir), String(index));
     mkdirSync(own, { recursive: true, mode: 0o711 });
     const root = mountRootfs(own, images.lowerDirs(image), users);
     mount.hostPath = resolveInside(root, mount.imageSubPath);
@@ -39,4 +39,4 @@ export function mountImages(dir: string, found: ReadonlyMap<Mount, ImageRecord>,
   }
 }
 
-export const unmountImages = (dir: string): void => void detachAllUnder(folder(dir));
+export const unmountImages = (dir: string): void => void detachAllUnder(mountsDir(dir));

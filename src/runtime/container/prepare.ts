@@ -15,7 +15,7 @@ import {
 import { resolveInside } from "../images/layer.ts";
 import type { ImageConfig } from "../images/oci.ts";
 import type { AppArmor } from "../oci/apparmor.ts";
-import { cdiFolders, type HostPathOf, injectDevices } from "../oci/cdi.ts";
+import { cdiDirs, type HostPathOf, injectDevices } from "../oci/cdi.ts";
 import { containerDevices } from "../oci/devices.ts";
 import { oomScoreFloor } from "../oci/oom.ts";
 import { containerSpec } from "../oci/spec.ts";
@@ -121,7 +121,7 @@ export async function prepareSpec(parts: SpecParts, pidOf: (container: string) =
   await injectDevices(
     spec,
     config.CDIDevices.map((d) => d.name),
-    cdiFolders,
+    cdiDirs,
     parts.hostPathOf,
   );
   return spec;

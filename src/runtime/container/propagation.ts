@@ -15,10 +15,10 @@ export function checkPropagation(
   mounts: readonly { hostPath: string; propagation: MountPropagation }[],
   table: () => readonly Mounted[] = mountTable,
 ): void {
-  const asking = mounts.filter((m) => needed.has(m.propagation));
-  if (asking.length === 0) return;
+  const propagating = mounts.filter((m) => needed.has(m.propagation));
+  if (propagating.length === 0) return;
   const mounted = table();
-  for (const { hostPath, propagation } of asking) {
+  for (const { hostPath, propagation } of propagating) {
     const { any, name } = needed.get(propagation)!;
     const on = mountOf(hostPath, mounted);
     if (on === undefined || any.includes(on.propagation)) continue;

@@ -26,7 +26,7 @@ export interface ContainerdOptions extends ContainerdPaths {
 }
 
 /** The longest root path, in bytes, that leaves enough of the 4096 bytes of mount options for the layers. */
-const LONG = 512;
+const MAX_ROOT_LENGTH = 512;
 
 /** Where `netns_mounts_under_state_dir` puts the network namespaces. */
 export const netnsDir = ({ state }: Pick<ContainerdPaths, "state">): string => join(state, "io.containerd.grpc.v1.cri/netns");
@@ -40,7 +40,7 @@ const quoted = (text: string) => JSON.stringify(text);
  * unsuitable root is replaced by a link. Each start recreates the link, which a reboot may remove.
  */
 export const rootFor = ({ root, state }: Pick<ContainerdPaths, "root" | "state">): string =>
-  /[\\,:]/.test(root) || Buffer.byteLength(root) > LONG ? join(state, "root") : root;
+  /[\\,:]/.test(root) || Buffer.byteLength(root) > MAX_ROOT_LENGTH ? join(state, "root") : root;
 
 /** These plugins would write outside the private directories or wait for missing services. */
 const disabled = [

@@ -64,8 +64,8 @@ test.skipIf(lacks(...containers, "containerd"))(
         await Bun.sleep(10);
       expect((await host.images.imageStatus({ image }, { waitForReady: true })).image).toBeDefined();
 
-      const lasting = { image, command: [], args: ["-e", "setInterval(() => {}, 1e6)"], metadata: { name: "lasting" } } as never;
-      const containerId = await startContainer(host, pod, "", lasting);
+      const longRunning = { image, command: [], args: ["-e", "setInterval(() => {}, 1e6)"], metadata: { name: "lasting" } } as never;
+      const containerId = await startContainer(host, pod, "", longRunning);
       await again.stop();
       const binDir = `${options.cniBinDirs[0]}/.`;
       const upgraded = new Containerd({ ...options, cniBinDirs: [binDir] });

@@ -45,6 +45,6 @@ test("an in-process plugin is callable as an executable, beside the other plugin
     expect((await call("ADD"))[0]).toBe(1);
   } finally {
     await server.stop();
-    for (const folder of [dir, others]) rmSync(folder, { recursive: true, force: true });
+    for (const directory of [dir, others]) rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -17,7 +17,7 @@ export const NAMESPACE = "k8s.io";
 
 const SNAPSHOTTER = "overlayfs";
 /** Bytes of a file that are sent at once. */
-const PIECE = 1 << 18;
+const CHUNK_SIZE = 1 << 18;
 /** Limits how long a killed process's lease blocks garbage collection. */
 const LEASE_HOURS = 1;
 
@@ -74,7 +74,7 @@ export class ContainerdStore {
     linkSync(file, moving);
     renameSync(moving, blob);
     await this.#write(digest, size, {}, async function* (offset) {
-      yield* createReadStream(file, { start: offset, highWaterMark: PIECE }) as AsyncIterable<Buffer>;
+      yield* createReadStream(file, { start: offset, highWaterMark: CHUNK_SIZE }) as AsyncIterable<Buffer>;
     });
   }
 

@@ -17,13 +17,13 @@ function checkUsers(options: NamespaceOption | undefined): void {
   const users = options?.usernsOptions;
   if (users === undefined || users.mode === NamespaceMode.NODE) return;
   if (users.mode !== NamespaceMode.POD) throw refuse(`unsupported user namespace mode: ${NamespaceMode[users.mode]}`);
-  const told = ({ containerId, hostId, length }: IDMapping) => [containerId, hostId, length].join();
+  const mappingText = ({ containerId, hostId, length }: IDMapping) => [containerId, hostId, length].join();
   for (const [whose, mappings] of Object.entries({ user: users.uids, group: users.gids })) {
     if (mappings.length !== 1) throw refuse(`a user namespace requires exactly one mapping of ${whose} IDs, got ${mappings.length}`);
     if (mappings[0]!.containerId !== 0) throw refuse(`the mapping of ${whose} IDs must start at container ${whose} 0`);
     if (mappings[0]!.length === 0) throw refuse(`the mapping of ${whose} IDs is empty`);
   }
-  if (told(users.uids[0]!) !== told(users.gids[0]!)) throw refuse("users and groups must be mapped to the same IDs");
+  if (mappingText(users.uids[0]!) !== mappingText(users.gids[0]!)) throw refuse("users and groups must be mapped to the same IDs");
 }
 
 /** Throws RpcError InvalidArgument. */

@@ -40,8 +40,8 @@ const enabled = await Bun.file("/sys/module/apparmor/parameters/enabled")
 
 describe.skipIf(lacks(["a kernel without AppArmor", !enabled]))("a machine without AppArmor", () => {
   test("refuses profiles, and needs none", async () => {
-    for (const asked of [profile(Type.RuntimeDefault), profile(Type.Localhost, "localhost/mine")])
-      await expect(apparmor.profile(asked, false)).rejects.toThrow("apparmor is not supported");
+    for (const requested of [profile(Type.RuntimeDefault), profile(Type.Localhost, "localhost/mine")])
+      await expect(apparmor.profile(requested, false)).rejects.toThrow("apparmor is not supported");
     expect(await apparmor.profile(profile(Type.Unconfined), false)).toBeUndefined();
     expect(await apparmor.profile(undefined, false)).toBeUndefined();
   });

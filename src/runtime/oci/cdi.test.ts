@@ -6,11 +6,11 @@ import { injectDevices } from "./cdi.ts";
 import type { OciSpec } from "./types.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-cdi-"));
-const folders = ["low", "high"].map((name) => join(dir, name));
+const directories = ["low", "high"].map((name) => join(dir, name));
 beforeEach(() => {
-  for (const folder of folders) {
-    rmSync(folder, { recursive: true, force: true });
-    mkdirSync(folder);
+  for (const directory of directories) {
+    rmSync(directory, { recursive: true, force: true });
+    mkdirSync(directory);
   }
 });
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -22,7 +22,7 @@ const spec = (): OciSpec => ({
   mounts: [{ destination: "/proc" }, { destination: "/a/b/c" }],
   linux: { namespaces: [], cgroupsPath: "", resources: { devices: [{ allow: false, access: "rwm" }] } },
 });
-const write = (folder: number, name: string, text: string) => writeFileSync(join(folders[folder]!, name), text);
+const write = (directory: number, name: string, text: string) => writeFileSync(join(directories[directory]!, name), text);
 
 const CARD = `
 cdiVersion: 0.6.0
@@ -42,7 +42,7 @@ devices:
 test("a container gets the edits from its devices' CDI specs", async () => {
   write(0, "gpu.yaml", CARD);
   const s = spec();
-  await injectDevices(s, ["vendor.com/gpu=0"], folders);
+  await injectDevices(s, ["vendor.com/gpu=0"], directories);
   expect(s.process.env).toEqual(["PATH=/bin", "DRIVER=1", "GPU=0"]);
   expect(s.process.user.additionalGids).toEqual([44]);
   expect(s.linux.devices).toEqual([{ path: "/dev/gpu0", type: "c", major: 1, minor: 3, uid: 7 }]);
@@ -57,20 +57,22 @@ test("later directories take precedence, and conflicting devices in one director
   write(0, "a.json", env("low"));
   write(1, "a.json", env("high"));
   const s = spec();
-  await injectDevices(s, ["v.com/d=x"], folders);
+  await injectDevices(s, ["v.com/d=x"], directories);
   expect(s.process.env).toContain("FROM=high");
   write(1, "b.json", env("other"));
-  await expect(injectDevices(spec(), ["v.com/d=x"], folders)).rejects.toThrow('conflicting device "v.com/d=x"');
+  await expect(injectDevices(spec(), ["v.com/d=x"], directories)).rejects.toThrow('conflicting device "v.com/d=x"');
 });
 
 test("an unknown device is named in the error, with any problems of the spec files", async () => {
   write(0, "broken.json", "{");
   write(0, "unkind.yaml", "kind: gpu");
-  const failed = injectDevices(spec(), ["vendor.com/gpu=0", "vendor.com/gpu=1"], folders);
+  const failed = injectDevices(spec(), ["vendor.com/gpu=0", "vendor.com/gpu=1"], directories);
   await expect(failed).rejects.toThrow("CDI device injection failed: unresolvable CDI devices vendor.com/gpu=0, vendor.com/gpu=1: ");
-  await expect(failed).rejects.toThrow(`${join(folders[0]!, "unkind.yaml")} is not a valid CDI spec: its kind must be "vendor.com/class"`);
+  await expect(failed).rejects.toThrow(
+    `${join(directories[0]!, "unkind.yaml")} is not a valid CDI spec: its kind must be "vendor.com/class"`,
+  );
   // Other devices still work.
-  await injectDevices(spec(), [], folders);
+  await injectDevices(spec(), [], directories);
 });
 
 test("paths that a driver in a pod names below /var/lib/kubelet are the node's", async () => {
@@ -81,9 +83,9 @@ test("paths that a driver in a pod names below /var/lib/kubelet are the node's",
     mounts: [{ hostPath: `${usual}/lib`, containerPath: `${usual}/lib` }],
     hooks: ["createContainer", "startContainer"].map((hookName) => ({ hookName, ...hook })),
   };
-  writeFileSync(join(folders[0]!, "usual.json"), JSON.stringify({ kind: "v.com/usual", devices: [{ name: "x", containerEdits }] }));
+  writeFileSync(join(directories[0]!, "usual.json"), JSON.stringify({ kind: "v.com/usual", devices: [{ name: "x", containerEdits }] }));
   const s = spec();
-  await injectDevices(s, ["v.com/usual=x"], folders, (path) => path.replace(usual, "/dev"));
+  await injectDevices(s, ["v.com/usual=x"], directories, (path) => path.replace(usual, "/dev"));
   expect(s.linux.devices).toMatchObject([{ path: "/dev/card", type: "c" }]);
   expect(s.mounts.at(-1)).toMatchObject({ source: "/dev/lib", destination: `${usual}/lib` });
   expect(s.hooks).toEqual({

@@ -8,7 +8,7 @@ import { describeDevice } from "./devices.ts";
 import type { OciDevice, OciDeviceRule, OciHook, OciSpec } from "./types.ts";
 
 /** Later directories take precedence. */
-export const cdiFolders = ["/etc/cdi", "/var/run/cdi"];
+export const cdiDirs = ["/etc/cdi", "/var/run/cdi"];
 
 const hookNames: ReadonlySet<string> = new Set(["prestart", "createRuntime", "createContainer", "startContainer", "poststart", "poststop"]);
 
@@ -54,7 +54,7 @@ interface Found {
   edits: Edits;
   /** The spec file, whose edits apply to all its devices. */
   file: CdiFile;
-  folder: number;
+  directory: number;
 }
 
 async function read(path: string): Promise<CdiFile> {
@@ -69,11 +69,11 @@ async function read(path: string): Promise<CdiFile> {
 }
 
 /** Reads all spec files. An invalid file affects only the containers that need its devices. */
-async function devices(folders: readonly string[]): Promise<{ found: Map<string, Found>; errors: Error[] }> {
+async function devices(directories: readonly string[]): Promise<{ found: Map<string, Found>; errors: Error[] }> {
   const found = new Map<string, Found>();
   const conflicts = new Set<string>();
   const errors: Error[] = [];
-  for (const [folder, dir] of folders.entries()) {
+  for (const [directory, dir] of directories.entries()) {
     const names = statSync(dir, { throwIfNoEntry: false })?.isDirectory() ? readdirSync(dir).sort() : [];
     for (const name of names.filter((n) => /\.(json|ya?ml)$/.test(n))) {
       const path = join(dir, name);
@@ -81,10 +81,10 @@ async function devices(folders: readonly string[]): Promise<{ found: Map<string,
       for (const device of file?.devices ?? []) {
         const id = `${file!.kind}=${device.name}`;
         const other = found.get(id);
-        if (other?.folder === folder) {
+        if (other?.directory === directory) {
           errors.push(new Error(`conflicting device ${JSON.stringify(id)} (specs ${path}, ${other.path})`));
           conflicts.add(id);
-        } else found.set(id, { path, edits: device.containerEdits ?? {}, file: file!, folder });
+        } else found.set(id, { path, edits: device.containerEdits ?? {}, file: file!, directory });
       }
     }
   }
@@ -115,11 +115,11 @@ function withHostPaths(edits: Edits, hostPathOf: HostPathOf): Edits {
 export async function injectDevices(
   spec: OciSpec,
   names: readonly string[],
-  folders: readonly string[] = cdiFolders,
+  directories: readonly string[] = cdiDirs,
   hostPathOf: HostPathOf = (path) => path,
 ): Promise<void> {
   if (names.length === 0) return;
-  const { found, errors } = await devices(folders);
+  const { found, errors } = await devices(directories);
   const missing = names.filter((name) => !found.has(name));
   if (missing.length > 0) {
     const why = errors.length > 0 ? `: ${errors.map((e) => e.message).join("; ")}` : "";

@@ -43,14 +43,14 @@ export function devicesAt(hostPath: string, containerPath: string): OciDevice[] 
   return [device];
 }
 
-interface Asking {
+interface DeviceRequests {
   devices: readonly { hostPath: string; containerPath: string }[];
   linux?: { securityContext?: { privileged: boolean } };
 }
 
 /** Returns the requested devices, plus all host devices for a privileged container. */
-export function containerDevices({ devices, linux }: Asking): OciDevice[] {
+export function containerDevices({ devices, linux }: DeviceRequests): OciDevice[] {
   const all = linux?.securityContext?.privileged ? [...walk("/dev")] : [];
-  const asked = devices.flatMap((d) => devicesAt(d.hostPath, d.containerPath));
-  return [...new Map([...all, ...asked].map((device) => [device.path, device])).values()];
+  const requested = devices.flatMap((d) => devicesAt(d.hostPath, d.containerPath));
+  return [...new Map([...all, ...requested].map((device) => [device.path, device])).values()];
 }

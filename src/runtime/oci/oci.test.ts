@@ -130,9 +130,9 @@ describe("the configuration", () => {
   });
 
   test("limits that no cgroup controller supports are omitted", () => {
-    const asked = resources(create(LinuxContainerResourcesSchema, { cpuShares: 2n, hugepageLimits: [{ pageSize: "2MB", limit: 0n }] }));
-    expect(supported(asked, (name) => name !== "hugetlb")).toEqual({ cpu: { shares: 2 } });
-    expect(supported(asked, () => true).hugepageLimits).toEqual([{ pageSize: "2MB", limit: 0 }]);
+    const requested = resources(create(LinuxContainerResourcesSchema, { cpuShares: 2n, hugepageLimits: [{ pageSize: "2MB", limit: 0n }] }));
+    expect(supported(requested, (name) => name !== "hugetlb")).toEqual({ cpu: { shares: 2 } });
+    expect(supported(requested, () => true).hugepageLimits).toEqual([{ pageSize: "2MB", limit: 0 }]);
   });
 
   test("limits of a controller that the kernel lacks are left out", () => {

@@ -129,7 +129,7 @@ function sandboxMounts({ config, sandbox }: SpecInput): OciMount[] {
 }
 
 function mounts(input: SpecInput, privileged: boolean): OciMount[] {
-  const asked = input.config.mounts.map((m) => ({
+  const requested = input.config.mounts.map((m) => ({
     destination: m.containerPath,
     type: "bind",
     source: m.hostPath,
@@ -140,12 +140,12 @@ function mounts(input: SpecInput, privileged: boolean): OciMount[] {
       ...(m.image?.image ? ["noexec"] : []),
     ],
   }));
-  const own = new Set(asked.map((m) => cleaned(m.destination)));
+  const own = new Set(requested.map((m) => cleaned(m.destination)));
   const isKept = ({ destination }: OciMount) => !own.has(destination);
   return [
     ...kernelMounts(input, privileged).filter((m) => isKept(m) && !(own.has("/dev") && m.destination.startsWith("/dev/"))),
     // Sorted together, so that a volume at /etc does not hide resolv.conf.
-    ...[...sandboxMounts(input).filter(isKept), ...asked].sort((a, b) => depth(a.destination) - depth(b.destination)),
+    ...[...sandboxMounts(input).filter(isKept), ...requested].sort((a, b) => depth(a.destination) - depth(b.destination)),
   ];
 }
 

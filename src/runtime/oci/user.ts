@@ -47,11 +47,11 @@ export function resolveUser(request: UserRequest, passwdFile: string, groupFile:
   const users = passwd(passwdFile);
   const table = groups(groupFile);
   const [imageUser = "", imageGroup = ""] = (request.imageUser ?? "").split(":");
-  const asked = request.uid !== undefined ? String(request.uid) : request.username || imageUser || "0";
+  const requested = request.uid !== undefined ? String(request.uid) : request.username || imageUser || "0";
   const byImage = request.uid === undefined && !request.username;
-  const found = isId(asked) ? users.find((u) => u.uid === Number(asked)) : users.find((u) => u.name === asked);
-  if (found === undefined && !isId(asked)) throw new Error(`unable to find user ${asked}: no matching entries in passwd file`);
-  const uid = found?.uid ?? Number(asked);
+  const found = isId(requested) ? users.find((u) => u.uid === Number(requested)) : users.find((u) => u.name === requested);
+  if (found === undefined && !isId(requested)) throw new Error(`unable to find user ${requested}: no matching entries in passwd file`);
+  const uid = found?.uid ?? Number(requested);
   let gid = found?.gid ?? 0;
   if (request.gid !== undefined) gid = request.gid;
   else if (byImage && imageGroup !== "") {

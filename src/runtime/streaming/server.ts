@@ -24,7 +24,7 @@ type Pending =
   | { kind: "portforward"; request: PortForwardRequest };
 
 /** Milliseconds that a token waits for its client. */
-const TOKEN_LIFE = 60_000;
+const TOKEN_TTL = 60_000;
 const MAX_PENDING = 1000;
 /** The limit on concurrent execs. Each is a process of the OCI runtime, whose memory no pod is charged for. */
 export const MAX_EXECS = 500;
@@ -83,7 +83,7 @@ export class StreamingServer {
     for (const [token, { until }] of this.#pending) if (until < now) this.#pending.delete(token);
     if (this.#pending.size >= MAX_PENDING) throw new RpcError(Code.ResourceExhausted, "maximum number of in-flight requests exceeded");
     const token = randomBytes(24).toString("base64url");
-    this.#pending.set(token, { what, until: now + TOKEN_LIFE });
+    this.#pending.set(token, { what, until: now + TOKEN_TTL });
     return `${this.#base}/${what.kind}/${token}`;
   }
 

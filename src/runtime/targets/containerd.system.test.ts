@@ -11,7 +11,7 @@ import { seeded } from "../../testing/seed.ts";
 import { importArchive } from "../images/archive.ts";
 import { ImageStore } from "../images/store.ts";
 import { dockerArchive, ociArchive } from "../testing/archives.ts";
-import { impliedFolders, listing, randomLayers, rawTar } from "../testing/random-layers.ts";
+import { impliedDirs, listing, randomLayers, rawTar } from "../testing/random-layers.ts";
 import { containerdImages } from "./containerd.ts";
 
 const SEEDS = 6;
@@ -58,11 +58,11 @@ describe.skipIf(lacks("root", "containerd"))("containerd", () => {
         string,
         string,
       ];
-      for (const folder of [theirs, ours, upper, work]) mkdirSync(folder);
+      for (const directory of [theirs, ours, upper, work]) mkdirSync(directory);
       expect(await ctr("images", "mount", name, theirs)).toMatchObject({ code: 0 });
       mountOverlay(ours, store.lowerDirs(image!), upper, work);
       // containerd gives implicit directories the time of unpacking.
-      const untimed = impliedFolders(layers);
+      const untimed = impliedDirs(layers);
       expect({ seed, files: listing(ours, untimed) }).toEqual({ seed, files: listing(theirs, untimed) });
     }
   }, 60_000);

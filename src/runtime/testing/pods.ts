@@ -63,12 +63,12 @@ export async function ended(host: TestHost, containerId: string): Promise<Contai
 }
 
 /** Polls until the callback returns a value. Rejects after 30 s. */
-export async function until<T>(look: () => Promise<T | undefined> | T | undefined): Promise<T> {
+export async function until<T>(probe: () => Promise<T | undefined> | T | undefined): Promise<T> {
   const deadline = Date.now() + 30_000;
   for (;;) {
-    const value = await look();
+    const value = await probe();
     if (value !== undefined) return value;
-    if (Date.now() > deadline) throw new Error(`nothing after 30 s: ${look.toString().slice(0, 200)}`);
+    if (Date.now() > deadline) throw new Error(`nothing after 30 s: ${probe.toString().slice(0, 200)}`);
     await Bun.sleep(5);
   }
 }

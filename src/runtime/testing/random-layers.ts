@@ -36,8 +36,8 @@ export function randomLayers(random: () => number): RandomEntry[][] {
   const known: string[] = [];
   const links = new Set<string>();
   const path = () => {
-    const folder = random() < 0.5 && known.length > 0 ? `${pick(known)}/` : random() < 0.4 ? `${pick(allNames)}/` : "";
-    return folder + pick(allNames);
+    const directory = random() < 0.5 && known.length > 0 ? `${pick(known)}/` : random() < 0.4 ? `${pick(allNames)}/` : "";
+    return directory + pick(allNames);
   };
   const attributes = () => ({
     mode: pick([0o755, 0o700, 0o644, 0o1777, 0o4755, 0o2711]),
@@ -91,7 +91,7 @@ export function randomLayers(random: () => number): RandomEntry[][] {
       entries.push(entry);
       if (type === "symlink") links.add(name);
       // containerd still looks into directories that this hides.
-      const hides = known.some((folder) => folder.startsWith(`${name}/`));
+      const hides = known.some((directory) => directory.startsWith(`${name}/`));
       if (type === "directory" && !hides && random() < 0.3) entries.push({ name: `${name}/.wh..wh..opq`, type: "file" });
     }
     known.push(...[...made].filter(([, e]) => e.type === "directory").map(([name]) => name));
@@ -100,10 +100,10 @@ export function randomLayers(random: () => number): RandomEntry[][] {
 }
 
 /** Directories that some layer has files in, and no entry for. */
-export function impliedFolders(layers: readonly RandomEntry[][]): Set<string> {
+export function impliedDirs(layers: readonly RandomEntry[][]): Set<string> {
   const implied = layers.flatMap((entries) => {
     const names = new Set(entries.map((e) => e.name));
-    return [...names].flatMap(above).filter((folder) => !names.has(folder));
+    return [...names].flatMap(above).filter((directory) => !names.has(directory));
   });
   return new Set(implied);
 }

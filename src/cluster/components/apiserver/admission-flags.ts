@@ -35,7 +35,7 @@ export const admissionFlags = {
 };
 
 /** Plugins that require a configuration. */
-const needy = ["EventRateLimit", "ImagePolicyWebhook"] as const;
+const requireConfig = ["EventRateLimit", "ImagePolicyWebhook"] as const;
 
 /** Returns the admission settings. Throws a UsageError if a name is in both lists, or a plugin lacks its configuration. */
 export async function openAdmission(
@@ -55,7 +55,7 @@ export async function openAdmission(
       throw error instanceof UsageError ? error : new UsageError(`--${flag}: ${error.message}`);
     });
   }
-  for (const name of needy)
+  for (const name of requireConfig)
     if (enabled.includes(name) && !found[name])
       throw new UsageError(`--enable-admission-plugins=${name}: the plugin needs a configuration in --${flag}`);
   return found;

@@ -8,7 +8,7 @@ import type { AuditOptions } from "../../../apiserver/audit/mod.ts";
 import { ReviewClient } from "../../../apiserver/auth/webhooks/review-client.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
 
-const MOST = 2 ** 31 - 1;
+const MAX_INT32 = 2 ** 31 - 1;
 const DAY = 86_400_000;
 const MEBIBYTE = 1024 * 1024;
 /** The log file size that applies when the flag is 0. */
@@ -21,9 +21,9 @@ export const auditFlags = {
   ),
   "audit-log-path": optionalText("FILE", "audit log file; - for standard output"),
   "audit-log-format": choice(["json", "legacy"], "json", "audit log format: json, or legacy for one line of text per event"),
-  "audit-log-maxsize": integer("MB", 0, "size in megabytes at which the audit log is rotated; 0 means 100", [0, MOST]),
-  "audit-log-maxage": integer("DAYS", 0, "days to keep rotated audit logs; 0 keeps them forever", [0, MOST]),
-  "audit-log-maxbackup": integer("N", 0, "number of rotated audit logs to keep; 0 keeps all", [0, MOST]),
+  "audit-log-maxsize": integer("MB", 0, "size in megabytes at which the audit log is rotated; 0 means 100", [0, MAX_INT32]),
+  "audit-log-maxage": integer("DAYS", 0, "days to keep rotated audit logs; 0 keeps them forever", [0, MAX_INT32]),
+  "audit-log-maxbackup": integer("N", 0, "number of rotated audit logs to keep; 0 keeps all", [0, MAX_INT32]),
   "audit-log-compress": bool(false, "compress rotated audit logs with gzip"),
   "audit-log-mode": choice(
     ["batch", "blocking", "blocking-strict"],
@@ -36,7 +36,7 @@ export const auditFlags = {
   ),
   "audit-log-truncate-max-event-size": integer("BYTES", 102_400, "maximum event size in bytes, with --audit-log-truncate-enabled", [
     1,
-    MOST,
+    MAX_INT32,
   ]),
   "audit-webhook-config-file": optionalText("KUBECONFIG", "kubeconfig file of the webhook that receives audit events"),
   "audit-webhook-mode": choice(
@@ -44,8 +44,8 @@ export const auditFlags = {
     "batch",
     "audit webhook mode: batch buffers events, blocking sends each at once, blocking-strict also waits and rejects the request if sending fails",
   ),
-  "audit-webhook-batch-buffer-size": integer("N", 10_000, "maximum number of audit events buffered for the webhook", [1, MOST]),
-  "audit-webhook-batch-max-size": integer("N", 400, "maximum number of audit events in one webhook batch", [1, MOST]),
+  "audit-webhook-batch-buffer-size": integer("N", 10_000, "maximum number of audit events buffered for the webhook", [1, MAX_INT32]),
+  "audit-webhook-batch-max-size": integer("N", 400, "maximum number of audit events in one webhook batch", [1, MAX_INT32]),
   "audit-webhook-batch-max-wait": duration(30_000, "maximum time to wait before sending an incomplete batch to the audit webhook"),
   "audit-webhook-initial-backoff": duration(500, "time to wait before the first of four retries of a failed request to the audit webhook"),
   "audit-webhook-truncate-enabled": bool(
@@ -54,13 +54,13 @@ export const auditFlags = {
   ),
   "audit-webhook-truncate-max-event-size": integer("BYTES", 102_400, "maximum event size in bytes, with --audit-webhook-truncate-enabled", [
     1,
-    MOST,
+    MAX_INT32,
   ]),
   "audit-webhook-truncate-max-batch-size": integer(
     "BYTES",
     10_485_760,
     "maximum size of an audit webhook batch in bytes, if truncation is enabled",
-    [1, MOST],
+    [1, MAX_INT32],
   ),
 };
 

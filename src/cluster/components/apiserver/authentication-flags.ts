@@ -79,8 +79,8 @@ export async function openAuthentication(
   };
   const { "authentication-token-webhook-version": version, "authentication-token-webhook-cache-ttl": cacheTtl } = o;
   const client = webhook ? await ReviewClient.open(webhook).catch(named("authentication-token-webhook-config-file")) : undefined;
-  const asked = client && { webhook: new TokenWebhook({ client, version, cacheTtl }) };
-  const opened = await Authentication.open({ ...(path ? { path } : {}), jwt: issuer ? [issuer] : [], ...asked, own }).catch(
+  const webhookOptions = client && { webhook: new TokenWebhook({ client, version, cacheTtl }) };
+  const opened = await Authentication.open({ ...(path ? { path } : {}), jwt: issuer ? [issuer] : [], ...webhookOptions, own }).catch(
     named(path ? "authentication-config" : "oidc-issuer-url"),
   );
   if (hasAnonymousFlag && opened.allowsAnonymous("/") !== undefined)

@@ -35,25 +35,25 @@ export async function openAuthorization(
   given: ReadonlySet<string>,
 ): Promise<Authorization | undefined> {
   const { "authorization-config": path, "authorization-webhook-config-file": webhook } = o;
-  const isAsked = modes.includes("Webhook");
+  const hasWebhookMode = modes.includes("Webhook");
   if (path) {
     const other = [...given].find((flag) => flag === "authorization-mode" || flag.startsWith("authorization-webhook-"));
     if (other) throw new UsageError(`--authorization-config can not be specified when --${other} is`);
-  } else if (isAsked && !webhook)
+  } else if (hasWebhookMode && !webhook)
     throw new UsageError("authorization-mode Webhook's authorization config file not passed: --authorization-webhook-config-file");
-  else if (webhook && !isAsked) throw new UsageError("cannot specify --authorization-webhook-config-file without mode Webhook");
+  else if (webhook && !hasWebhookMode) throw new UsageError("cannot specify --authorization-webhook-config-file without mode Webhook");
   else if (!webhook) return undefined;
   const { Authorization } = await import("../../../apiserver/auth/webhooks/mod.ts");
   const named = (flag: string) => (error: Error) => {
     throw new UsageError(`--${flag}: ${error.message}`);
   };
   if (path) return Authorization.open(path).catch(named("authorization-config"));
-  const asked = new AuthorizationWebhook({
+  const authorizer = new AuthorizationWebhook({
     name: "default",
     client: await ReviewClient.open(webhook!).catch(named("authorization-webhook-config-file")),
     version: o["authorization-webhook-version"],
     authorizedTtl: o["authorization-webhook-cache-authorized-ttl"],
     unauthorizedTtl: o["authorization-webhook-cache-unauthorized-ttl"],
   });
-  return new Authorization(modes.map((mode) => (mode === "Webhook" ? asked : mode)));
+  return new Authorization(modes.map((mode) => (mode === "Webhook" ? authorizer : mode)));
 }

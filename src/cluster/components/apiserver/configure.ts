@@ -2,7 +2,7 @@
 import { gatesOf } from "../../../api/features/gates.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { ApiServerOptions } from "../../../apiserver/mod.ts";
-import { naming, resolveArguments, type Warn } from "../model/arguments.ts";
+import { withFieldInErrors, resolveArguments, type Warn } from "../model/arguments.ts";
 import { apiServerFlags, openAccessControl, readFlagFile } from "./flags.ts";
 
 /** The options that the cluster sets. Arguments can extend or override them. */
@@ -13,7 +13,7 @@ export type ApiServerBase = Pick<
 
 /** The API server closes what this opens. Throws a UsageError that names the argument. */
 export function configureApiServer(base: ApiServerBase, args: readonly string[], warn: Warn): Promise<Partial<ApiServerOptions>> {
-  return naming(apiServerFlags, async () => {
+  return withFieldInErrors(apiServerFlags, async () => {
     const { values, given, settings } = await resolveArguments(apiServerFlags, args, base, warn);
     const modes = settings.authorizationModes ?? apiServerFlags.settings.authorizationModes.fallback;
     if (!modes.includes("AlwaysAllow") && !(modes.includes("Node") && modes.includes("RBAC")))

@@ -48,7 +48,7 @@ export function tableOf({ flags, settings, unused, managed, config }: ComponentF
 }
 
 /** Runs `work`, and prefixes its errors with the ClusterSpec field of the component's arguments. */
-export async function naming<T>({ name }: Pick<ComponentFlags, "name">, work: () => Promise<T> | T): Promise<T> {
+export async function withFieldInErrors<T>({ name }: Pick<ComponentFlags, "name">, work: () => Promise<T> | T): Promise<T> {
   try {
     return await work();
   } catch (error) {
@@ -64,8 +64,10 @@ function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): { value
   const given = new Set<string>();
   for (const [name, written] of args.map(splitArgument)) {
     if (!Object.hasOwn(table, name)) {
-      const meant = nearest(name, Object.keys(table));
-      throw new UsageError(`unknown flag ${JSON.stringify(name)} (${meant ? `did you mean ${meant}?` : `see 'kubun ${c.name} --help'`})`);
+      const suggestion = nearest(name, Object.keys(table));
+      throw new UsageError(
+        `unknown flag ${JSON.stringify(name)} (${suggestion ? `did you mean ${suggestion}?` : `see 'kubun ${c.name} --help'`})`,
+      );
     }
     const flag = table[name]!;
     const text = written ?? (flag.boolean || name in c.managed ? "true" : undefined);

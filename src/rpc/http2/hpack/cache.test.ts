@@ -42,10 +42,10 @@ class GreedyEncoder {
   }
 
   #evict(): void {
-    let room = this.#limit;
+    let available = this.#limit;
     const last = this.#table.findIndex(([name, value]) => {
-      room -= name.length + value.length + ENTRY_OVERHEAD;
-      return room < 0;
+      available -= name.length + value.length + ENTRY_OVERHEAD;
+      return available < 0;
     });
     if (last >= 0) this.#table.length = last;
   }
