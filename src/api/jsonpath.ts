@@ -13,7 +13,7 @@ export class PathError extends Error {
 }
 
 export interface Path {
-  /** What the path leads to; empty where members are missing. Throws a PathError. */
+  /** Returns the values that the path selects; none if members are missing. Throws a PathError. */
   find(value: Json): Json[];
 }
 

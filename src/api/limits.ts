@@ -62,6 +62,6 @@ export function isDeeperThan(value: unknown, limit: number): boolean {
   return false;
 }
 
-/** A text of at most about `limit` characters. The middle goes, because messages end with their reason. */
+/** Truncates a text to about `limit` characters. It drops the middle, because messages end with their reason. */
 export const truncated = (text: string, limit: number): string =>
   text.length <= limit ? text : `${text.slice(0, limit / 2)}...(${text.length - limit} characters omitted)...${text.slice(-limit / 2)}`;

@@ -1,4 +1,4 @@
-// How values merge: what structured-merge-diff calls a schema.
+// The types that decide how values merge (structured-merge-diff's schema).
 
 export type Scalar = "string" | "numeric" | "boolean" | "any scalar";
 

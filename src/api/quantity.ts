@@ -28,7 +28,7 @@ const binarySuffixes = ["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
 const decimalSuffixes = Object.fromEntries(Object.entries(decimal).map(([suffix, exponent]) => [exponent, suffix]));
 
 interface Parsed extends Quantity {
-  /** The text is kept as it stands where upstream keeps it. */
+  /** Keep the original text in the cases where upstream does. */
   keep: boolean;
 }
 

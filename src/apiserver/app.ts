@@ -48,7 +48,7 @@ export interface AppOptions {
   authenticator: Authenticator;
   revocation: NodeRevocation;
   frontProxy?: FrontProxy | undefined;
-  /** Requests without credentials are served as system:anonymous. */
+  /** Whether requests without credentials are served as system:anonymous. */
   anonymous: (path: string) => boolean;
   inflight: InFlight;
   /** API Priority and Fairness. Without it, only `inflight` limits requests. */
@@ -284,8 +284,8 @@ export class App {
     });
     if (audit) {
       incoming.audit = this.#received(audit, incoming, requestInfo, known);
-      const told = incoming.audit && audit.confirmed(incoming.audit);
-      if (told) await told;
+      const audited = incoming.audit && audit.confirmed(incoming.audit);
+      if (audited) await audited;
     }
     return known;
   }
@@ -300,8 +300,8 @@ export class App {
   }
 
   async #authenticated(incoming: Incoming, { path, target }: RequestInfo): Promise<UserInfo> {
-    const vouched = this.#options.frontProxy?.take(incoming);
-    if (vouched) return vouched;
+    const proxyUser = this.#options.frontProxy?.take(incoming);
+    if (proxyUser) return proxyUser;
     const known = await this.#options.authenticator.authenticate({
       certificate: incoming.certificate,
       certificateError: incoming.certificateError,
@@ -319,7 +319,7 @@ export class App {
   #received(audit: Audit, incoming: Incoming, requestInfo: RequestInfo, user: UserInfo | undefined): AuditRecord | undefined {
     return audit.begin({
       id: incoming.header("audit-id") || crypto.randomUUID(),
-      attributes: attributesOf(requestInfo, incoming.method, user ?? nobody),
+      attributes: attributesOf(requestInfo, incoming.method, user ?? noUser),
       uri: incoming.target,
       userAgent: incoming.header("user-agent") ?? "",
       sourceIPs: sourcesOf(incoming),
@@ -431,7 +431,7 @@ export class App {
 }
 
 const prometheus = { "content-type": METRICS_CONTENT_TYPE };
-const nobody: UserInfo = { name: "", groups: [] };
+const noUser: UserInfo = { name: "", groups: [] };
 
 /** Audits a response that is about to be sent. A long-running request is audited again when it ends. */
 function auditResponse(audit: AuditRecord, lasts: boolean, code: number, reply: Response): Response {

@@ -34,7 +34,7 @@ const roles = { group: "rbac.authorization.k8s.io", version: "v1", resource: "cl
 const bindings = { ...roles, resource: "clusterrolebindings" };
 const own = { verbs: ["get"], apiGroups: ["example.com"], resources: ["widgets"] };
 
-test("a start adds to a stored role what it lacks, and leaves what an administrator added", async () => {
+test("a start adds missing rules to a stored role, and keeps an administrator's additions", async () => {
   const store = new MemoryStore();
   const before = await start(store);
   const target = { ...roles, name: "system:kube-scheduler" };

@@ -8,7 +8,7 @@ const maps = { group: "", version: "v1", resource: "configmaps", namespace: "def
 const map = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: { a: "", b: "ü" } });
 const admin = (s: TestApiServer): ApiTransport => s.api.transport({ name: "admin", groups: ["system:masters"] });
 
-test("values of both forms are read whichever is written, and a write turns one into the other", async () => {
+test("JSON and protobuf values are both read whichever is written, and an update converts them", async () => {
   const store = new MemoryStore();
   const begins = async (name: string) =>
     Buffer.from((await store.range(Buffer.from(`/registry/configmaps/default/${name}`))).kvs[0]!.value.subarray(0, 4)).toString();

@@ -46,22 +46,22 @@ test("a long list comes in pages", async () => {
   expect(names).toEqual(["page-0", "page-1", "page-2", "page-3", "page-4"]);
 });
 
-test("a watch hears what happens, and ends when it is aborted", async () => {
-  const heard: string[] = [];
+test("a watch receives events, and ends when it is aborted", async () => {
+  const received: string[] = [];
   let ended = false;
   const watch = new k8s.Watch(config);
   const request = await watch.watch(
     `/api/v1/namespaces/${NAMESPACE}/configmaps`,
     { labelSelector: "w=1" },
-    (type, object) => heard.push(`${type} ${object.metadata.name}`),
+    (type, object) => received.push(`${type} ${object.metadata.name}`),
     () => {
       ended = true;
     },
   );
   await core.createNamespacedConfigMap({ namespace: NAMESPACE, body: { metadata: { name: "w", labels: { w: "1" } } } });
   await core.deleteNamespacedConfigMap({ name: "w", namespace: NAMESPACE });
-  await untilTrue(() => heard.length === 2);
-  expect(heard).toEqual(["ADDED w", "DELETED w"]);
+  await untilTrue(() => received.length === 2);
+  expect(received).toEqual(["ADDED w", "DELETED w"]);
   request.abort();
   await untilTrue(() => ended);
 });

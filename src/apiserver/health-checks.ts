@@ -13,7 +13,7 @@ export function healthChecks(options: CompleteOptions, storages: Storages, notRe
     ["etcd", () => main!.check(healthcheckTimeout)],
     ...others.map((s, i): [string, Check] => [`etcd-override-${i}`, () => s.check(healthcheckTimeout)]),
   ]);
-  // Not in /livez: restarting the API server does not bring a plugin back.
+  // This check is not in /livez, because restarting the API server does not bring a plugin back.
   const healthy = new Map<string, Check>(live);
   if (encryption) healthy.set("kms-providers", () => encryption.problem());
   return {

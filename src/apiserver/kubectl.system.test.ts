@@ -1,4 +1,4 @@
-// The REST API as kubectl, the real one, uses it.
+// Tests the REST API with the real kubectl.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -106,7 +106,7 @@ describe.skipIf(lacks("kubectl"))("kubectl", () => {
     expect(described).toMatch(/Selector: +app=web/);
   });
 
-  test("watch tells of changes as they come", async () => {
+  test("watch reports changes as they happen", async () => {
     const child = Bun.spawn(["kubectl", "get", "cm", "-w", "-o", "name", "--request-timeout=20s"], {
       env: { ...process.env, KUBECONFIG: s.kubeconfig },
       stdout: "pipe",
@@ -137,7 +137,7 @@ describe.skipIf(lacks("kubectl"))("kubectl", () => {
     await gone;
   });
 
-  test("unknown and doubled fields are refused, warned of or passed over, as asked", async () => {
+  test("unknown and duplicate fields are rejected, warned about or ignored, as requested", async () => {
     const wrong = JSON.stringify({ ...deployment, metadata: { name: "wrong" }, spec: { ...deployment.spec, replica: 3 } });
     const strict = await s.kubectl(["create", "-f", "-", "--validate=strict"], { stdin: wrong, fails: true });
     expect(strict).toContain('strict decoding error: unknown field "spec.replica"');
@@ -198,7 +198,7 @@ describe.skipIf(lacks("kubectl"))("kubectl", () => {
     expect((await get("svc", "headless")).spec.clusterIPs).toEqual(["None"]);
   });
 
-  test("who am I, what may I, and acting as somebody else", async () => {
+  test("auth whoami, auth can-i, and impersonation", async () => {
     expect(await k("auth", "whoami", "-o", "jsonpath={.status.userInfo.username}")).toBe("kubernetes-admin");
     const pem = /client-certificate-data"?: *"?([\w+/=]+)/.exec(readFileSync(s.kubeconfig, "utf8"))![1]!;
     const { fingerprint256 } = new X509Certificate(Buffer.from(pem, "base64"));
@@ -247,7 +247,7 @@ describe.skipIf(lacks("kubectl"))("kubectl", () => {
     expect((await fetch(`${s.server}/nothing`, { tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } })).status).toBe(404);
   });
 
-  test("events are told in both groups' words", async () => {
+  test("events are served in both API groups", async () => {
     const event = {
       apiVersion: "v1",
       kind: "Event",
@@ -265,7 +265,7 @@ describe.skipIf(lacks("kubectl"))("kubectl", () => {
     expect((await get("events", "--field-selector=involvedObject.name=p")).items).toHaveLength(1);
   });
 
-  test("a namespace goes when its finalizer goes", async () => {
+  test("a namespace is deleted when its finalizer is removed", async () => {
     await k("create", "namespace", "brief");
     await k("delete", "namespace", "brief", "--wait=false");
     expect((await get("ns", "brief")).status.phase).toBe("Terminating");
@@ -278,7 +278,7 @@ describe.skipIf(lacks("kubectl"))("kubectl", () => {
     expect(await s.kubectl(["delete", "ns", "default"], { fails: true })).toContain("this namespace may not be deleted");
   });
 
-  test("certificates are asked for and approved", async () => {
+  test("CSRs are created and approved", async () => {
     const csr = {
       apiVersion: "certificates.k8s.io/v1",
       kind: "CertificateSigningRequest",
@@ -296,7 +296,7 @@ describe.skipIf(lacks("kubectl"))("kubectl", () => {
     expect(found.status.conditions[0]).toMatchObject({ type: "Approved", status: "True" });
   });
 
-  test("a drained node's pods are evicted, unless a budget says no", async () => {
+  test("a drained node's pods are evicted, unless a PodDisruptionBudget forbids it", async () => {
     const pod = (name: string) => ({
       apiVersion: "v1",
       kind: "Pod",

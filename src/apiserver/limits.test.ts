@@ -14,7 +14,7 @@ beforeAll(async () => {
 });
 afterAll(() => s?.[Symbol.asyncDispose]());
 
-test.each(pastLimits)("%s: a short refusal that says why", async (_, request, code, why) => {
+test.each(pastLimits)("%s: a short error with the reason", async (_, request, code, why) => {
   const response = await send(s, request);
   expect([response.code, JSON.parse(response.text).message]).toEqual([code, expect.stringContaining(why)]);
   expect(response.text.length).toBeLessThan(200_000);
@@ -71,7 +71,7 @@ describe.each([
     expect(decodeYaml(asYaml.text).value).toEqual(created);
   });
 
-  test("of a custom kind is pruned, defaulted and held to its rules, and keeps 64-bit integers", async () => {
+  test("of a custom kind is pruned, defaulted and validated, and keeps 64-bit integers", async () => {
     const body = (ruled: string) =>
       JSON.stringify(widget(name, { map: keys(n), numbers: [0], defaulted: [{}], ruled, stray: 1 })).replace("[0]", "[9007199254740993]");
     const refused = await send(s, post(WIDGETS, body("no")));

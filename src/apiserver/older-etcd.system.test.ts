@@ -1,5 +1,4 @@
-// Two apiservers on one real etcd, beside somebody who writes elsewhere in it.
-// Debian's is older than those that tell at once how far a watch is.
+// Two API servers on one real etcd, beside a client that writes other keys. Debian's etcd predates immediate progress notifications.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { EtcdClient } from "../client/etcd-grpc.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -10,7 +9,7 @@ import { lacks } from "../testing/needs.ts";
 const maps = { group: "", version: "v1", resource: "configmaps", namespace: "default" };
 const configMap = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: {} });
 
-/** Counts how often a client is asked for progress, and how far its store can't say so at once. */
+/** Counts a client's progress requests, and whether its store answers them immediately. */
 function counted(client: EtcdClient): { client: EtcdClient; asked: number; atOnce: () => boolean } {
   const result = { client, asked: 0, atOnce: () => true };
   const watch = client.watch.bind(client);
@@ -41,12 +40,12 @@ describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
     seen = counted(etcd.client());
     servers = [await startApiServer({ store: etcd.client() }), await startApiServer({ store: seen.client })];
     apis = servers.map((s) => s.api.transport({ name: "admin", uid: "", groups: ["system:masters"], extra: {} }));
-    // Somebody else's keys, all the time.
-    const stranger = etcd.client();
+    // Another client writes its own keys all the time.
+    const otherClient = etcd.client();
     let writing = true;
     const done = (async () => {
       for (let i = 0; writing; i++)
-        await stranger.txn([], [{ type: "put", key: Buffer.from("/elsewhere"), value: Buffer.from(String(i)) }]);
+        await otherClient.txn([], [{ type: "put", key: Buffer.from("/elsewhere"), value: Buffer.from(String(i)) }]);
     })();
     ends.push(async () => {
       writing = false;
@@ -62,10 +61,10 @@ describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
   const names = async (options = {}) => (await apis[1]!.list(maps, options)).items.map((o) => o.metadata.name);
 
   test.skipIf(lacks(["etcd before 3.4.25, or 3.5 before 3.5.8", isOld]))(
-    "lists what the other has been told is stored, and nothing that was deleted, without asking for progress",
+    "lists the other server's acknowledged writes and none of its deletions, without progress requests",
     async () => {
       expect(await names()).toEqual([]);
-      // Until the member has told its version.
+      // Wait until the member has reported its version.
       while (seen.atOnce()) await names();
       const before = seen.asked;
       for (let i = 0; i < 40; i++) {
@@ -91,7 +90,7 @@ describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
     expect(await names()).toEqual([...all, "zz"]);
   });
 
-  test("starts a watch from now with what is there, and follows", async () => {
+  test("starts a watch with the existing objects, and follows changes", async () => {
     await apis[0]!.create(maps, configMap("watched"));
     const events: string[] = [];
     for await (const e of apis[1]!.watch(maps, { fieldSelector: "metadata.name=watched" }, AbortSignal.timeout(20_000))) {

@@ -60,7 +60,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   requestHeaders?: RequestHeaders;
   /** Whether the proxy may connect to a pod IP. By default, as upstream, only global unicast addresses are allowed. */
   mayReach?: (ip: string) => boolean;
-  /** Whether requests without credentials are anonymous rather than refused; true. */
+  /** Whether requests without credentials are anonymous rather than rejected. Defaults to true. */
   anonymous?: boolean;
   /** JWT issuers, the token webhook and the anonymous paths. Closed with the server. */
   authentication?: Authentication | undefined;
@@ -84,7 +84,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   encryption?: Encryption | undefined;
   /** Lets clients inject faults and advance the clock. Only for a cluster that was started for testing. */
   testing?: TestControls | undefined;
-  /** Of a cluster that was restored or recovered: see api/rules/generation.ts. */
+  /** The generation of a cluster that was restored or recovered: see api/rules/generation.ts. */
   generation?: number | undefined;
   /** What /flagz shows; by default the settings. */
   flags?: FlagValues;

@@ -33,13 +33,13 @@ test.each([
     { group: "", resource: "configmaps", namespace: "kube-system", name: "extension-apiserver-authentication" },
   ],
   ["the namespace of nodes' leases", { group: "", resource: "namespaces", name: "kube-node-lease" }],
-])("%s is there again after it was deleted", async (_, { group, ...ref }) => {
+])("%s is recreated after it was deleted", async (_, { group, ...ref }) => {
   await using server = await started();
   const { admin } = server;
   const at = { group, version: "v1", ...ref };
   const before = await admin.get(at);
   await admin.delete(at);
-  // Nobody ends the namespace here, as no controller runs.
+  // No controller runs here to finalize the namespace.
   if (ref.resource === "namespaces")
     await admin.update({ ...at, subresource: "finalize" }, { ...(await admin.get(at)), spec: { finalizers: [] } } as KubeObject);
   const again = async (): Promise<KubeObject> => {
@@ -55,7 +55,7 @@ test.each([
   expect(after).toMatchObject({ ...content, metadata: { name: ref.name } });
 });
 
-test("a running apiserver holds a lease of its own, and gives it back at its end", async () => {
+test("a running API server holds its own Lease, and releases it when it stops", async () => {
   const store = new MemoryStore();
   const leases = async (admin: Awaited<ReturnType<typeof started>>["admin"]) => {
     const at = { group: "coordination.k8s.io", version: "v1", resource: "leases", namespace: "kube-system" };
@@ -82,22 +82,22 @@ test("servers with different CAs publish their union", async () => {
   const headers = (name: string) => ({ ...proxiedHeaders, clientCa: proxies, allowedNames: [name] });
   await using one = await started({ store, tls: tls(old + ended), requestHeaders: headers("a") });
   await using _two = await started({ store, tls: tls(next + old), requestHeaders: headers("b") });
-  const told = await one.admin.get<core.ConfigMap>(trust);
-  expect(told.data).toMatchObject({
+  const published = await one.admin.get<core.ConfigMap>(trust);
+  expect(published.data).toMatchObject({
     "client-ca-file": old + next,
     "requestheader-client-ca-file": proxies,
     "requestheader-allowed-names": '["a","b"]',
     "requestheader-username-headers": '["X-Remote-User"]',
   });
   await using three = await started({ store, tls: tls(next) });
-  expect(await three.admin.get(trust)).toEqual(told);
+  expect(await three.admin.get(trust)).toEqual(published);
 });
 
 test("a server without a CA writes the ConfigMap only once", async () => {
   const store = new MemoryStore();
   const tls = { cert: "", key: "", clientCa: "" };
   await using one = await started({ store, tls });
-  const told = await one.admin.get(trust);
+  const published = await one.admin.get(trust);
   await using two = await started({ store, tls });
-  expect(await two.admin.get(trust)).toEqual(told);
+  expect(await two.admin.get(trust)).toEqual(published);
 });

@@ -80,13 +80,13 @@ test("the sizeLimit of a memory-backed volume can be resized from 1.38 on, on a 
 });
 
 test("a resize beyond the node's allocatable is refused from 1.36 on", async () => {
-  const asking = (amount: string) => ({ containers: [container("a", cpu(amount))] });
-  expect(await resize("1.36", asking("1"), asking("5"))).toMatchObject({
+  const requesting = (amount: string) => ({ containers: [container("a", cpu(amount))] });
+  expect(await resize("1.36", requesting("1"), requesting("5"))).toMatchObject({
     code: 403,
     message: expect.stringContaining("node didn't have enough allocatable resources: cpu, requested: 5000, allocatable: 4000"),
     details: { causes: [{ reason: "NodeCapacity" }] },
   });
-  expect((await resize("1.35", asking("1"), asking("5"))).kind).toBe("Pod");
+  expect((await resize("1.35", requesting("1"), requesting("5"))).kind).toBe("Pod");
 });
 
 test("RestartAllContainers is an action from 1.36 on, for sidecars too", async () => {

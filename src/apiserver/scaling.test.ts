@@ -103,7 +103,7 @@ const raw =
 
 const deep = (depth: number, leaf: unknown): unknown => times(depth, () => 0).reduce((inner) => ({ a: inner }), leaf);
 
-/** Those that were quadratic once, and dimensions that built-in schemas do not have. */
+/** Cases that were once quadratic, and dimensions that built-in schemas lack. */
 const known: [string, Case][] = [
   ["apply of map keys", operations.apply(field("ConfigMap.data"))],
   ["conflicts", operations["conflicting apply"](field("ConfigMap.data"))],

@@ -98,7 +98,7 @@ export class ApiServer implements Component {
     await this.#base.start({ name: "history", start: () => history.start(this.#parts.storages.main.revision), stop: () => history.stop() });
   }
 
-  /** They publish this server: the Service `kubernetes`, its endpoints, and the CAs that it trusts. */
+  /** The loops that publish this server: the Service `kubernetes`, its endpoints, and the CAs that it trusts. */
   #ownWriters(): Member[] {
     const { registry, networks } = this.#parts;
     const { advertiseAddress, endpointReconciler } = this.#options;

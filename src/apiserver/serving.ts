@@ -1,4 +1,4 @@
-// The side of an API server that faces sockets. Its code loads with the first listener or HTTP request.
+// The API server's listeners. This code loads with the first listener or HTTP request.
 
 import { createRequire } from "node:module";
 import { describe } from "../api/features/z-pages.ts";
@@ -101,7 +101,7 @@ export class Serving {
     const source = fairnessSource(this.#parts.registry.resources, this.#parts.registry.now);
     return {
       inflight: new makeInFlight(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY),
-      fairness: new makeFairness(source, { seats: reads + writes, patience: requestTimeout / 4 }),
+      fairness: new makeFairness(source, { seats: reads + writes, maxQueueWait: requestTimeout / 4 }),
     };
   }
 

@@ -1,4 +1,4 @@
-// Nothing that users put into a cluster keeps its apiserver from starting again.
+// Nothing that users put into a cluster keeps its API server from restarting.
 import { afterAll, expect, test } from "bun:test";
 import { createServer, type Socket } from "node:net";
 import type { KubeObject } from "../api/object.ts";

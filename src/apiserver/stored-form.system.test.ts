@@ -163,7 +163,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     const all = values("/registry/");
     expect(all.length).toBeGreaterThan(50);
     const other = all.filter(({ value }) => Buffer.from(value, "base64").subarray(0, 4).toString("latin1") !== "k8s\0");
-    // Upstream's aggregator, which has these, knows no protobuf.
+    // Upstream's aggregator, which stores these, does not use protobuf.
     const asJson = "/registry/apiregistration.k8s.io/";
     expect(other.map(({ key }) => Buffer.from(key, "base64").toString()).filter((key) => !key.startsWith(asJson))).toEqual([]);
   });
@@ -181,8 +181,8 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     const ids = etcdctl("lease", "list")
       .toString()
       .match(/^[0-9a-f]{16}$/gm)!;
-    const told = ids.map((id) => etcdctl("lease", "timetolive", id, "--keys").toString());
-    const granted = (key: string) => /granted with TTL\((\d+s)\)/.exec(told.find((t) => t.includes(key)) ?? "")?.[1];
+    const leaseInfo = ids.map((id) => etcdctl("lease", "timetolive", id, "--keys").toString());
+    const granted = (key: string) => /granted with TTL\((\d+s)\)/.exec(leaseInfo.find((t) => t.includes(key)) ?? "")?.[1];
     // One hour, plus the lease reuse time.
     expect(granted("/registry/events/default/e")).toBe("3660s");
     expect(granted("/registry/masterleases/192.0.2.1")).toBe("15s");

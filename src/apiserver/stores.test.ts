@@ -1,5 +1,4 @@
-// Which stores an apiserver uses: single resources apart from the rest, and
-// several members of one etcd, of which one may be gone.
+// Tests per-resource etcd overrides, and an etcd with several members of which one may be down.
 import { expect, test } from "bun:test";
 import { EtcdClient } from "../client/etcd-grpc.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -31,7 +30,7 @@ const answer = async (s: TestApiServer, path: string) => {
   return `${r.status} ${await r.text()}`;
 };
 
-test("a resource with a store of its own is written, read, watched, compacted and looked after there", async () => {
+test("a resource with its own store is written, read, watched, compacted and health-checked there", async () => {
   const [main, apart] = [new MemoryStore(), new MemoryStore()];
   await using s = await startApiServer({ store: main, storeOverrides: new Map([["/events", apart]]), compactionInterval: 20 });
   const api = admin(s);
@@ -69,7 +68,7 @@ test("a resource with a store of its own is written, read, watched, compacted an
   apart.range = range;
 });
 
-test("/metrics counts objects and tells the size of each store, unless it is told not to", async () => {
+test("/metrics counts objects and reports the size of each store, unless that is disabled", async () => {
   const [main, apart] = [new MemoryStore(), new MemoryStore()];
   const sized = (store: MemoryStore, dbSize: number) => {
     store.status = async () => ({ revision: 1, dbSize, version: "3.6.0", errors: [] });
@@ -88,7 +87,7 @@ test("/metrics counts objects and tells the size of each store, unless it is tol
 });
 
 test.skipIf(lacks("etcd"))(
-  "with one member of three etcds dead, whichever, requests and watches go on, and nothing acknowledged is lost",
+  "with any one of three etcd members dead, requests and watches continue, and no acknowledged write is lost",
   async () => {
     await using etcds = await startEtcdMembers(3);
     const store = new EtcdClient({ endpoints: etcds.endpoints });
@@ -108,7 +107,7 @@ test.skipIf(lacks("etcd"))(
         for (let i = 0; i < 15; i++) {
           const name = `m${dead}-${i}`;
           for (const until = performance.now() + 30_000; ; ) {
-            // A write whose end is not known, or that came while members elect a leader, is the client's to repeat.
+            // The client must retry a write whose outcome is unknown, or that arrived during a leader election.
             const outcome = await api.create(maps, configMap(name)).then(
               () => "stored",
               (e: { reason?: string; message: string }) => (e.reason === "AlreadyExists" ? "stored" : e.message),

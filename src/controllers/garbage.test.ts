@@ -88,7 +88,7 @@ describe("garbage collection", () => {
     expect(await exists(api, replicaSets as Collection, "rs")).toBeUndefined();
   });
 
-  test("orphaning lets the dependents live without their owner", async () => {
+  test("with the orphan policy keeps the dependents after their owner is deleted", async () => {
     const api = await cluster("garbage-collector-controller");
     await family(api);
     await remove(api, deployments as Collection, "d", { propagationPolicy: "Orphan" });

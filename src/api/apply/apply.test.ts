@@ -256,7 +256,7 @@ test("kubectl takes over what it applied client-side", () => {
   });
 });
 
-test("a configuration that its type does not allow is refused in upstream's words", () => {
+test("a configuration that violates its type is rejected with upstream's message", () => {
   expect(() => applied(undefined, config({ foo: 1 }), "me")).toThrow(
     "failed to create typed patch object (default/web; apps/v1, Kind=Deployment): .spec.foo: field not declared in schema",
   );
@@ -302,7 +302,7 @@ test("whatever two managers apply, each field of a configuration is live and own
       for (const s of list) {
         live = applied(live, of(s), s.manager, { force: true });
         claims[s.manager] = { ...s.labels };
-        // Force takes a label from whoever wants another value.
+        // Force takes ownership of a label from a manager that set another value.
         const other = claims[s.manager === "p" ? "q" : "p"]!;
         for (const [k, v] of Object.entries(s.labels)) if (other[k] !== v) delete other[k];
         expect(live.metadata.labels ?? {}).toMatchObject(s.labels);

@@ -1,4 +1,4 @@
-// Merging a configuration into an object, and taking paths out of one.
+// Merges an applied configuration into an object, and removes paths from one.
 import { isObject, setKey } from "../equal.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
 import { type FieldSet, look } from "./sets.ts";

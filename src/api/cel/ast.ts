@@ -32,7 +32,7 @@ export type Struct = Node & { readonly kind: "struct"; readonly type: string; re
 export type Loop = Node & {
   readonly kind: "loop";
   readonly range: Expr;
-  /** Element of a list or key of a map; with `second`, index or key. */
+  /** The element of a list or the key of a map. With `second`, the index or key. */
   readonly variable: string;
   /** Element or value. */
   readonly second?: string;

@@ -113,7 +113,7 @@ test.each([
   ["for == 1", "reserved identifier: for"],
   ["9223372036854775808", "invalid int literal"],
   ["(".repeat(300), "expression recursion limit exceeded: 250"],
-])("%s is refused where it is wrong", (source, error) => {
+])("%s is rejected at the position of its error", (source, error) => {
   const compiled = compileExpression(source, { variables });
   expect("error" in compiled && compiled.error).toContain(error);
 });
@@ -126,7 +126,7 @@ test.each([
   ["self.limit > 5", "no such overload"],
   ["duration(self.name) == duration('1s')", "type conversion error from 'string' to 'google.protobuf.Duration'"],
   ["self.name.matches('(')", "missing closing )"],
-])("%s ends with: %s", (rule, error) => {
+])("%s fails with: %s", (rule, error) => {
   expect(() => evaluate(rule)).toThrow(error);
   expect(() => evaluate(rule)).toThrow(CelError);
 });

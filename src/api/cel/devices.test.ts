@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { compileSelector, isTooCostly } from "./devices.ts";
 
-const said = (source: string): string => {
+const resultOf = (source: string): string => {
   const compiled = compileSelector(source);
   return "error" in compiled ? compiled.error : isTooCostly(compiled) ? "too costly" : "fine";
 };
@@ -19,4 +19,4 @@ test.each([
     "device.attributes['a'].all(k, device.attributes['a'].all(l, device.attributes['a'].all(m, device.attributes['a'].all(n, k == l && m == n))))",
     "too costly",
   ],
-])("%s: %s", (source, wanted) => expect(said(source)).toContain(wanted));
+])("%s: %s", (source, wanted) => expect(resultOf(source)).toContain(wanted));

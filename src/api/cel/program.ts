@@ -166,7 +166,7 @@ class Compiler {
     });
   }
 
-  /** One step further on a path. */
+  /** Selects the next step of an attribute path. */
   #step(from: Node, get: (container: Value) => Value): Node {
     const start = from.path ?? from.run;
     return path((frame) => {

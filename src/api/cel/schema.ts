@@ -18,7 +18,7 @@ import {
 } from "./model/types.ts";
 import { CelError, type Identity, List, type MapValue, type Value } from "./model/values.ts";
 
-/** What expressions need of an OpenAPI schema of version 3. */
+/** The parts of an OpenAPI v3 schema that CEL needs. */
 export interface Schema {
   readonly type?: string;
   readonly format?: string;

@@ -18,7 +18,7 @@ if (hasExactJson)
     },
   });
 
-/** Shorter ones fit into a double. */
+/** Matches numbers that are too long for a double. */
 const LONG = /\d{16}/;
 const INTEGER = /^-?\d+$/;
 /** Outside this range, Go also decodes a number as a float. */

@@ -76,7 +76,7 @@ test("an invalid date is rejected", () => {
 });
 
 for (const [name, good, read, refusals] of rows)
-  test(`damaged ${name} is read or refused, and nothing else`, () => {
+  test(`damaged ${name} is decoded or rejected, without other errors`, () => {
     const random = seeded();
     let refused = 0;
     for (let i = 0; i < tries; i++) {

@@ -78,7 +78,7 @@ test("unknown members are dropped and named by path", () => {
   expect(JSON.stringify(object)).not.toContain("imag");
 });
 
-test("values of the wrong type are refused in Go's words", () => {
+test("values of the wrong type are rejected with Go's message", () => {
   const cases: [unknown, string][] = [
     [{ spec: { replicas: "3" } }, "json: cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas of type int32"],
     [{ spec: { replicas: 1.5 } }, "json: cannot unmarshal number 1.5 into Go struct field DeploymentSpec.spec.replicas of type int32"],

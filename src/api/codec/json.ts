@@ -11,7 +11,7 @@ import { isShared } from "./raw-json.ts";
 import { canonicalOnce } from "./shared-messages.ts";
 import { canonicalMicroTime, canonicalTime, formatDuration, parseDuration } from "./time.ts";
 
-/** A value that does not fit its field, in the words of Go's decoder. */
+/** A value that does not fit its field, with the message of Go's decoder. */
 export class DecodeError extends Error {
   override name = "DecodeError";
 }
@@ -33,7 +33,7 @@ interface FieldPlan {
   shape: "one" | "list" | "map";
   decode: Decode;
   absent: Absent;
-  /** With Absent.Value. */
+  /** The value to use with Absent.Value. */
   zero: unknown;
   /** A zero scalar, or an empty list or map, counts as absent. */
   dropZero: boolean;

@@ -71,7 +71,7 @@ class Sorter {
       if (key < last) isSorted = false;
       if (key >= "0" && key < ":") this.hasDigitKey = true;
       last = key;
-      // The text of these is shared between objects.
+      // The JSON text of field sets is shared between objects.
       const member = key === "fieldsV1" ? map[key] : this.value(map[key], schema);
       if (member === map[key]) continue;
       if (result === map) result = { ...map };

@@ -22,7 +22,7 @@ import {
 
 const namespace = messageSchema("k8s.io.api.core.v1.Namespace");
 
-test("a namespace has the very bytes that upstream keeps in etcd", () => {
+test("a namespace encodes to exactly the bytes that upstream stores in etcd", () => {
   const object = decodeJson(namespace, {
     apiVersion: "v1",
     kind: "Namespace",

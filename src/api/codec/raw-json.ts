@@ -110,7 +110,7 @@ export function textOfJson(value: unknown): string {
   return known.go;
 }
 
-/** With more, little is shared, and the engine writes them faster. */
+/** With more members, little is shared, and JSON.stringify is faster. */
 const MAX_JOINED_MEMBERS = 256;
 
 /** The text of fields as JSON.stringify writes it. */

@@ -32,10 +32,10 @@ function read(r: Reader, o: Op): unknown {
   return o.do === "int" ? r.varint() : r[o.do]();
 }
 
-test("what is written backwards is read forwards, wherever the buffer has to grow", () => {
+test("a message written backwards is read correctly, wherever the buffer has to grow", () => {
   fc.assert(
     fc.property(fc.array(op, { minLength: 1, maxLength: 60 }), fc.integer({ min: 1, max: 64 }), (ops, size) => {
-      // Takes what an earlier writer left, so that the next one begins with a buffer of its own.
+      // Take the spare buffer, so that the next writer starts with a new one.
       new BackWriter(1);
       const w = new BackWriter(size);
       for (const o of ops) write(w, o);

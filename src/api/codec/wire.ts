@@ -342,7 +342,7 @@ export class Reader {
   }
 }
 
-/** Made once: leaving a fast path is no fault, and a stack trace would cost more than the slow path. */
+/** Created once, because leaving a fast path is no error, and a stack trace would cost more than the slow path. */
 const uncommon = new WireError("an uncommon message");
 
 /** Ends the `read` of {@link readCommon}. */

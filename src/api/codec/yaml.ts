@@ -76,7 +76,7 @@ const FENCE = /^[ \t]*(```|~~~)/m;
 
 /** Throws if the text is too deep, or has too many tokens: the parser would take seconds and much memory to find out. */
 function checkSize(text: string, maxTokens: number): void {
-  // Most texts are too short for either, and are not read twice.
+  // Most texts are too short to exceed either limit, and skip this pass.
   if (text.length <= maxTokens && (text.match(/[[{?-]/g)?.length ?? 0) <= MAX_YAML_DEPTH) return;
   let [flow, line, tokens] = [0, 0, 0];
   for (const token of new Lexer().lex(text)) {

@@ -24,7 +24,7 @@ function explained(error: unknown, before: string, document: string): unknown {
   if (!(error instanceof YamlError)) return error;
   const offset = before.split("\n").length - 1;
   const message = error.message.replace(/^yaml: line (\d+)/, (_, line: string) => `yaml: line ${Number(line) + offset}`);
-  // Text that was copied from a web page often has them, and they look like spaces.
+  // Text copied from a web page often has no-break spaces, which look like ordinary ones.
   const invisible = document.split("\n").findIndex((line) => /^ *\u00a0|[:-]\u00a0/.test(line));
   const hint = invisible < 0 ? "" : `; line ${offset + invisible + 1} has a no-break space (U+00A0) in place of a space`;
   return new YamlError(message + hint, { cause: error });

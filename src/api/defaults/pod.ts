@@ -116,7 +116,7 @@ export function pod(p: core.Pod, gates: FeatureGates): void {
     // Templates do not get this default, or they would always differ from their manifests.
     if (p.spec.hostNetwork) for (const port of c.ports ?? []) port.hostPort ||= port.containerPort;
   }
-  // With the fix the registry does it, after admission has given the containers their resources.
+  // With that gate, the registry applies these defaults after admission has given the containers their resources.
   if (!gates.enabled("PodLevelResourcesFixDefaulting")) defaultPodResources(p.spec, gates);
 }
 

@@ -56,7 +56,7 @@ test("groups name their versions, the preferred one first", () => {
   expect(discovery.groups().groups.map((g) => g.name)).not.toContain("");
 });
 
-test("the aggregated document says the same as the plain ones", () => {
+test("the aggregated document agrees with the legacy ones", () => {
   const core = discovery.aggregated("api") as {
     items: { versions: { resources: { resource: string; verbs: string[]; subresources?: { subresource: string }[] }[] }[] }[];
   };

@@ -1,7 +1,7 @@
 // Aggregated discovery with the resources of a cluster's other API servers (KEP-4020).
 import { compareVersions } from "./discovery.ts";
 
-/** An item of an APIGroupDiscoveryList, as far as merging looks at it. */
+/** The fields of an APIGroupDiscoveryList item that merging needs. */
 export interface GroupDiscovery {
   readonly metadata?: { readonly name?: string };
   readonly versions?: readonly VersionDiscovery[];

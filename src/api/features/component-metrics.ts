@@ -13,7 +13,7 @@ function buildInfoMetric(version: KubernetesVersion): string {
   return family("kubernetes_build_info", "Always 1, with the component's version in its labels.", "gauge", [[labels, 1]]);
 }
 
-/** Those of the Go runtime that have a counterpart here. go_goroutines has none. */
+/** The Go runtime metrics that have a counterpart here. go_goroutines has none. */
 function runtimeMetrics(): string {
   const heap = family("go_memstats_heap_alloc_bytes", "Bytes in use on the JavaScript heap.", "gauge", [
     [{}, process.memoryUsage().heapUsed],
@@ -26,8 +26,8 @@ export const componentMetrics = (gates: FeatureGates): string =>
   gates.metrics() + buildInfoMetric(gates.version) + processMetrics() + runtimeMetrics();
 
 /**
- * Gives native buckets to the histograms of a component's parts, and returns those. Undefined if the gate is off.
- * To be called before their first observation.
+ * Gives native buckets to the histograms of a component's parts, and returns those. Undefined if the gate is off. Call
+ * it before their first observation.
  */
 export function nativeHistograms(
   gates: FeatureGates,

@@ -16,7 +16,7 @@ test("fields of features that are off are dropped, and with them a message that 
   expect(object).toEqual(withContainers({ name: "a" }, { name: "b", lifecycle: { preStop: { sleep: { seconds: 1 } } } }));
 });
 
-test("what the object had before stays, in every container", () => {
+test("a field that the stored object already uses is kept, in every container", () => {
   const object = withContainers(structuredClone(stopped), structuredClone(hooked));
   dropDisabled(deployment, defaultGates, object, withContainers(stopped));
   expect(object).toEqual(withContainers(stopped, hooked));

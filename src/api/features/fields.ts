@@ -51,7 +51,7 @@ interface Plan {
 
 const POD_SPEC = "k8s.io.api.core.v1.PodSpec";
 
-/** What an object had before the write. */
+/** The disabled fields that an object used before the write. */
 interface Before {
   /** Fields of features that are off now. */
   readonly fields: Set<FieldSchema>;

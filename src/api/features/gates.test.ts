@@ -1,4 +1,4 @@
-// What kube-apiserver 1.35 answers to the same flags.
+// The expected results are those of kube-apiserver 1.35 for the same flags.
 
 import { describe, expect, test } from "bun:test";
 import { kubernetesVersions } from "../version.ts";

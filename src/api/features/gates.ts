@@ -67,7 +67,7 @@ export class FeatureGates {
     if (errors.length > 0) throw aggregateError(errors);
   }
 
-  /** What it was constructed with. */
+  /** The settings that the gates were constructed with. */
   get features(): Features {
     return { kubernetesVersion: this.version, featureGates: Object.fromEntries(this.#given) };
   }

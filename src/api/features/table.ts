@@ -3,7 +3,7 @@
 // A row is the gate's history, from its stage in the oldest supported version on.
 import { type KubernetesVersion, minorOf } from "../version.ts";
 
-/** As the metric kubernetes_feature_enabled has them; "" is general availability. */
+/** The stages as the metric kubernetes_feature_enabled names them. "" is general availability. */
 export type Stage = "ALPHA" | "BETA" | "" | "DEPRECATED";
 
 /** A gate in one version. */

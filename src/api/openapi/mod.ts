@@ -40,7 +40,7 @@ async function cachedMap<K extends object, V>(items: Iterable<K>, cache: WeakMap
     const pausedAt = performance.now();
     if (pausedAt < sliceEnd) continue;
     await nextTurn();
-    // As long as the other requests took: with short slices, a busy server would not finish before kubectl times out.
+    // Work for as long as the other requests took. With short slices, a busy server would not finish before kubectl times out.
     const now = performance.now();
     sliceEnd = now + Math.min(Math.max(now - pausedAt, MIN_SLICE), MAX_SLICE);
   }
@@ -82,7 +82,7 @@ const builders = { v2Json: new Builder(v2Json), v2Protobuf: new Builder(v2Protob
 const kindHashes = new WeakMap<Kind, string>();
 let builtinHash: string | undefined;
 
-/** Make a new one when the served resources change. */
+/** The documents for one set of served resources. Create a new one when they change. */
 export class OpenApi {
   readonly #resources: ReadonlyMap<string, Kind[]>;
   readonly #version: KubernetesVersion;
@@ -113,7 +113,7 @@ export class OpenApi {
   /** /openapi/v3 */
   v3Index(): Promise<Document> {
     return this.#cached("v3", async () => {
-      // All at once, so that small groups add up to a slice.
+      // Hash all groups in one pass, so that small ones share a time slice.
       await this.#kindHashes([...this.#resources.values()].flat());
       const paths: Record<string, object> = {};
       for (const path of [...this.#resources.keys()].sort())

@@ -33,7 +33,7 @@ function danglingReferences(document: Json, schemas: Json): string[] {
   return [...missing];
 }
 
-test("every group version has a document whose references all lead somewhere", async () => {
+test("every group version has a document whose references all resolve", async () => {
   const index = read(await bytesOf(api.v3Index())) as unknown as { paths: Record<string, { serverRelativeURL: string }> };
   expect(Object.keys(index.paths)).toContain("apis/apps/v1");
   for (const [path, { serverRelativeURL }] of Object.entries(index.paths)) {
@@ -58,7 +58,7 @@ test("a changed kind changes the hash of its own group only, and no other part i
   expect(new Set(await hashes("apis/same/v1")).size).toBe(1);
   expect(new Set(await hashes("apis/changed/v1")).size).toBe(2);
   const known = new Set((await before.v2(v2MediaTypes[1])).parts);
-  // Its paths, its schema, that of its list, and the document's head.
+  // The rebuilt parts are its paths, its schema, its list's schema, and the document's head.
   expect((await after.v2(v2MediaTypes[1])).parts.filter((part) => !known.has(part))).toHaveLength(4);
 });
 
@@ -98,7 +98,7 @@ test("operation ids are unique and upstream's", async () => {
     expect(ids).toContain(id);
 });
 
-test("the protobuf form says what the JSON form says", async () => {
+test("the protobuf document has the same content as the JSON one", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kubun-openapi-"));
   try {
     const root = join(import.meta.dirname, "../../..");
@@ -138,7 +138,7 @@ const kubectl = Bun.which("kubectl");
 
 let server: ReturnType<typeof Bun.serve> | undefined;
 let home = "";
-const asked: string[] = [];
+const requests: string[] = [];
 
 /** Discovery and OpenAPI alone, over plain HTTP. */
 beforeAll(() => {
@@ -150,7 +150,7 @@ beforeAll(() => {
     async fetch(request) {
       const { pathname } = new URL(request.url);
       const accept = request.headers.get("accept") ?? "";
-      asked.push(pathname);
+      requests.push(pathname);
       const aggregated = accept.includes("as=APIGroupDiscoveryList");
       if (pathname === "/api" || pathname === "/apis") {
         const which = pathname.slice(1) as "api" | "apis";
@@ -212,7 +212,7 @@ test.skipIf(lacks("kubectl"))(
     const v2 = await run("explain", "service.spec.ports", "--output=plaintext-openapiv2");
     expect(v2.err).toBe("");
     expect(v2.out).toContain("targetPort");
-    expect(asked).toContain("/openapi/v2");
+    expect(requests).toContain("/openapi/v2");
   },
   20_000,
 );

@@ -163,7 +163,7 @@ function ownerOf(schema: MessageSchema, field: FieldSchema): string {
   return schema.name;
 }
 
-/** Messages that a message leads to, itself included. */
+/** The messages that are reachable from a message, including itself. */
 export function reach(roots: Iterable<MessageSchema>): Set<MessageSchema> {
   const seen = new Set<MessageSchema>();
   const visit = (schema: MessageSchema) => {

@@ -1,4 +1,4 @@
-// OpenAPI v2 (Swagger) of all that is served (/openapi/v2).
+// The OpenAPI v2 (Swagger) document of all served resources (/openapi/v2).
 import { deleteOptionsSchema, type Operation, type Parameter, type Path, responseTypes } from "./operations.ts";
 import { type Json, PATCH_NAME, reference } from "./schemas.ts";
 

@@ -13,7 +13,7 @@ export interface Option<T> {
   readonly short?: string;
   readonly fallback: T;
   /** Formats the default for the help text. An empty string hides it. */
-  // A method for the same reason as `merge`.
+  // This is a method for the same reason as `merge`.
   show?(value: T): string;
   /** Parses the value. Throws an Error that describes the valid values. */
   readonly parse: (text: string) => T;
@@ -36,7 +36,7 @@ export interface Option<T> {
 const parseText = (placeholder: string) => (s: string) =>
   /^(FILE|DIR)$/.test(placeholder) && /^~(\/|$)/.test(s) ? join(homedir(), s.slice(1)) : s;
 
-/** As pflag writes a string; it has a type of its own for addresses. */
+/** Quotes a string as pflag does. pflag has a separate type for addresses. */
 const quoted = (s: string) => (s === "" ? "" : JSON.stringify(s));
 
 export const text = (placeholder: string, fallback: string, help: string): Option<string> => ({

@@ -51,7 +51,7 @@ test("JSON patch operations apply in order", () => {
   for (const [patch, want] of cases) expect(applyJsonPatch(doc, patch)).toEqual(want);
 });
 
-test("a JSON patch that does not apply says why in upstream's words", () => {
+test("a JSON patch that does not apply fails with upstream's message", () => {
   const cases: [unknown, string][] = [
     [[{ op: "test", path: "/a", value: 2 }], "testing value /a failed: test failed"],
     [[{ op: "replace", path: "/b/c", value: 2 }], "replace operation does not apply: doc is missing path: /b/c: missing value"],
@@ -105,7 +105,7 @@ test("atomic lists and fields with strategy replace are replaced", () => {
   } as never);
 });
 
-test("lists of strings with strategy merge unite, and $deleteFromPrimitiveList takes out", () => {
+test("lists of strings with the merge strategy are united, and $deleteFromPrimitiveList removes items", () => {
   const original = { metadata: { finalizers: ["a", "b"] } };
   expect(pod(original, { metadata: { finalizers: ["c", "a"] } }).metadata).toEqual({ finalizers: ["c", "a", "b"] } as never);
   expect(pod(original, { metadata: { "$deleteFromPrimitiveList/finalizers": ["a"] } }).metadata).toEqual({ finalizers: ["b"] } as never);

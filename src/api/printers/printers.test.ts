@@ -88,7 +88,7 @@ describe("a pod's status", () => {
 });
 
 test("every kind's row has a cell for each column", () => {
-  // Fields that a printer reads without asking are there in every stored object.
+  // Every stored object has the fields that a printer reads unconditionally.
   const spec = { scaleTargetRef: {}, source: {}, containers: [] };
   const object = { metadata: { name: "x" }, spec, roleRef: {}, involvedObject: {}, usage: {}, containers: [] };
   for (const kind of kinds) expect(kind.table.cells(object).length, kind.kind).toBe(kind.table.columns.length);

@@ -1,7 +1,7 @@
 // AppArmor profiles as annotations named them before 1.30.
 import type * as core from "../gen/core/v1.ts";
 
-/** The name of a container follows. */
+/** The annotation's prefix, which a container's name follows. */
 export const APP_ARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/";
 export const APP_ARMOR_DEPRECATION = 'deprecated since v1.30; use the "appArmorProfile" field instead';
 

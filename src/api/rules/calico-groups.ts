@@ -21,7 +21,7 @@ const renamed = [
   ["ipamconfigurations", "ipamconfigs"],
 ] as const;
 
-/** A kind or a plural of either group as `group` has it. */
+/** Translates a kind or plural of either group to its name in `group`. */
 export const nameIn = (group: string, name: string): string =>
   renamed.find((names) => (names as readonly string[]).includes(name))?.[group === V1_GROUP ? 1 : 0] ?? name;
 
@@ -33,7 +33,7 @@ export function twinOf(name: string): string | undefined {
   return other && `${nameIn(other, name.slice(0, at))}.${other}`;
 }
 
-/** An object of either group as `group` has it. */
+/** Converts an object of either group to its form in `group`. */
 export function objectIn<T extends KubeObject>(group: string, object: T): T {
   const isV1 = group === V1_GROUP;
   const next = { ...object, apiVersion: isV1 ? CRD_V1 : `${V3_GROUP}/v3`, kind: nameIn(group, object.kind ?? "") };
@@ -50,7 +50,7 @@ export function unpackMetadata(metadata: KubeObject["metadata"]): KubeObject["me
   try {
     parsed = JSON.parse(packed);
   } catch {
-    // Then it is an annotation like any other.
+    // An unparsable value stays an ordinary annotation.
     return metadata;
   }
   const { labels, annotations, ...rest } = parsed ?? {};

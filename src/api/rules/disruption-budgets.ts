@@ -18,14 +18,14 @@ export function withAllowed(
   budget: policy.PodDisruptionBudget,
   now: number,
   observedGeneration: number | undefined,
-  said: ConditionState,
+  state: ConditionState,
 ): meta.Condition[] {
   const present = budget.status?.conditions ?? [];
   const before = present.find((c) => c.type === DISRUPTION_ALLOWED);
   const next: meta.Condition = {
     type: DISRUPTION_ALLOWED,
-    ...said,
-    lastTransitionTime: before?.status === said.status ? before.lastTransitionTime : timestamp(now),
+    ...state,
+    lastTransitionTime: before?.status === state.status ? before.lastTransitionTime : timestamp(now),
     ...(observedGeneration === undefined ? {} : { observedGeneration }),
   };
   return [...present.filter((c) => c !== before), next];

@@ -39,7 +39,7 @@ test.each([
   [`a@sha256:${hex.toUpperCase()}`, "invalid checksum digest format"],
   [`a@md5:${hex}`, "unsupported digest algorithm"],
   [`a/${"b".repeat(256)}`, "repository name must not be more than 255 characters"],
-])("%s has what is wrong with it told", (text, why) => {
+])("%s is rejected with the reason", (text, why) => {
   expect(() => parseReference(text)).toThrow(why);
 });
 

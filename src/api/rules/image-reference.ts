@@ -13,7 +13,7 @@ export interface Reference {
 
 export class InvalidReference extends Error {
   override name = "InvalidReference";
-  /** In the words of distribution/reference. */
+  /** The reason, with the wording of distribution/reference. */
   readonly why: string;
   constructor(text: string, why: string) {
     super(`failed to parse reference ${JSON.stringify(text)}: ${why}`);

@@ -27,17 +27,17 @@ test.each([
 });
 
 test.each(["", "10.0.0", "10.0.0.256", "010.0.0.1", "10.0.0.1 ", "1::2::3", ":1", "1:2:3:4:5:6:7", "g::", "1:2:3:4:5:6:7::8"])(
-  "%p is no address",
+  "%p is not an address",
   (text) => {
     expect(parseAddress(text)).toBeUndefined();
   },
 );
 
-test.each(["10.0.0.0", "10.0.0.0/33", "10.0.0.0/08", "10.0.0.0/8/8", "fd00::/129", "/8", "x/8"])("%p is no network", (text) => {
+test.each(["10.0.0.0", "10.0.0.0/33", "10.0.0.0/08", "10.0.0.0/8/8", "fd00::/129", "/8", "x/8"])("%p is not a CIDR", (text) => {
   expect(() => parseNetwork(text)).toThrow(`invalid CIDR address: ${text}`);
 });
 
-test("a network has its addresses, and no others", () => {
+test("a CIDR contains its own addresses, and no others", () => {
   const network = parseNetwork("10.244.1.7/23");
   expect(formatNetwork(network)).toBe("10.244.0.0/23");
   expect(formatAddress(nthAddress(network, 511))).toBe("10.244.1.255");

@@ -108,7 +108,7 @@ export function nthAddress(network: Network, n: bigint | number): Address {
   return { family: network.family, value: network.base + offset };
 }
 
-/** The same for texts: the 10th address of "10.96.0.0/12" is "10.96.0.10". Throws a RangeError. */
+/** Like `nthAddress`, for strings: the 10th address of "10.96.0.0/12" is "10.96.0.10". Throws a RangeError. */
 export const addressIn = (network: string, n: number): string => formatAddress(nthAddress(parseNetwork(network), n));
 
 /** The n-th subnet with this prefix length. Throws a RangeError past the last. */

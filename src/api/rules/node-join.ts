@@ -45,7 +45,7 @@ export const MACHINE_LABEL = "kubun.dev/machine";
 export const MACHINE_ADDRESS = "kubun.dev/machine-address";
 /** The reason of the condition NetworkUnavailable on a Node whose pods do not reach the other machines. */
 export const POD_NETWORK_BROKEN = "PodNetworkBroken";
-/** On a Node: it asks to be removed from the cluster. */
+/** Set on a Node that asks to be removed from the cluster. */
 export const LEAVING = "kubun.dev/leaving";
 
 /** On a CertificateSigningRequest of a kubun node. Requests without it are left to an administrator. */

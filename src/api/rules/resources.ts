@@ -103,12 +103,12 @@ export function taken(
   missing?: Readonly<Record<string, string>>,
 ): { requests: Quantities; limits: Quantities } {
   const refused = status?.conditions?.find(({ type }) => type === "PodResizePending")?.reason === "Infeasible";
-  const lasting = new Set([...spec.containers, ...(spec.initContainers ?? []).filter(isSidecar)].map(({ name }) => name));
+  const longRunning = new Set([...spec.containers, ...(spec.initContainers ?? []).filter(isSidecar)].map(({ name }) => name));
   const known = new Map([...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])].map((c) => [c.name, c]));
   const max = (what: "requests" | "limits") => (container: coreV1.Container) => {
     const wanted = container.resources?.[what];
     const has = known.get(container.name);
-    if (!has?.resources || !lasting.has(container.name)) return wanted;
+    if (!has?.resources || !longRunning.has(container.name)) return wanted;
     return greatest(refused ? undefined : wanted, has.resources[what], what === "requests" ? has.allocatedResources : undefined);
   };
   const requests = aggregate(spec, (container) => ({ ...missing, ...max("requests")(container) }));

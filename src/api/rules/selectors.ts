@@ -1,5 +1,5 @@
-// Label and field selectors: their text forms, the LabelSelector object, and
-// matching (k8s.io/apimachinery/pkg/labels and pkg/fields), in upstream's words.
+// Label and field selectors: their text forms, the LabelSelector object, and matching (k8s.io/apimachinery/pkg/labels
+// and pkg/fields), with upstream's error messages.
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { labelValue, qualifiedName } from "../names.ts";
 import { parseInt64 } from "./int64.ts";

@@ -1,4 +1,4 @@
-// Unusual input that upstream takes, and that real programs send.
+// Unusual input that upstream accepts, and that real programs send.
 
 import { expect, test } from "bun:test";
 import { newRequest } from "../../platform/crypto/certificate-request.ts";

@@ -23,7 +23,7 @@ export function isDualStack(texts: readonly string[]): boolean {
 
 export const withoutLeadingZeros = (text: string): string => text.replace(/\b0+(?=\d)/g, "");
 
-/** What is wrong with an IP address, in upstream's words. */
+/** Returns upstream's error for an invalid IP address. */
 export function addressProblem(text: string, isStrict: boolean): string | undefined {
   const parsed = parseAddress(text);
   if (parsed) return isStrict && isMapped(parsed) ? "must not be an IPv4-mapped IPv6 address" : undefined;
@@ -32,7 +32,7 @@ export function addressProblem(text: string, isStrict: boolean): string | undefi
     : "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
 }
 
-/** The same for a field that has always required the canonical form. */
+/** Like `addressProblem`, for a field that has always required the canonical form. */
 export function canonicalAddressProblem(text: string): string | undefined {
   const problem = addressProblem(text, true);
   if (problem) return problem;

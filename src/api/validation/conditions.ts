@@ -1,4 +1,4 @@
-// Conditions of the type that all kinds can share (metav1.Condition).
+// Validates standard conditions (metav1.Condition).
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";

@@ -1,4 +1,4 @@
-// Containers of a pod.
+// Validates the containers of a pod.
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label } from "../names.ts";
 import type { Errors } from "./errors.ts";

@@ -58,7 +58,7 @@ describe("a schedule's next times", () => {
   });
 });
 
-test("a schedule that makes no sense is refused in upstream's words", () => {
+test("an invalid schedule is rejected with upstream's message", () => {
   const cases: [string, string][] = [
     ["", "empty spec string"],
     ["* * * *", "expected exactly 5 fields, found 4: [* * * *]"],

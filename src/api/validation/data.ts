@@ -1,4 +1,4 @@
-// Keys and values of ConfigMaps and Secrets.
+// Validates the keys and values of ConfigMaps and Secrets.
 import { deepEqual } from "../equal.ts";
 import type { Errors } from "./errors.ts";
 
@@ -17,7 +17,7 @@ export function dataKey(key: string, field: string, errors: Errors): void {
 /** Base64 holds three bytes in four characters. */
 export const decodedSize = (base64: string) => (base64.length / 4) * 3;
 
-/** `fields` may not change once `immutable` is set, and it can't be taken back. */
+/** Once `immutable` is set, neither it nor `fields` may change. */
 export function sealed<T extends { immutable?: boolean }>(
   object: T,
   old: T | undefined,

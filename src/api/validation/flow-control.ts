@@ -98,7 +98,7 @@ export function flowSchemaRules({ metadata, spec }: flowcontrol.FlowSchema, erro
   if (fixed && !deepEqual(spec, fixed)) errors.invalid("spec", spec, `spec of '${metadata.name}' must equal the fixed value`);
 }
 
-/** How many bits it takes to deal a hand of cards from a deck. */
+/** The bits of entropy that shuffle sharding needs for this hand size and number of queues. */
 export const entropyBits = (deck: number, hand: number): number => Math.ceil(Math.log2(deck) * hand);
 
 function queuing(

@@ -6,8 +6,8 @@ import { validate } from "./mod.ts";
 type Status = batch.JobStatus;
 
 const [startTime, completionTime] = ["2026-01-01T00:00:00Z", "2026-01-01T00:01:00Z"];
-const saying = (...types: string[]) => types.map((type) => ({ type, status: "True" }));
-const complete: Status = { startTime, completionTime, conditions: saying("SuccessCriteriaMet", "Complete") };
+const conditionsOf = (...types: string[]) => types.map((type) => ({ type, status: "True" }));
+const complete: Status = { startTime, completionTime, conditions: conditionsOf("SuccessCriteriaMet", "Complete") };
 
 function refused(before: Status, status: Status, spec: Partial<batch.JobSpec> = {}): string[] {
   const job = { metadata: { name: "j", namespace: "n" }, spec: { completions: 3, parallelism: 1, ...spec } };
@@ -18,16 +18,16 @@ function refused(before: Status, status: Status, spec: Partial<batch.JobSpec> = 
 test("a Job's status allows valid transitions", () => {
   expect(refused({}, { startTime, active: 1, ready: 1 })).toEqual([]);
   expect(refused({ startTime, active: 1 }, complete)).toEqual([]);
-  expect(refused({ startTime }, { startTime, failed: 1, conditions: saying("FailureTarget", "Failed") })).toEqual([]);
-  expect(refused({ startTime }, { conditions: saying("Suspended") }, { suspend: true })).toEqual([]);
+  expect(refused({ startTime }, { startTime, failed: 1, conditions: conditionsOf("FailureTarget", "Failed") })).toEqual([]);
+  expect(refused({ startTime }, { conditions: conditionsOf("Suspended") }, { suspend: true })).toEqual([]);
   const resumed = { startTime: completionTime, conditions: [{ type: "Suspended", status: "False" }] };
-  expect(refused({ startTime, conditions: saying("Suspended") }, resumed)).toEqual([]);
+  expect(refused({ startTime, conditions: conditionsOf("Suspended") }, resumed)).toEqual([]);
   const elastic = { completionMode: "Indexed", parallelism: 3 } as const;
   expect(refused({ succeeded: 2, completedIndexes: "0,4" }, { succeeded: 1, completedIndexes: "0" }, elastic)).toEqual([]);
 });
 
 test("an invalid status from an earlier release does not block the next update", () => {
-  const early = { startTime, conditions: saying("Failed") };
+  const early = { startTime, conditions: conditionsOf("Failed") };
   expect(refused(early, { ...early, failed: 1 })).toEqual([]);
 });
 
@@ -38,9 +38,9 @@ const wrong: [finding: string, before: Status, next: Status][] = [
   ["field is immutable", complete, { ...complete, completionTime: startTime }],
   ["startTime cannot be removed for unsuspended job", { startTime }, {}],
   ["startTime is required for finished job", {}, { ...complete, startTime: undefined }],
-  ["cannot set Failed=True condition without the FailureTarget=true condition", {}, { startTime, conditions: saying("Failed") }],
-  ["cannot set SuccessCriteriaMet=True and FailureTarget=true", {}, { conditions: saying("SuccessCriteriaMet", "FailureTarget") }],
-  ["cannot disable the terminal FailureTarget=True condition", { conditions: saying("FailureTarget") }, {}],
+  ["cannot set Failed=True condition without the FailureTarget=true condition", {}, { startTime, conditions: conditionsOf("Failed") }],
+  ["cannot set SuccessCriteriaMet=True and FailureTarget=true", {}, { conditions: conditionsOf("SuccessCriteriaMet", "FailureTarget") }],
+  ["cannot disable the terminal FailureTarget=True condition", { conditions: conditionsOf("FailureTarget") }, {}],
   ["active>0 is invalid for finished job", {}, { ...complete, active: 1 }],
   ["must be empty for finished job", {}, { ...complete, uncountedTerminatedPods: { failed: ["u"] } }],
   ["cannot set more ready pods than active", {}, { ready: 1 }],

@@ -4,7 +4,7 @@ import { condition } from "../rules/conditions.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
 import { countIndexes } from "./job.ts";
 
-const says = (job: batch.Job, type: string): boolean =>
+const hasTrueCondition = (job: batch.Job, type: string): boolean =>
   job.status?.conditions?.some((c) => c.type === type && c.status === "True") ?? false;
 
 /** Upstream shows no value for these. */
@@ -26,11 +26,11 @@ const announced = [
 
 function conditions(job: batch.Job, old: batch.Job, errors: Errors): void {
   for (const [one, other] of contradicting)
-    if (says(job, one) && says(job, other)) badConditions(errors, `cannot set ${one}=True and ${other}=true conditions`);
+    if (hasTrueCondition(job, one) && hasTrueCondition(job, other)) badConditions(errors, `cannot set ${one}=True and ${other}=true conditions`);
   for (const [end, before] of announced)
-    if (says(job, end) && !says(job, before))
+    if (hasTrueCondition(job, end) && !hasTrueCondition(job, before))
       badConditions(errors, `cannot set ${end}=True condition without the ${before}=true condition`);
-  const isTakenBack = (type: string) => says(old, type) && !says(job, type);
+  const isTakenBack = (type: string) => hasTrueCondition(old, type) && !hasTrueCondition(job, type);
   for (const type of ["Failed", "Complete", "FailureTarget"].filter(isTakenBack))
     badConditions(errors, `cannot disable the terminal ${type}=True condition`);
   if (isTakenBack("SuccessCriteriaMet")) badConditions(errors, "cannot disable the SuccessCriteriaMet=True condition");
@@ -39,13 +39,13 @@ function conditions(job: batch.Job, old: batch.Job, errors: Errors): void {
 function times(job: batch.Job, old: batch.Job, errors: Errors): void {
   const [{ startTime, completionTime }, before] = [job.status ?? {}, old.status ?? {}];
   const at = "status.completionTime";
-  if (says(job, "Complete")) {
+  if (hasTrueCondition(job, "Complete")) {
     if (!completionTime) errors.required(at, "completionTime is required for Complete jobs");
   } else if (completionTime) errors.invalid(at, completionTime, "cannot set completionTime when there is no Complete=True condition");
   if (completionTime && startTime && completionTime < startTime)
     errors.invalid(at, completionTime, "must be equal to or after `startTime`");
   if (completionTime && before.completionTime && completionTime !== before.completionTime) errors.invalid(at, completionTime, IMMUTABLE);
-  const resumes = says(old, "Suspended") && condition(job, "Suspended")?.status === "False";
+  const resumes = hasTrueCondition(old, "Suspended") && condition(job, "Suspended")?.status === "False";
   if (before.startTime && startTime !== before.startTime && !job.spec.suspend && !resumes)
     if (errors.gates.has("JobStartTimeImmutableError"))
       errors.invalid("status.startTime", startTime, "field is immutable for unsuspended job once set");
@@ -117,6 +117,6 @@ export function statusUpdate(job: batch.Job, old: batch.Job, errors: Errors): vo
   conditions(job, old, errors);
   times(job, old, errors);
   counters(job, old, errors);
-  if (says(job, "Complete") || says(job, "Failed")) finished(job, errors);
+  if (hasTrueCondition(job, "Complete") || hasTrueCondition(job, "Failed")) finished(job, errors);
   indexes(job, errors);
 }

@@ -1,4 +1,4 @@
-// The spec of Jobs, which CronJobs have too (k8s.io/kubernetes/pkg/apis/batch/validation).
+// Validates the spec of Jobs and of CronJobs' templates (k8s.io/kubernetes/pkg/apis/batch/validation).
 
 import { repeatedIndexes } from "../equal.ts";
 import type * as batch from "../gen/batch/v1.ts";

@@ -29,10 +29,10 @@ const slice = (device: object, placed: object = { nodeName: "n" }) => ({
 const claim = (more: object = {}) => ({ spec: { devices: { requests: [{ name: "r", exactly: { deviceClassName: "c", ...more } }] } } });
 
 test("capacity has valid names, and requests for it are not negative", () => {
-  const asking = claim({ capacity: { requests: { "a/b/c": "1", size: "-1", "example.com/size": "0" } } });
+  const withRequests = claim({ capacity: { requests: { "a/b/c": "1", size: "-1", "example.com/size": "0" } } });
   const at = "spec.devices.requests[0].exactly.capacity.requests";
-  expect(causes("ResourceClaim", asking)).toEqual([`${at} Invalid`, `${at}[size] Invalid`]);
-  expect(causes("ResourceClaim", asking, { gates: older })).toEqual([]);
+  expect(causes("ResourceClaim", withRequests)).toEqual([`${at} Invalid`, `${at}[size] Invalid`]);
+  expect(causes("ResourceClaim", withRequests, { gates: older })).toEqual([]);
   const results = [{ request: "r", driver: "d", pool: "p", device: "a", consumedCapacity: { "a-b": "1", size: "-1" } }];
   expect(
     causes("ResourceClaim", { ...claim(), status: { allocation: { devices: { results } } } }, { old: claim(), door: "status" }),

@@ -1,4 +1,4 @@
-// Resource names, requests and limits.
+// Validates resource names, requests and limits.
 import type * as core from "../gen/core/v1.ts";
 import { compareQuantity, toMilli, toValue } from "../quantity.ts";
 import type { Errors } from "./errors.ts";

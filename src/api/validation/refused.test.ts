@@ -26,7 +26,7 @@ const volume = (source: object, mount: object = {}) => ({
 });
 const IN_CONTAINER = "spec.containers[0]";
 
-test("pods and their containers", () => {
+test("invalid pods and containers", () => {
   const port = { containerPort: 80, hostPort: 8080 };
   const term = { labelSelector: {}, topologyKey: "zone" };
   const preferred = "preferredDuringSchedulingIgnoredDuringExecution";
@@ -101,7 +101,7 @@ test("pods and their containers", () => {
   // A volume that is wrong can't be mounted either.
   const causes = (object: Loose) => wrong("Pod", object).filter((field) => field !== `${IN_CONTAINER}.volumeMounts[0].name`);
   for (const [object, field] of rows) expect([field, causes(object)]).toEqual([field, [field]]);
-  const fine = [
+  const valid = [
     of({ env: [{ name: "A", valueFrom: { fieldRef: { fieldPath: "metadata.labels['app.kubernetes.io/name']" } } }] }),
     of({ env: [{ name: "A", valueFrom: { resourceFieldRef: { resource: "limits.cpu" } } }] }),
     volume({ downwardAPI: { items: [{ path: "labels", fieldRef: { fieldPath: "metadata.labels" } }] } }),
@@ -109,7 +109,7 @@ test("pods and their containers", () => {
     of({ lifecycle: { preStop: { sleep: { seconds: 0 } } } }),
     volume({ emptyDir: { sizeLimit: "1Gi" } }, { recursiveReadOnly: "Enabled", readOnly: true }),
   ];
-  for (const object of fine) expect(wrong("Pod", object)).toEqual([]);
+  for (const object of valid) expect(wrong("Pod", object)).toEqual([]);
 });
 
 test("networking kinds", () => {

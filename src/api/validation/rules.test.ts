@@ -145,10 +145,10 @@ test("a pod cannot leave its node's seccomp directory, or set a parameter of a n
 });
 
 test("a claim can ask for less than before, but not for less than its volume has", () => {
-  const asking = (storage: string): string[] =>
+  const errorsForRequest = (storage: string): string[] =>
     rejected("PersistentVolumeClaim", { spec: { resources: { requests: { storage } } } }, { from: {} });
-  expect(asking("1500Mi")).toEqual([]);
-  expect(asking("1Gi")).toEqual(["spec.resources.requests.storage"]);
+  expect(errorsForRequest("1500Mi")).toEqual([]);
+  expect(errorsForRequest("1Gi")).toEqual(["spec.resources.requests.storage"]);
 });
 
 test("a volume can be given a Secret for expansion, and stable labels in its node affinity", () => {

@@ -90,10 +90,10 @@ function metricSpec(m: autoscaling.MetricSpec, field: string, errors: Errors): v
   if (!kinds.includes(m.type)) errors.notSupported(`${field}.type`, m.type ?? "", kinds);
   const given = (Object.keys(sources) as Source[]).filter((s) => m[s] !== undefined);
   if (given[0]) sources[given[0]](m, `${field}.${given[0]}`, errors);
-  const meant = kinds.includes(m.type) ? ((m.type[0]!.toLowerCase() + m.type.slice(1)) as Source) : undefined;
-  if (meant && m[meant] === undefined) errors.required(`${field}.${meant}`, "must populate information for the given metric source");
+  const sourceField = kinds.includes(m.type) ? ((m.type[0]!.toLowerCase() + m.type.slice(1)) as Source) : undefined;
+  if (sourceField && m[sourceField] === undefined) errors.required(`${field}.${sourceField}`, "must populate information for the given metric source");
   if (given.length !== 1)
-    for (const other of given) if (other !== meant) errors.forbidden(`${field}.${other}`, "must populate the given metric source only");
+    for (const other of given) if (other !== sourceField) errors.forbidden(`${field}.${other}`, "must populate the given metric source only");
 }
 
 function scalingRules(rules: autoscaling.HPAScalingRules | undefined, field: string, errors: Errors): void {
@@ -119,8 +119,8 @@ function scalingRules(rules: autoscaling.HPAScalingRules | undefined, field: str
 
 export function scaler(h: autoscaling.HorizontalPodAutoscaler, errors: Errors, old: autoscaling.HorizontalPodAutoscaler | undefined): void {
   const { minReplicas: min, maxReplicas: max = 0, metrics = [], behavior, scaleTargetRef } = h.spec ?? {};
-  const least = errors.gates.enabled("HPAScaleToZero") || old?.spec.minReplicas === 0 ? 0 : 1;
-  if (min !== undefined && min < least) errors.invalid("spec.minReplicas", min, `must be greater than or equal to ${least}`);
+  const minimum = errors.gates.enabled("HPAScaleToZero") || old?.spec.minReplicas === 0 ? 0 : 1;
+  if (min !== undefined && min < minimum) errors.invalid("spec.minReplicas", min, `must be greater than or equal to ${minimum}`);
   const isReworded = errors.gates.has("MaxReplicasRequired");
   if (max === 0 && isReworded) errors.required("spec.maxReplicas", "must be set and greater than 0");
   else if (max < 1) errors.invalid("spec.maxReplicas", max, isReworded ? "must be greater than or equal to 1" : "must be greater than 0");

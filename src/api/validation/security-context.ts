@@ -1,5 +1,5 @@
-// The security contexts of a pod and of its containers
-// (pkg/apis/core/validation, validatePodSpecSecurityContext and ValidateSecurityContext).
+// Validates the security contexts of a pod and of its containers (pkg/apis/core/validation,
+// validatePodSpecSecurityContext and ValidateSecurityContext).
 import type * as core from "../gen/core/v1.ts";
 import { sysctlNamespace } from "../rules/sysctls.ts";
 import type { Errors } from "./errors.ts";

@@ -1,4 +1,4 @@
-// Counts that can be percentages, such as "25%".
+// Validates int-or-percent values, such as "25%".
 import type { Errors } from "./errors.ts";
 
 type Share = number | string;

@@ -16,7 +16,7 @@ const recorded = readFileSync(join(import.meta.dir, "testdata/upstream.txt"), "u
   .trimEnd()
   .split("\n");
 
-test(`${recorded.length} objects are taken or refused as upstream's strategies did`, () => {
+test(`${recorded.length} objects are accepted or rejected as by upstream's strategies`, () => {
   const differing = recorded.flatMap((line) => {
     const [name, expected = "", text = ""] = line.split("\t");
     const info = kinds.find((k) => `${k.group}/${k.version}/${k.kind}` === name)!;
@@ -24,8 +24,8 @@ test(`${recorded.length} objects are taken or refused as upstream's strategies d
     info.defaults?.(object as never, gates);
     dropDisabled(info.schema, gates, object, undefined);
     const found = validate(info, object).map((e) => `${e.field}: ${/^[A-Z][a-z]+( value| found| long| many)?/.exec(e.message)?.[0]}`);
-    const said = [...new Set(found)].sort().join("; ");
-    return said === expected ? [] : [{ name, expected, said }];
+    const actual = [...new Set(found)].sort().join("; ");
+    return actual === expected ? [] : [{ name, expected, actual }];
   });
   expect(differing).toEqual([]);
 });

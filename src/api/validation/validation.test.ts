@@ -28,7 +28,7 @@ const deployment = (spec: object = {}): Loose => ({
   },
 });
 
-describe("objects that are fine", () => {
+describe("valid objects", () => {
   test("a small pod", () => expect(check("v1", "Pod", pod())).toEqual([]));
   test("a small deployment", () => expect(check("apps/v1", "Deployment", deployment())).toEqual([]));
   test("a stateful set whose pods mount the claims of its templates", () => {
@@ -63,7 +63,7 @@ test("an error about the whole object has the empty field path", () => {
   ]);
 });
 
-describe("objects that are refused", () => {
+describe("invalid objects", () => {
   const rows: [title: string, apiVersion: string, kind: string, object: Loose, errors: string[]][] = [
     [
       "a binding to what is no role",
@@ -180,7 +180,7 @@ describe("objects that are refused", () => {
   });
 });
 
-describe("updates that are refused", () => {
+describe("invalid updates", () => {
   test("a deployment's selector", () => {
     const changed = deployment({
       selector: { matchLabels: { app: "y" } },

@@ -1,5 +1,4 @@
-// The source of a volume in a pod or of a PersistentVolume
-// (pkg/apis/core/validation, validateVolumeSource).
+// Validates the source of a volume in a pod or of a PersistentVolume (pkg/apis/core/validation, validateVolumeSource).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import { claimSpec } from "./claim.ts";
@@ -12,7 +11,7 @@ type Rule<T> = (source: T, field: string, errors: Errors, isPersistent: boolean)
 /** Each type's source, as pods and PersistentVolumes have it. */
 type Sources = { [K in keyof core.Volume]-?: NonNullable<core.Volume[K]> } & { local: core.LocalVolumeSource };
 
-/** Types in the order in which upstream looks at them: it validates the first, and rejects the others. */
+/** The volume types in upstream's order. It validates the first that is set, and rejects the others. */
 const inlineTypes: readonly string[] =
   "emptyDir hostPath gitRepo gcePersistentDisk awsElasticBlockStore secret nfs iscsi glusterfs flocker persistentVolumeClaim rbd cinder cephfs quobyte downwardAPI fc flexVolume configMap azureFile vsphereVolume photonPersistentDisk portworxVolume azureDisk storageos projected scaleIO csi ephemeral image".split(
     " ",

@@ -1,4 +1,4 @@
-// Volumes of a pod, and where containers mount them.
+// Validates a pod's volumes and its containers' volume mounts.
 
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label } from "../names.ts";

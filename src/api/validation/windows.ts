@@ -20,7 +20,7 @@ const MAX_USER = 104;
 const NETBIOS_NAME = /^[^\\/:*?"<>|.][^\\/:*?"<>|]{0,14}$/;
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/i;
 
-/** Of "user" or "domain\\user". */
+/** Validates "user" or "domain\\user". */
 function userNameProblems(name: string): string[] {
   if (name === "") return ["runAsUserName cannot be an empty string"];
   if ([...name].some((c) => c < " " || c === "\x7f")) return ["runAsUserName cannot contain control characters"];

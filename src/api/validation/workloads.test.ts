@@ -139,7 +139,7 @@ describe("a Job", () => {
   ];
   for (const [spec, errors] of cases) test(`with ${JSON.stringify(spec)}`, () => expect(check(make(spec))).toEqual(errors));
 
-  test("restarts its containers only where failures count by themselves", () => {
+  test("may restart containers in place only without a pod failure policy", () => {
     expect(check(make({}, "Always"))).toEqual(['spec.template.spec.restartPolicy: Required value: valid values: "OnFailure", "Never"']);
     expect(check(make(failure({ action: "Ignore", onExitCodes: codes([1]) }), "OnFailure"))).toEqual([
       'spec.template.spec.restartPolicy: only "Never" is supported when podFailurePolicy is specified',

@@ -53,8 +53,8 @@ function fractional(found: string[], amounts: Record<string, string> | undefined
 
 const bytes = ["memory", "ephemeral-storage"];
 
-const repeated = (values: readonly string[], tell: (i: number, value: string) => string): string[] =>
-  [...repeatedIndexes(values)].map((i) => tell(i, values[i]!));
+const repeated = (values: readonly string[], warnAbout: (i: number, value: string) => string): string[] =>
+  [...repeatedIndexes(values)].map((i) => warnAbout(i, values[i]!));
 
 function placed(spec: core.PodSpec, field: string): Placed[] {
   const all: Placed[] = [];
@@ -159,18 +159,18 @@ function annotationWarnings(
   root: string,
 ): void {
   if (!Object.keys(given).some((key) => key.includes(".kubernetes.io/"))) return;
-  const tell = (key: string, why: string) => {
+  const warnAbout = (key: string, why: string) => {
     if (key in given) found.push(`${root}metadata.annotations[${key}]: ${why}`);
   };
   const ofPod = spec.securityContext ?? {};
-  for (const [key, why] of Object.entries(annotations)) tell(key, why);
-  if (!ofPod.seccompProfile) tell("seccomp.security.alpha.kubernetes.io/pod", SECCOMP);
+  for (const [key, why] of Object.entries(annotations)) warnAbout(key, why);
+  if (!ofPod.seccompProfile) warnAbout("seccomp.security.alpha.kubernetes.io/pod", SECCOMP);
   const whole = JSON.stringify(ofPod.appArmorProfile);
   for (const [{ name, securityContext: own = {} }] of all) {
-    if (!own.seccompProfile) tell(`container.seccomp.security.alpha.kubernetes.io/${name}`, SECCOMP);
+    if (!own.seccompProfile) warnAbout(`container.seccomp.security.alpha.kubernetes.io/${name}`, SECCOMP);
     const armor = APP_ARMOR_ANNOTATION + name;
-    const isSaid = whole !== undefined && JSON.stringify(profileOf(given[armor] ?? "")) === whole;
-    if (!own.appArmorProfile && !isSaid) tell(armor, APP_ARMOR_DEPRECATION);
+    const matchesField = whole !== undefined && JSON.stringify(profileOf(given[armor] ?? "")) === whole;
+    if (!own.appArmorProfile && !matchesField) warnAbout(armor, APP_ARMOR_DEPRECATION);
   }
 }
 

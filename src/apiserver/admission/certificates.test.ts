@@ -24,8 +24,8 @@ beforeAll(async () => {
       roleRef: { apiGroup, kind: "ClusterRole", name },
     });
   };
-  const doors = ["", "/approval", "/status"].map((door) => `${requests.resource}${door}`);
-  await grant("doors", [{ apiGroups: [requests.group], resources: doors, verbs: ["*"] }]);
+  const subresources = ["", "/approval", "/status"].map((door) => `${requests.resource}${door}`);
+  await grant("doors", [{ apiGroups: [requests.group], resources: subresources, verbs: ["*"] }]);
   const signers = { apiGroups: [requests.group], resources: ["signers"] };
   await grant("signers", [
     { ...signers, resourceNames: ["example.com/*"], verbs: ["approve"] },

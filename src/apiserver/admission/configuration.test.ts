@@ -7,21 +7,21 @@ import { readAdmissionConfig } from "./configuration.ts";
 import { Buckets } from "./event-rate-limit.ts";
 
 /** The requests that the image policy webhook received. */
-const asked: { containers: { image: string }[] }[] = [];
+const reviews: { containers: { image: string }[] }[] = [];
 const webhook = Bun.serve({
   port: 0,
   hostname: "127.0.0.1",
   async fetch(request) {
-    const { spec } = (await request.json()) as { spec: (typeof asked)[number] };
-    asked.push(spec);
+    const { spec } = (await request.json()) as { spec: (typeof reviews)[number] };
+    reviews.push(spec);
     const allowed = spec.containers.every(({ image }) => image.startsWith("good/"));
     return Response.json({ status: { allowed, reason: allowed ? "" : "not ours" } });
   },
 });
-const folder = mkdtempSync(join(tmpdir(), "kubun-admission-"));
+const directory = mkdtempSync(join(tmpdir(), "kubun-admission-"));
 const read = (path: string) => readFileSync(path, "utf8");
 const config = (...plugins: string[]) => {
-  const path = join(folder, "admission.yaml");
+  const path = join(directory, "admission.yaml");
   writeFileSync(path, `apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration\nplugins:\n${plugins.join("\n")}`);
   return readAdmissionConfig(path, read);
 };
@@ -59,8 +59,8 @@ beforeAll(async () => {
     contexts: [{ name: "a", context: { cluster: "a" } }],
     "current-context": "a",
   };
-  writeFileSync(join(folder, "webhook.kubeconfig"), JSON.stringify(kubeconfig));
-  writeFileSync(join(folder, "images.yaml"), "imagePolicy: { kubeConfigFile: webhook.kubeconfig, allowTTL: 60 }");
+  writeFileSync(join(directory, "webhook.kubeconfig"), JSON.stringify(kubeconfig));
+  writeFileSync(join(directory, "images.yaml"), "imagePolicy: { kubeConfigFile: webhook.kubeconfig, allowTTL: 60 }");
   s = await startApiServer({
     enabledAdmission: ["EventRateLimit", "ImagePolicyWebhook", "NamespaceAutoProvision", "PodNodeSelector"],
     disabledAdmission: ["ServiceAccount"],
@@ -70,7 +70,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
   webhook.stop(true);
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 const make = async (plural: string, object: object, namespace = "default") =>
@@ -110,7 +110,7 @@ test("a token bucket refills up to its burst, and an evicted one starts full", (
 test("the image policy webhook decides on images, and its response is cached", async () => {
   expect(await pod("good")).toMatchObject({ containers: [{ image: "good/a" }] });
   await pod("good-too");
-  expect(asked.filter(({ containers }) => containers[0]!.image === "good/a")).toHaveLength(1);
+  expect(reviews.filter(({ containers }) => containers[0]!.image === "good/a")).toHaveLength(1);
   expect(await pod("bad", { containers: [{ name: "c", image: "bad/a" }] })).toBe(
     'pods "bad" is forbidden: image policy webhook backend denied one or more images: not ours',
   );

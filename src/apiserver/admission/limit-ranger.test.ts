@@ -72,8 +72,8 @@ test("pod limits apply to the containers' sum, or to pod-level resources", async
 
 test("a PVC's storage request must be within the range", async () => {
   const { claim } = await limited("claims", { type: "PersistentVolumeClaim", min: { storage: "1Gi" }, max: { storage: "5Gi" } });
-  const said = async (storage: string) => (await claim(storage)).body.message;
-  expect(await said("512Mi")).toContain("minimum storage usage per PersistentVolumeClaim is 1Gi, but request is 512Mi");
-  expect(await said("6Gi")).toContain("maximum storage usage per PersistentVolumeClaim is 5Gi, but request is 6Gi");
+  const messageFor = async (storage: string) => (await claim(storage)).body.message;
+  expect(await messageFor("512Mi")).toContain("minimum storage usage per PersistentVolumeClaim is 1Gi, but request is 512Mi");
+  expect(await messageFor("6Gi")).toContain("maximum storage usage per PersistentVolumeClaim is 5Gi, but request is 6Gi");
   expect((await claim("5Gi")).code).toBe(201);
 });

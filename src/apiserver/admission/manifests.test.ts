@@ -64,7 +64,7 @@ function configure(features: FeatureGates, ...plugins: [name: string, kind: stri
 }
 
 test("webhooks and policies from files apply, also to admission configurations, and are not in the API", async () => {
-  // It does not speak TLS, so each call fails.
+  // The webhook does not speak TLS, so each call fails.
   await using peer = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
   const configuredAdmission = await configure(
     gates,

@@ -133,7 +133,7 @@ function manifestOf(value: unknown, kinds: readonly ManifestKind[], gates: Featu
   if (!name.endsWith(STATIC_SUFFIX)) throw refuse(`must have a name ending with "${STATIC_SUFFIX}"`);
   const errors = [...validate(info, object, undefined, "", gates), ...checks[kind](object as never, undefined, gates)];
   if (errors.length > 0) throw invalid(info, name, errors);
-  // These would make it depend on objects in the API.
+  // These fields would make the manifest depend on objects in the API.
   for (const field of ["paramKind", "paramRef"] as const)
     if (object.spec?.[field]) throw refuse(`spec.${field} is not supported for static manifests`);
   if (object.webhooks?.some(({ clientConfig }) => clientConfig.service))

@@ -3,7 +3,7 @@ import { startApiServer } from "../../testing/api-server.ts";
 
 const taint = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" };
 
-test("a new node takes no pods before it is known to be ready", async () => {
+test("a new node is tainted until it is known to be ready", async () => {
   await using s = await startApiServer();
   const own = { key: "own", effect: "NoExecute" };
   expect((await s.call("POST", "/api/v1/nodes", { metadata: { name: "a" } })).body.spec.taints).toEqual([taint]);
@@ -16,7 +16,7 @@ test("a new node takes no pods before it is known to be ready", async () => {
   ).toBeUndefined();
 });
 
-test("a plugin that is switched off does nothing", async () => {
+test("a disabled plugin does nothing", async () => {
   await using s = await startApiServer({ disabledAdmission: ["TaintNodesByCondition", "ServiceAccount"] });
   expect((await s.call("POST", "/api/v1/nodes", { metadata: { name: "a" } })).body.spec.taints).toBeUndefined();
   const pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c", image: "c" }] } };

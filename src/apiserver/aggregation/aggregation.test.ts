@@ -15,7 +15,7 @@ import { Listener } from "../http/listener.ts";
 import { json, Reply } from "../http/reply.ts";
 import { proxiedHeaders } from "./trust.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kubun-aggregation-"));
+const directory = mkdtempSync(join(tmpdir(), "kubun-aggregation-"));
 let s: TestApiServer;
 let other: Listener;
 let ca: KeyPair;
@@ -77,7 +77,7 @@ beforeAll(async () => {
   const serving = issue({ commonName: "other", hosts: ["other.default.svc"], usages: ["serverAuth"], ...times }, ca);
   const proxyClient = issue({ commonName: "front-proxy-client", usages: ["clientAuth"], ...times }, ca);
   const policy = { rules: [{ level: "Metadata" }] } as const;
-  const file = { path: join(folder, "audit.log"), maxSize: 1e9, maxAge: 0, maxBackups: 0, compress: false } as const;
+  const file = { path: join(directory, "audit.log"), maxSize: 1e9, maxAge: 0, maxBackups: 0, compress: false } as const;
   s = await startApiServer({
     audit: { ...file, policy, format: "json", strict: false },
     proxyClient,
@@ -114,7 +114,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
   await other?.close();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 test("a request reaches the aggregated server with the user's identity", async () => {
@@ -127,7 +127,7 @@ test("a request reaches the aggregated server with the user's identity", async (
     '{"kind":"Thing"}',
   ]);
   expect(headersOf("x-remote-user")).toEqual(["kubernetes-admin"]);
-  // Not one group of the name "system:masters, system:authenticated".
+  // The groups must not be joined into one named "system:masters, system:authenticated".
   expect(headersOf("x-remote-group")).toEqual(["system:masters", "system:authenticated"]);
 });
 
@@ -201,7 +201,7 @@ test("aggregated servers can read the authentication ConfigMap", async () => {
   ]);
 });
 
-test("a server is asked directly where the environment names a proxy", async () => {
+test("an aggregated server is called directly, despite proxy environment variables", async () => {
   const before = process.env.HTTPS_PROXY;
   process.env.HTTPS_PROXY = "http://127.0.0.1:1";
   try {

@@ -67,7 +67,7 @@ test("aggregated discovery has the peer's resources once, unless the client asks
   expect(own).not.toContain("devicetaintrules");
 });
 
-test("a deleted CRD does not live on in what is known of the peer", async () => {
+test("a deleted CRD does not linger in the cached discovery of a peer", async () => {
   expect(await discovered()).toContain("things");
   await newer.call("DELETE", `${CRDS}/things.example.com`);
   await untilTrue(async () => !(await discovered()).includes("things"));

@@ -29,9 +29,9 @@ export interface PeersOptions {
 
 interface Peer {
   readonly origin: string;
-  /** The holder of its identity Lease, which changes with each start. */
+  /** The holder of the peer's identity Lease, which changes with each start. */
   readonly holder: string | undefined;
-  /** Empty until it has responded. */
+  /** Empty until the peer has responded. */
   groups: readonly GroupDiscovery[];
 }
 
@@ -111,7 +111,7 @@ export class Peers {
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
       log.warn("Failed to discover the resources of a peer API server; retrying", { origin, err: error as Error });
-      // The next renewal of a lease brings it back.
+      // The peer's next lease renewal triggers another attempt.
       if (this.#peers.get(name) === peer) this.#peers.delete(name);
     }
     this.#options.changed();

@@ -68,7 +68,7 @@ export class AggregationProxy {
     return reply;
   }
 
-  /** A watch over a WebSocket. */
+  /** Forwards a WebSocket watch to a peer. */
   async upgradeAtPeer(peer: Backend, request: Forwarded): Promise<Reply> {
     await this.#authorize(request);
     return passUpgrade(request.incoming, {

@@ -59,18 +59,18 @@ export class Registration {
 
   /** The cache must be loaded. */
   start(): void {
-    const look = (object: KubeObject | undefined) => {
+    const enqueue = (object: KubeObject | undefined) => {
       const { group, versions = [] } = (object as apiextensions.CustomResourceDefinition | undefined)?.spec ?? {};
       for (const { name } of versions) this.#queue.add(`${name}.${group}`);
     };
     const all = () => {
-      for (const { object } of this.#definitions.bucket.all()) look(object);
+      for (const { object } of this.#definitions.bucket.all()) enqueue(object);
       for (const { key, object } of this.#services.bucket.all()) if (isManaged(object)) this.#queue.add(key);
     };
     this.#undo.push(
       this.#definitions.bucket.listen(({ entry, before }) => {
-        look(before?.object);
-        look(entry.object);
+        enqueue(before?.object);
+        enqueue(entry.object);
       }),
       this.#services.bucket.listen(({ entry: { key } }) => this.#queue.add(key)),
       this.#definitions.storage.onReset(all),
@@ -110,7 +110,7 @@ export class Registration {
           preconditions: { uid: found.metadata.uid, resourceVersion: found.metadata.resourceVersion },
         });
     } catch (error) {
-      // Another server does the same.
+      // Another API server has made the same change.
       if (!isAlreadyExists(error) && !isConflict(error) && !isNotFound(error)) throw error;
     }
   }

@@ -28,8 +28,8 @@ interface Event {
   readonly annotations: Readonly<Record<string, string>>;
 }
 
-const folder = mkdtempSync(join(tmpdir(), "kubun-audit-"));
-const path = join(folder, "logs/audit.log");
+const directory = mkdtempSync(join(tmpdir(), "kubun-audit-"));
+const path = join(directory, "logs/audit.log");
 let s: TestApiServer;
 beforeAll(async () => {
   const file = { path, format: "json", maxSize: 1e9, maxAge: 0, maxBackups: 0, compress: false, strict: false } as const;
@@ -39,7 +39,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const all = () =>

@@ -5,17 +5,17 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { LogFile, type LogFileOptions } from "./file.ts";
 
-let folder: string;
+let directory: string;
 let now: number;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "kubun-log-"));
+  directory = mkdtempSync(join(tmpdir(), "kubun-log-"));
   now = Date.parse("2026-01-31T10:20:30.400Z");
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 const open = (options: Partial<LogFileOptions> = {}) =>
-  new LogFile({ path: join(folder, "audit.log"), maxSize: 10, maxAge: 0, maxBackups: 0, compress: false, now: () => now, ...options });
-const read = (name: string) => readFileSync(join(folder, name), "utf8");
+  new LogFile({ path: join(directory, "audit.log"), maxSize: 10, maxAge: 0, maxBackups: 0, compress: false, now: () => now, ...options });
+const read = (name: string) => readFileSync(join(directory, name), "utf8");
 
 test("a full file is rotated with a timestamp, including after a restart", () => {
   const first = open();
@@ -26,7 +26,7 @@ test("a full file is rotated with a timestamp, including after a restart", () =>
   second.close();
   expect(read("audit-2026-01-31T10-20-30.400.log")).toBe("12345\n");
   expect(read("audit.log")).toBe("6789\n");
-  expect(statSync(join(folder, "audit.log")).mode & 0o777).toBe(0o600);
+  expect(statSync(join(directory, "audit.log")).mode & 0o777).toBe(0o600);
 });
 
 test("backups are limited by count and age", () => {
@@ -35,11 +35,11 @@ test("backups are limited by count and age", () => {
     now += seconds * 1000;
     file.write(`${seconds}23456789\n`);
   }
-  expect(readdirSync(folder).length).toBe(3);
+  expect(readdirSync(directory).length).toBe(3);
   now += 61_000;
   file.write("123456789\n");
   file.close();
-  expect(readdirSync(folder).length).toBe(2);
+  expect(readdirSync(directory).length).toBe(2);
 });
 
 test("backups can be compressed", () => {
@@ -47,6 +47,6 @@ test("backups can be compressed", () => {
   file.write("123456789\n");
   file.write("next\n");
   file.close();
-  const packed = readFileSync(join(folder, "audit-2026-01-31T10-20-30.400.log.gz"));
+  const packed = readFileSync(join(directory, "audit-2026-01-31T10-20-30.400.log.gz"));
   expect(gunzipSync(packed).toString()).toBe("123456789\n");
 });

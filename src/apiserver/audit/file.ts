@@ -18,7 +18,7 @@ export interface LogFileOptions {
   readonly path: string;
   /** Bytes. */
   readonly maxSize: number;
-  /** Milliseconds that old files are kept; 0 for ever. */
+  /** Milliseconds that old files are kept; 0 forever. */
   readonly maxAge: number;
   /** Old files that are kept; 0 for all. */
   readonly maxBackups: number;
@@ -41,7 +41,7 @@ export class LogFile {
     this.#now = options.now ?? Date.now;
     mkdirSync(dirname(options.path), { recursive: true, mode: 0o700 });
     [this.#fd, this.#size] = this.#open();
-    this.#tidy();
+    this.#removeOldBackups();
   }
 
   #open(): [fd: number, size: number] {
@@ -78,10 +78,10 @@ export class LogFile {
       writeFileSync(old + GZIP_SUFFIX, gzipSync(readFileSync(old)), { mode: 0o600 });
       rmSync(old);
     }
-    this.#tidy();
+    this.#removeOldBackups();
   }
 
-  #tidy(): void {
+  #removeOldBackups(): void {
     const { path, maxBackups, maxAge } = this.#options;
     if (maxBackups === 0 && maxAge === 0) return;
     const [directory, extension] = [dirname(path), extname(path)];

@@ -6,8 +6,8 @@ import { evaluatePolicy, parsePolicy } from "./policy.ts";
 const HEAD = "apiVersion: audit.k8s.io/v1\nkind: Policy\n";
 const read = (rules: string, warn: (text: string) => void = () => {}) => parsePolicy(`${HEAD}rules:\n${rules}`, warn);
 
-/** "get pods/log team/web", by a user. */
-const asked = (text: string, user = "jane", ...groups: string[]): Attributes => {
+/** Parses a request such as "get pods/log team/web" for a user. */
+const attributesOf = (text: string, user = "jane", ...groups: string[]): Attributes => {
   const [verb, path, at = ""] = text.split(" ") as [string, string, string?];
   const who = { user: { name: user, groups }, verb, path };
   if (path.startsWith("/")) return who;
@@ -26,7 +26,7 @@ test("the first matching rule sets the level", () => {
 - { level: None, resources: [{ group: apps }], omitManagedFields: true }
 - { level: Metadata, nonResourceURLs: ["/metrics", "/health*"] }
 `);
-  const level = (...of: Parameters<typeof asked>) => evaluatePolicy(policy, asked(...of)).level;
+  const level = (...of: Parameters<typeof attributesOf>) => evaluatePolicy(policy, attributesOf(...of)).level;
   expect(level("get secrets team/a", "robot")).toBe("None");
   expect(level("delete secrets team/a", "jane", "ops")).toBe("Request");
   expect(level("get pods/log team/web")).toBe("Metadata");
@@ -38,9 +38,9 @@ test("the first matching rule sets the level", () => {
   expect(level("get /metrics/slis")).toBe("None");
 });
 
-test("stages that the policy omits add to those of a rule", () => {
+test("the policy's omitted stages are added to a rule's", () => {
   const policy = parsePolicy(`${HEAD}omitStages: [RequestReceived]\nrules: [{ level: Metadata, omitStages: [Panic] }]`, () => {});
-  expect(evaluatePolicy(policy, asked("get pods"))).toEqual({
+  expect(evaluatePolicy(policy, attributesOf("get pods"))).toEqual({
     ...{ level: "Metadata", omitManagedFields: false },
     omitStages: ["RequestReceived", "Panic"],
   });
@@ -54,16 +54,16 @@ test("an invalid policy is rejected with the field and reason", () => {
   expect(() => read('- { level: None, namespaces: [a], nonResourceURLs: ["/a*b"] }')).toThrow(
     "rules cannot apply to both regular resources and non-resource URLs",
   );
-  const said: string[] = [];
-  read("- { level: None, user: [a] }", (text) => said.push(text));
-  expect(said).toEqual(['unknown field "rules[0].user"']);
+  const warnings: string[] = [];
+  read("- { level: None, user: [a] }", (text) => warnings.push(text));
+  expect(warnings).toEqual(['unknown field "rules[0].user"']);
 });
 
 test("from 1.36 the group * matches every API group", () => {
   const text = `${HEAD}rules:\n- { level: Request, resources: [{ group: "*", resources: [pods] }] }`;
   expect(() => parsePolicy(text, () => {})).toThrow("rules[0].resources.group");
   const policy = parsePolicy(text, () => {}, new FeatureGates({}, "1.36"));
-  expect([evaluatePolicy(policy, asked("get pods"))?.level, evaluatePolicy(policy, asked("get nodes"))?.level ?? "None"]).toEqual([
+  expect([evaluatePolicy(policy, attributesOf("get pods"))?.level, evaluatePolicy(policy, attributesOf("get nodes"))?.level ?? "None"]).toEqual([
     "Request",
     "None",
   ]);

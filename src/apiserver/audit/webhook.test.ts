@@ -47,7 +47,7 @@ test("events are sent in batches, and large ones without their bodies", async ()
   expect([of("large")?.requestObject, of("large")?.annotations["audit.k8s.io/truncated"]]).toEqual([undefined, "true"]);
 });
 
-test("events that a webhook does not take are counted as lost", async () => {
+test("events that the webhook rejects are counted as lost", async () => {
   let lost = 0;
   const client = { send: () => Promise.reject(new Error("down")) };
   const webhook = new AuditWebhook({ client, bufferSize: 2, batchSize: 10, batchBytes: 100, wait: 60_000 }, (n) => {
@@ -59,12 +59,12 @@ test("events that a webhook does not take are counted as lost", async () => {
 });
 
 test("in strict mode, a request waits for the webhook and fails with it", async () => {
-  const told: string[] = [];
+  const delivered: string[] = [];
   let isUp = true;
   const client = {
     async send(body: string) {
       if (!isUp) throw new Error("down");
-      told.push(...(JSON.parse(body) as { items: { stage: string }[] }).items.map(({ stage }) => stage));
+      delivered.push(...(JSON.parse(body) as { items: { stage: string }[] }).items.map(({ stage }) => stage));
       return new Response();
     },
   };
@@ -74,7 +74,7 @@ test("in strict mode, a request waits for the webhook and fails with it", async 
   await using s = await startApiServer({ audit: { ...file, policy, webhook } });
   const make = (name: string) => s.call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name } });
   expect((await make("told")).code).toBe(201);
-  expect(told[0]).toBe("RequestReceived");
+  expect(delivered[0]).toBe("RequestReceived");
   isUp = false;
   expect(await make("untold")).toMatchObject({ code: 500, body: { message: expect.stringContaining("failed to store audit event") } });
   isUp = true;

@@ -31,7 +31,10 @@ export class AuditWebhook {
     this.#lost = lost;
   }
 
-  /** @param event JSON */
+  /**
+   * Buffers an event.
+   * @param event its JSON
+   */
   tell(event: string): boolean {
     const { bufferSize, batchSize, wait } = this.#options;
     if (this.#waiting.length >= bufferSize) {

@@ -53,7 +53,7 @@ describe("authentication", () => {
       "authentication.kubernetes.io/credential-id": [`X509SHA256=${jane.fingerprint256.replaceAll(":", "").toLowerCase()}`],
     });
   });
-  test("no credentials are the anonymous user, and a wrong token is refused", async () => {
+  test("a request without credentials is anonymous, and a wrong token is rejected", async () => {
     const a = new Authenticator({ tokens: [{ token: "right", user: "jane" }], serviceAccounts: await tokens() });
     expect((await a.authenticate({})).name).toBe("system:anonymous");
     expect((await a.authenticate({ authorization: "Bearer right" })).name).toBe("jane");
@@ -190,13 +190,13 @@ describe("role-based access control", () => {
       roleBindings: () => bound,
     });
     const asked = on(user("jane"), "list", "pods", "team");
-    const said: boolean[] = [];
+    const decisions: boolean[] = [];
     for (const change of [() => {}, () => bound.push(reader), () => bound.pop()]) {
       change();
       generation++;
-      said.push(changing.authorize(asked).allowed);
+      decisions.push(changing.authorize(asked).allowed);
     }
-    expect(said).toEqual([false, true, false]);
+    expect(decisions).toEqual([false, true, false]);
   });
 
   test("an allowed decision names its binding", () => {

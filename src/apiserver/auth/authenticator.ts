@@ -26,7 +26,7 @@ export interface Credentials {
 }
 
 export interface AuthenticatorOptions {
-  /** The feature gate AllowParsingUserUIDFromCertAuth; true. */
+  /** The feature gate AllowParsingUserUIDFromCertAuth. Defaults to true. */
   readsCertificateUid?: boolean;
   tokens?: readonly StaticToken[];
   serviceAccounts?: ServiceAccountTokens;
@@ -75,20 +75,20 @@ export class Authenticator {
   async authenticate({ certificate, certificateError, authorization }: Credentials): Promise<UserInfo> {
     const user = certificate && certificateUser(certificate, this.#options.readsCertificateUid ?? true);
     if (user) return user;
-    const nobody = () => {
+    const unauthenticated = () => {
       if (certificateError !== undefined) throw unauthorized();
       return anonymous;
     };
-    if (authorization === undefined) return nobody();
+    if (authorization === undefined) return unauthenticated();
     const token = /^bearer +(\S+)$/i.exec(authorization.trim())?.[1];
     // As upstream, schemes other than Bearer are ignored.
-    if (token === undefined) return nobody();
+    if (token === undefined) return unauthenticated();
     const { serviceAccounts } = this.#options;
     const known = this.#staticUsers.get(token) ?? (await serviceAccounts?.verify(token));
     if (known) return known;
-    const vouched = await this.#authenticateExternally(token, serviceAccounts?.audiences ?? []);
-    if (!vouched) throw unauthorized();
-    return vouched.user;
+    const identity = await this.#authenticateExternally(token, serviceAccounts?.audiences ?? []);
+    if (!identity) throw unauthorized();
+    return identity.user;
   }
 
   /**
@@ -110,14 +110,14 @@ export class Authenticator {
   async #authenticateExternally(token: string, audiences: readonly string[]): Promise<Reviewed | undefined> {
     for (const source of this.#options.sources?.() ?? []) {
       try {
-        const vouched = await source.vouch(token, audiences);
-        if (!vouched) continue;
+        const identity = await source.vouch(token, audiences);
+        if (!identity) continue;
         const own = this.#options.serviceAccounts?.audiences ?? [];
-        const meant = vouched.audiences ?? own.filter((a) => audiences.includes(a));
-        if (audiences.length && !meant.length) continue;
-        const { user } = vouched;
+        const matching = identity.audiences ?? own.filter((a) => audiences.includes(a));
+        if (audiences.length && !matching.length) continue;
+        const { user } = identity;
         const isClassified = user.name === anonymous.name || user.groups.some((g) => g === AUTHENTICATED || anonymous.groups.includes(g));
-        return { user: isClassified ? user : { ...user, groups: [...user.groups, AUTHENTICATED] }, audiences: meant };
+        return { user: isClassified ? user : { ...user, groups: [...user.groups, AUTHENTICATED] }, audiences: matching };
       } catch (error) {
         log.warn("Unable to authenticate the bearer token", { problem: (error as Error).message });
       }

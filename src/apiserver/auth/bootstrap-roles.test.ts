@@ -10,7 +10,7 @@ const rolesOf = (version: "1.35" | "1.36" | "1.37" | "1.38"): rbac.ClusterRole[]
 const ofControllers = (roles: rbac.ClusterRole[]): rbac.PolicyRule[] =>
   roles.flatMap(({ metadata, rules }) => (metadata.name!.startsWith(CONTROLLER) ? rules! : []));
 
-test.each(["1.36", "1.37", "1.38"] as const)("the controllers' shared identity has the rights that %s adds to any of them", (version) => {
+test.each(["1.36", "1.37", "1.38"] as const)("the controllers' shared identity has the permissions that %s adds to any of them", (version) => {
   const roles = rolesOf(version);
   const added = uncovered(ofControllers(rolesOf("1.35")), ofControllers(roles));
   const shared = roles.find(({ metadata }) => metadata.name === "system:kube-controller-manager")!;

@@ -53,9 +53,9 @@ const ourControllers: readonly rbac.PolicyRule[] = [
   rule(ALL, "coordination.k8s.io", "leases"),
 ];
 
-/** What runs on a node beside the kubelet and kube-proxy. */
+/** The rules for the components that run on a node beside the kubelet and kube-proxy. */
 const nodeAgents: Rules = {
-  // Flannel's manifest has the same for its account.
+  // Flannel's manifest grants the same to its service account.
   "system:flannel": [rule(READ, "core", "nodes"), rule("patch", "core", "nodes/status")],
   "system:kubun-provisioner": [
     rule("get list watch create delete patch", "core", "persistentvolumes"),

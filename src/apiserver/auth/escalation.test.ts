@@ -34,7 +34,7 @@ let count = 0;
 const unique = (prefix: string) => `${prefix}-${++count}`;
 const transport = (name: string, ...groups: string[]) => s.api.transport({ name, groups: [...groups, "system:authenticated"] });
 
-/** A user with these rights in the whole cluster, and others in the namespace "team". */
+/** Creates a user with these cluster-wide permissions, and others in the namespace "team". */
 async function user(rules: object[], inTeam: object[] = []): Promise<{ name: string; api: ApiTransport }> {
   const name = unique("user");
   const subjects = [{ kind: "User", apiGroup: GROUP, name }];
@@ -85,7 +85,7 @@ describe("a role", () => {
     expect((await refusal(admin.get({ ...clusterRoles, name: "wide" }))).code).toBe(404);
   });
 
-  test("may hold what its writer holds in its scope", async () => {
+  test("may have the permissions that its writer has in its scope", async () => {
     const { api } = await user([writes, pods], [secrets]);
     const name = unique("own");
     await api.create(clusterRoles, { metadata: { name }, rules: [pods] });
@@ -131,7 +131,7 @@ describe("a role", () => {
     await api.update(target, { ...made, metadata: { ...made.metadata, resourceVersion: undefined, finalizers: undefined }, rules: [] });
   });
 
-  test("may hold more where its writer may escalate it", async () => {
+  test("may have more permissions if its writer has the escalate verb", async () => {
     const wide = (name: string) => ({ metadata: { name }, rules: everything });
     const { api } = await user([writes, on(["escalate"], GROUP, ["clusterroles"], ["chosen"])], [on(["escalate"], GROUP, ["roles"])]);
     expect((await refusal(api.create(clusterRoles, wide("chosen")))).code).toBe(403);
@@ -172,7 +172,7 @@ describe("a binding", () => {
     expect((await refusal(api.list({ ...at("pods", "team"), group: "" }))).code).toBe(403);
   });
 
-  test("grants what its writer holds where it grants it", async () => {
+  test("may grant the permissions that its writer has in that scope", async () => {
     const { api } = await user([writes], [pods]);
     const name = unique("own");
     await api.create(bindings, binding(name, ref("reads-pods")));
@@ -206,7 +206,7 @@ describe("a binding", () => {
     expect((await api.patch(target, "merge", { metadata: { ownerReferences: [owner] } })).metadata.ownerReferences).toEqual([owner]);
   });
 
-  test("grants more where its writer may bind that role there", async () => {
+  test("may grant more if its writer has the bind verb for that role", async () => {
     const { api } = await user([writes, on(["bind"], GROUP, ["clusterroles"], ["reads-pods"])], [on(["bind"], GROUP, ["clusterroles"])]);
     await api.create(clusterBindings, binding(unique("chosen"), ref("reads-pods")));
     await api.create(at("rolebindings", "default"), binding(unique("chosen"), ref("reads-pods")));
@@ -216,7 +216,7 @@ describe("a binding", () => {
     expect((await refusal(api.create(bindings, binding(unique("other"), ref("reads-pods", "Role"))))).code).toBe(403);
   });
 
-  test("names a role that is not there only if its writer may bind it", async () => {
+  test("may name a missing role only if its writer has the bind verb for it", async () => {
     const { api } = await user([writes, ...everything.slice(1)]);
     const error = await refusal(api.create(bindings, binding("early", ref("later", "Role"))));
     expect([error.code, error.reason, error.message]).toEqual([404, "NotFound", 'roles.rbac.authorization.k8s.io "later" not found']);
@@ -248,7 +248,7 @@ test("system:masters and cluster admins are exempt, and so is everyone without R
   await anybody.create(clusterBindings, grant("wide"));
 });
 
-test("a role that can't be read is granted to nobody", async () => {
+test("an unreadable role cannot be bound", async () => {
   const rights = {
     allowed: () => false,
     held: () => everything,

@@ -24,7 +24,7 @@ const MAX_REFUSAL_LENGTH = 64 * 1024;
 export interface EscalationOptions {
   /** The server's whole authorizer chain, so that AlwaysAllow also permits escalation. */
   readonly allowed: Allowed;
-  /** What a user holds in a namespace, or in the whole cluster. */
+  /** The permissions that a user has in a namespace, or cluster-wide. */
   held(user: UserInfo, namespace: string | undefined): readonly rbac.PolicyRule[];
   /** A consistent read of a role. Throws 404 or a storage error. */
   role(resource: "roles" | "clusterroles", namespace: string | undefined, name: string): Promise<Pick<rbac.ClusterRole, "rules">>;

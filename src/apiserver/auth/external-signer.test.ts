@@ -14,7 +14,7 @@ const keyOf = (id: string, isExcluded = false) => ({ id, isExcluded, ...generate
 test("tokens are signed by an external signer, and verified by the keys that it has now", async () => {
   await using cleanup = new AsyncDisposableStack();
   const dir = cleanup.adopt(mkdtempSync(join(tmpdir(), "kubun-signer-")), (path) => rmSync(path, { recursive: true }));
-  // The first one signs.
+  // The first key signs.
   let keys = [keyOf("one")];
   const impl = service(ExternalJWTSigner, {
     metadata: () => ({ maxTokenExpirationSeconds: 1200n }),

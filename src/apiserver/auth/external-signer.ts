@@ -12,7 +12,7 @@ const log = logger("kube-apiserver");
 const START_TIMEOUT = 60_000;
 const CALL_TIMEOUT = 10_000;
 const RETRY_DELAY = 10_000;
-/** Anybody can send a token with an unknown key ID, so those cause at most one fetch in this many milliseconds. */
+/** Any client can send a token with an unknown key ID, so those cause at most one fetch in this many milliseconds. */
 const MIN_FETCH_INTERVAL = 1000;
 const MIN_LIFETIME_SECONDS = 600;
 const algorithms = ["RS256", "ES256", "ES384", "ES512"];

@@ -35,7 +35,7 @@ const ask = (user: keyof typeof users, resource: string, ...modes: Authorization
     resource: { group: "", version: "v1", resource },
   }) as Decision;
 
-test("each mode lets its own users through, and masters need none", () => {
+test("each mode allows its own users, and system:masters needs none", () => {
   expect(ask("jane", "services", "Node", "RBAC").allowed).toBe(true);
   expect(ask("jane", "services", "Node").allowed).toBe(false);
   expect(ask("node", "services", "Node", "RBAC").allowed).toBe(true);

@@ -39,7 +39,7 @@ export class ModesAuthorizer {
     return this.#decide(this.#steps(), 0, attributes, "");
   }
 
-  /** @param reasons of the steps before, which had no opinion */
+  /** @param reasons those of the earlier authorizers, which had no opinion */
   #decide(steps: readonly Step[], index: number, attributes: Attributes, reasons: string, error?: string): Decision | Promise<Decision> {
     if (index === steps.length) return { allowed: false, reason: reasons, ...(error && { error }) };
     const next = (decision: Decision) => {

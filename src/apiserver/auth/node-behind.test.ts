@@ -12,7 +12,7 @@ function behind(store: StoreClient) {
       const value = target[name];
       if (name !== "watch") return typeof value === "function" ? value.bind(target as never) : value;
       const watch: StoreClient["watch"] = (key, options, handler) => {
-        const late = (tell: () => void) => (held ? void held.push(tell) : tell());
+        const late = (deliver: () => void) => (held ? void held.push(deliver) : deliver());
         return store.watch(key, options, {
           created: (revision) => handler.created?.(revision),
           closed: (reason) => handler.closed(reason),
@@ -31,7 +31,7 @@ function behind(store: StoreClient) {
     release() {
       const waiting = held ?? [];
       held = undefined;
-      for (const tell of waiting) tell();
+      for (const deliver of waiting) deliver();
     },
   };
 }
@@ -48,8 +48,8 @@ test("a stale cache does not cause a node's request to be denied", async () => {
   slow.hold();
   const spec = { nodeName: "one", containers: [{ name: "c", image: "i" }], volumes: [{ name: "v", secret: { secretName: "s" } }] };
   expect((await first.call("POST", "/api/v1/namespaces/default/pods", { metadata: { name: "p" }, spec })).code).toBe(201);
-  const asked = node.get({ ...secrets, name: "s" });
+  const pending = node.get({ ...secrets, name: "s" });
   await new Promise((resolve) => setImmediate(resolve));
   slow.release();
-  expect((await asked).metadata.name).toBe("s");
+  expect((await pending).metadata.name).toBe("s");
 });

@@ -8,6 +8,9 @@ const PREFIX = "system:node:";
 export const nodeOf = ({ name, groups }: UserInfo): string | undefined =>
   name.startsWith(PREFIX) && groups.includes("system:nodes") ? name.slice(PREFIX.length) : undefined;
 
-/** The node whose agent the user is. Every member of the group is restricted: without a node's name, to nothing. */
+/**
+ * Returns the node whose agent the user is. Every member of the agents' group is restricted, and one without a node
+ * name may do nothing.
+ */
 export const agentOf = ({ name, groups }: UserInfo): string | undefined =>
   groups.includes(AGENT_GROUP) ? (name.startsWith(AGENT_PREFIX) ? name.slice(AGENT_PREFIX.length) : "") : undefined;

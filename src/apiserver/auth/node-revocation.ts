@@ -10,7 +10,7 @@ import { agentOf, nodeOf } from "./node-identity.ts";
 
 const departedKey = `${departedConfigMap.namespace}/${departedConfigMap.name}`;
 
-/** Calls `end` if the certificate of a long-running request is revoked. Returns what undoes that. */
+/** Calls `end` if the certificate of a long-running request is revoked. Returns a function that unsubscribes. */
 export type FollowRevocation = (end: (error: StatusError) => void) => () => void;
 
 const notBefore = (certificate: string | Uint8Array): number => new X509Certificate(certificate).validFromDate.getTime();
@@ -25,7 +25,7 @@ export class NodeRevocation {
   }
 
   /**
-   * Throws a StatusError for a revoked certificate. Returns undefined for a user who is no node.
+   * Throws a StatusError for a revoked certificate. Returns undefined for a user who is not a node.
    * @param reads the resource of a request that only reads
    */
   check(user: UserInfo, certificate: Uint8Array, reads: string | undefined): FollowRevocation | undefined {

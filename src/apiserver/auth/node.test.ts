@@ -1,5 +1,4 @@
-// What a kubelet may read and write, by what runs on its node. The answers are
-// those of upstream's authorizer.
+// Tests what a kubelet may read and write, given its node's pods. The expected decisions are those of upstream's authorizer.
 
 import { expect, test } from "bun:test";
 import { defaultGates } from "../../api/features/gates.ts";
@@ -48,7 +47,7 @@ const authorizer = new NodeAuthorizer(
   nodeRules(defaultGates),
 );
 
-/** Asks as node one: "get secrets/mounted in team", "list pods where spec.nodeName=one". */
+/** Authorizes a request of node one, such as "get secrets/mounted in team" or "list pods where spec.nodeName=one". */
 function ask(question: string, user = "system:node:one"): string {
   const m = /^(\w+) (?:([\w.]+):)?(\w+)(?:\/([\w-]+))?(?:\/(\w+))?(?: in ([\w-]+))?(?: where (.*))?$/.exec(question)!;
   const [, verb, group = "", resource, name, subresource, namespace, selector] = m;
@@ -107,7 +106,7 @@ const answers: Record<string, string> = {
 
 for (const [question, answer] of Object.entries(answers)) test(`${question}: ${answer}`, () => expect(ask(question)).toBe(answer));
 
-test("only users of nodes are answered, and each by its name", () => {
+test("only node users get a decision, each for its own node", () => {
   expect(ask("list services", "jane")).toBe("no");
   expect(ask("list services", "system:node:")).toBe('unknown node for user "system:node:"');
   expect(ask("get secrets/foreign in team", "system:node:two")).toBe("yes");

@@ -1,10 +1,9 @@
-// The Node authorizer (k8s.io/kubernetes/plugin/pkg/auth/authorizer/node): a
-// kubelet may read what belongs to its node and to the pods there, and nothing of
-// other nodes. What it may write is narrowed by the admission plugin
+// The Node authorizer (k8s.io/kubernetes/plugin/pkg/auth/authorizer/node): a kubelet may read what belongs to its node
+// and to the pods there, and nothing of other nodes. What it may write is narrowed by the admission plugin
 // NodeRestriction, which sees the objects.
 //
-// Upstream keeps a graph of all pods and what they refer to. Here the pods of one
-// node are asked, which are few, so there is nothing that could be out of date.
+// Upstream keeps a graph of all pods and what they refer to. Here the node's few pods are scanned instead, so there is
+// no graph to go stale.
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";

@@ -106,16 +106,16 @@ export class ServiceAccountTokens {
     const claims = this.#checked.get(token) ?? (await this.#check(token));
     if (claims?.iss === SECRET_ISSUER) return this.#reviewSecret(token, claims, audiences);
     if (!claims || (claims.exp ?? 0) * 1000 <= Date.now()) return undefined;
-    const meant = [claims.aud ?? []].flat().filter((a) => audiences.includes(a));
-    const user = meant.length ? this.#user(claims) : undefined;
-    return user && { user, audiences: meant };
+    const matching = [claims.aud ?? []].flat().filter((a) => audiences.includes(a));
+    const user = matching.length ? this.#user(claims) : undefined;
+    return user && { user, audiences: matching };
   }
 
   /** A legacy token is valid while its Secret and service account exist, and only for the API server's audiences. */
   #reviewSecret(token: string, claims: Claims, audiences: readonly string[]): Reviewed | undefined {
-    const meant = this.#audiences.filter((a) => audiences.includes(a));
+    const matching = this.#audiences.filter((a) => audiences.includes(a));
     const named = readSecretClaims({ ...claims });
-    if (!named || !meant.length) return undefined;
+    if (!named || !matching.length) return undefined;
     const { namespace, name, uid } = named.account;
     const { lookup, usedSecret } = this.#options;
     const secret = lookup.secret(namespace, named.secret) as core.Secret | undefined;
@@ -124,7 +124,7 @@ export class ServiceAccountTokens {
     if (account?.metadata.uid !== uid || account.metadata.deletionTimestamp) return undefined;
     usedSecret?.(secret);
     if (secret.metadata.labels?.[INVALID_SINCE]) return undefined;
-    return { user: accountInfo(named.account), audiences: meant };
+    return { user: accountInfo(named.account), audiences: matching };
   }
 
   async #check(token: string): Promise<Claims | undefined> {
@@ -229,7 +229,7 @@ export class ServiceAccountTokens {
 }
 
 async function signWith(key: KeyObject, claims: Record<string, unknown>): Promise<string> {
-  // Import only the signing quarter of the library, because the first pod waits for it.
+  // Import only the library's signing code, because the first pod waits for it.
   const { SignJWT } = await import("jose/jwt/sign");
   return new SignJWT(claims).setProtectedHeader({ alg: signingAlgorithm(key) }).sign(key);
 }

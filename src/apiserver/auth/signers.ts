@@ -1,4 +1,4 @@
-// Authorization for signers, which are no stored resource.
+// Authorization for signers, which are not a stored resource.
 import type { Allowed, UserInfo } from "../model/request.ts";
 
 /** Permission is granted by the signer's name, or for its whole domain. */

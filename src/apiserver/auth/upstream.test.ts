@@ -38,7 +38,7 @@ function attributes(user: UserInfo, verb: string, namespace: string, what: strin
   return { user, verb, path: "", resource: { ...partsOf(what), version: "v1", ...(namespace && { namespace }) } };
 }
 
-test("upstream's users may do what its own rules let them, and nothing else", () => {
+test("the bootstrap users have exactly the permissions that upstream's rules give them", () => {
   const users = [...new Set(recorded.map(([user]) => user))];
   const resources = [...new Set(recorded.flatMap(([, namespace, , names]) => (namespace === "-" ? [] : names.split(" "))))];
   const allowed = new Set(
@@ -47,14 +47,14 @@ test("upstream's users may do what its own rules let them, and nothing else", ()
     ),
   );
   const paths = [...new Set(recorded.flatMap(([, namespace, , names]) => (namespace === "-" ? names.split(" ") : [])))];
-  const asked = users.flatMap((user) => [
+  const requests = users.flatMap((user) => [
     ...["default", "kube-system", ""].flatMap((ns) => resources.flatMap((r) => recordedVerbs.map((verb) => [user, ns, verb, r] as const))),
     ...[...paths, "/logs", "/debug/pprof"].map((path) => [user, "-", "get", path] as const),
   ]);
-  const differing = asked.filter(
+  const differing = requests.filter(
     ([user, ns, verb, what]) =>
       authorizer.authorize(attributes(recordedUser(user), verb, ns, what)).allowed !== allowed.has([user, ns, verb, what].join(" ")),
   );
-  expect(asked.length).toBeGreaterThan(40_000);
+  expect(requests.length).toBeGreaterThan(40_000);
   expect(differing.map((d) => d.join(" "))).toEqual([]);
 });

@@ -122,7 +122,7 @@ export class Definitions {
       this.#offerNames(name.slice(name.indexOf(".") + 1));
       return;
     }
-    // Names that it has already can't conflict.
+    // Names that the CRD has already accepted cannot conflict.
     const rivals = deepEqual(definition.spec.names, definition.status?.acceptedNames) ? [] : this.#groupOf(definition.spec.group);
     const status = statusOf(definition, rivals, timestamp(this.#registry.now()));
     const next = { ...definition, status };
@@ -136,7 +136,7 @@ export class Definitions {
     }
     const { deletionTimestamp, finalizers } = definition.metadata;
     if (!deletionTimestamp || !finalizers?.includes(this.#cleanup) || this.#cleaning.has(name)) return;
-    // It takes as long as the finalizers of objects do, and the definition is served until then.
+    // Cleanup lasts as long as the objects' finalizers do, and the CRD is served until then.
     this.#cleaning.add(name);
     void this.#try(name, () => this.#cleanUp(name).finally(() => this.#cleaning.delete(name)));
   }
@@ -219,7 +219,7 @@ export class Definitions {
     const { info } = kind;
     const definition = this.#find(name);
     const twin = this.#find(twinOf(name) ?? name);
-    // Objects that two CRDs share go with the last of them.
+    // Objects that two CRDs share are deleted with the last of them.
     if (definition && twin && !twin.metadata.deletionTimestamp && storageGroupOf(twin) === storageGroupOf(definition))
       return say("False", "InstancesShared", `the instances are kept for ${twin.metadata.name}`, release);
     const before = condition({ status: { conditions: definition?.status?.conditions ?? [] } }, "Terminating");

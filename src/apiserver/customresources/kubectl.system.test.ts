@@ -1,5 +1,4 @@
-// Custom resources as people meet them: a chart brings definitions, and kubectl
-// is used on what they define.
+// Custom resources as users meet them: a chart installs CRDs, and kubectl works with their objects.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
@@ -103,9 +102,9 @@ describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
   });
 
   test("explain knows the fields", async () => {
-    const told = await k("explain", "bakery.spec");
-    expect(told).toContain("What is baked, and where.");
-    expect(told).toMatch(/town\t<string> -required-\n +Where it stands\./);
+    const explained = await k("explain", "bakery.spec");
+    expect(explained).toContain("What is baked, and where.");
+    expect(explained).toMatch(/town\t<string> -required-\n +Where it stands\./);
     expect(await k("explain", "bk", "--recursive")).toContain("sacks\t<integer>");
     // Words that upstream's conformance suite looks for.
     expect(await k("explain", "bk")).toMatch(/A Bakery bakes.*apiVersion\t<string>\n +APIVersion defines/s);
@@ -116,7 +115,7 @@ describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
     expect(await k("explain", "bakery.spec", "--output=plaintext-openapiv2")).toContain("What is baked, and where.");
   });
 
-  test("what is wrong is refused, by the schema and by its rules", async () => {
+  test("invalid objects are rejected by the schema and by its CEL rules", async () => {
     const refused = (spec: string) => s.kubectl(["apply", "-f", "-"], { stdin: bakery("north", spec), fails: true });
     expect(await refused("{town: Kiel, ovens: 10}")).toContain("spec.ovens in body should be less than or equal to 9");
     expect(await refused("{town: Bonn}")).toContain("a bakery does not move");
@@ -124,7 +123,7 @@ describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
   });
 
   test("diff shows what an apply would change, and edit changes it", async () => {
-    // It ends with 1 where there is a difference.
+    // kubectl diff exits with 1 if there is a difference.
     const diff = await s.kubectl(["diff", "-f", "-"], { stdin: bakery("south", "{town: Ulm, ovens: 3}") }).catch((e: Error) => e.message);
     expect(diff).toMatch(/- {2}ovens: 2\n\+ {2}ovens: 3/);
     process.env.KUBE_EDITOR = "sed -i 's/ovens: 2/ovens: 4/'";
@@ -204,7 +203,7 @@ describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
     });
   });
 
-  test("who may only read them reads them", async () => {
+  test("a user with read permission can read them", async () => {
     await k("create", "role", "reader", "--verb=get,list", "--resource=bakeries.food.example.com");
     await k("create", "rolebinding", "reader", "--role=reader", "--user=eve");
     const kubeconfig = await s.kubeconfigFor("eve");

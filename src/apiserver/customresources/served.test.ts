@@ -69,7 +69,7 @@ test("a new CRD is served and reported as established", async () => {
   expect([status.acceptedNames.plural, status.storedVersions]).toEqual(["widgets", ["v1"]]);
 });
 
-test("definitions are served within 200 ms, where nothing else holds the process up", async () => {
+test("CRDs are served within 200 ms in an otherwise idle process", async () => {
   await using own = await startApiServer();
   const waits: number[] = [];
   for (let i = 0; i < 9; i++) {
@@ -92,7 +92,7 @@ test("its OpenAPI document has all that it refers to", async () => {
   expect(named.filter((name) => !(name! in components.schemas))).toEqual([]);
 });
 
-test("objects are given defaults, and held to the schema", async () => {
+test("objects are defaulted and validated against the schema", async () => {
   const made = await s.call("POST", WIDGETS, { metadata: { name: "a" }, spec: { colour: "red", nope: 1 }, status: { ready: true } });
   expect([made.code, made.headers.get("warning")]).toEqual([201, '299 - "unknown field \\"spec.nope\\""']);
   expect([made.body.spec, made.body.status, made.body.metadata.generation]).toEqual([{ colour: "red", size: 3 }, undefined, 1]);
@@ -132,7 +132,7 @@ test("the status is written through its subresource", async () => {
   expect(wrong.body.message).toContain('status.ready: Invalid value: "integer": ready in body must be of type boolean: "integer"');
 });
 
-test("objects come as JSON, YAML and CBOR, and not in protobuf, which needs a description in proto/", async () => {
+test("objects are served as JSON, YAML and CBOR, but not as protobuf, which needs a message in proto/", async () => {
   const get = (accept: string) =>
     fetch(`${s.server}${WIDGETS}/a`, { headers: { accept }, tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } });
   const protobuf = "application/vnd.kubernetes.protobuf";
@@ -145,7 +145,7 @@ test("objects come as JSON, YAML and CBOR, and not in protobuf, which needs a de
   expect([(await get(protobuf)).status, (await get(`${protobuf},application/json`)).status]).toEqual([406, 200]);
 });
 
-test("a whole number of 64 bits keeps its last digits, whatever is changed beside it", async () => {
+test("a 64-bit integer keeps its precision when other fields change", async () => {
   const send = async (path: string, method: string, body?: string, type = "application/json") => {
     const { cert, key } = s.admin;
     const response = await fetch(s.server + path, { method, body, headers: { "content-type": type }, tls: { ca: s.ca, cert, key } });
@@ -176,7 +176,7 @@ test("a finalizer without a domain is only warned of", async () => {
   expect([made.code, made.headers.get("warning")]).toEqual([201, expect.stringContaining("prefer a domain-qualified finalizer name")]);
 });
 
-test("a changed schema holds at once, and what was stored before gets its defaults", async () => {
+test("a changed schema applies at once, and stored objects get its defaults", async () => {
   const { body } = await s.call("GET", `${DEFINITIONS}/widgets.example.com`);
   const { properties } = body.spec.versions[0].schema.openAPIV3Schema.properties.spec;
   properties.shape = { type: "string", enum: ["round", "square"], default: "round" };
@@ -187,14 +187,14 @@ test("a changed schema holds at once, and what was stored before gets its defaul
   expect(wrong.body.message).toContain('spec.shape: Unsupported value: "odd": supported values: "round", "square"');
 });
 
-test("kinds are there after a restart, and beside a second server", async () => {
+test("kinds are served after a restart, and by a second server", async () => {
   await using other = await startApiServer({ store });
   expect((await other.call("GET", WIDGETS)).body.items.map((w: { metadata: { name: string } }) => w.metadata.name)).toEqual(["a"]);
   expect((await other.call("POST", WIDGETS, { metadata: { name: "c" }, spec: { colour: "red" } })).code).toBe(201);
   expect((await s.call("GET", `${WIDGETS}/c`)).code).toBe(200);
 });
 
-test("a kind that was defined through one server is at once there on the others", async () => {
+test("a kind defined through one server is served at once by the others", async () => {
   const shared = new MemoryStore();
   await using one = await startApiServer({ store: shared });
   await using other = await startApiServer({ store: shared });

@@ -48,7 +48,7 @@ test("definitions of an older version are served, also those that would be refus
   ]);
 });
 
-test("a dry run answers with what the stored version would make of the object", async () => {
+test("a dry run returns the object as the storage version would store it", async () => {
   await using s = await startApiServer();
   const version = (name: string, properties: object) => ({
     name,

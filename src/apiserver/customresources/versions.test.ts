@@ -76,7 +76,7 @@ async function define(plural: string, kind: string, conversion?: object) {
   while ((await s.call("GET", `/apis/example.com/v2/${plural}`)).code === 404) await Bun.sleep(2);
 }
 
-test("without a webhook versions differ in name alone, and in what their schemas know", async () => {
+test("without a webhook, versions differ only in apiVersion and in the fields that their schemas keep", async () => {
   await define("slabs", "Slab");
   const made = await s.call("POST", "/apis/example.com/v2/slabs", { metadata: { name: "a" }, spec: { size: "1x1", width: 1 } });
   // The storage version has no width.
@@ -105,7 +105,7 @@ test("a webhook converts what is written and what is read, each object once", as
   const list = await s.call("GET", V2);
   expect(list.body.items.map((t: Tile) => t.spec.width)).toEqual([2, 4, 4]);
   await s.call("GET", `${V2}/b`);
-  // The answer to its creation has shown the first in this version already.
+  // The create response has already converted the first object to this version.
   expect(reviews.map((r) => r.request!.objects.length)).toEqual([2]);
   const patched = await s.call("PATCH", `${V2}/b`, { spec: { width: 9 } }, "application/merge-patch+json");
   expect([patched.code, patched.body.spec]).toEqual([200, { width: 9, height: 5 }]);
@@ -159,7 +159,7 @@ test.each<[string, (review: ConversionReview) => unknown, string]>([
     (r) => converted(r, (t) => ({ ...t, apiVersion: "example.com/v1" })),
     "returned invalid object: invalid groupVersion (expected example.com/v2, received example.com/v1)",
   ],
-])("a webhook that %s fails the request in upstream's words", async (_, bad, why) => {
+])("a webhook that %s fails the request with upstream's message", async (_, bad, why) => {
   answer = converted;
   await s.call("DELETE", `${V1}/e`);
   await s.call("POST", V1, { metadata: { name: "e" }, spec: { size: "1x1" } });

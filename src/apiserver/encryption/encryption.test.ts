@@ -100,7 +100,7 @@ test("Secrets are stored encrypted, read with an old key, and rewritten with the
     await again("old");
   }
   expect((await s.call("GET", `${SECRETS}/new`)).body.data).toEqual({ a: "bmV3" });
-  // A server without the keys must not pass them off as deleted.
+  // A server without the keys must not report the Secrets as deleted.
   expect((await plain.call("GET", `${SECRETS}/new`)).code).toBe(500);
   expect((await plain.call("GET", SECRETS)).body).toMatchObject({ code: 500, message: expect.stringContaining("secrets/default/new") });
   expect((await plain.call("GET", "/api/v1/namespaces/other/secrets")).code).toBe(200);

@@ -51,7 +51,7 @@ export class KmsPlugin {
   readonly #decrypting = new Map<string, Promise<void>>();
   /** Why the last Decrypt call for a seed failed. */
   readonly #failures = new Map<string, string>();
-  /** What new values are encrypted with. */
+  /** The seed that encrypts new values. */
   #current: { readonly seed: Seed; readonly envelope: Envelope } | undefined;
   #writableUntil = 0;
   #version: string | undefined;

@@ -158,11 +158,11 @@ export class EncryptedStore implements RenewingStore {
     let before: Promise<unknown> | undefined;
     const inOrder = (wait: Promise<unknown> | undefined, deliver: () => void) => {
       if (!before && !wait) return deliver();
-      const mine: Promise<unknown> = Promise.all([before, wait && waitAtMost(wait, MAX_EVENT_DELAY)]).then(() => {
-        if (before === mine) before = undefined;
+      const delivery: Promise<unknown> = Promise.all([before, wait && waitAtMost(wait, MAX_EVENT_DELAY)]).then(() => {
+        if (before === delivery) before = undefined;
         deliver();
       });
-      before = mine;
+      before = delivery;
     };
     const open = (event: WatchEvent): WatchEvent => ({
       ...event,

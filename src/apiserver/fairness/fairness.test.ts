@@ -33,7 +33,7 @@ const source = (more: { schemas?: flowcontrol.FlowSchema[]; levels?: flowcontrol
 });
 
 test("requests match the same FlowSchemas as upstream", () => {
-  const fairness = new Fairness(source(), { seats: 600, patience: 1000 });
+  const fairness = new Fairness(source(), { seats: 600, maxQueueWait: 1000 });
   const rows: [attributes: Attributes, schema: string][] = [
     [on(masters, "delete", "pods"), "exempt"],
     [{ user: nobody, verb: "get", path: "/livez" }, "probes"],
@@ -52,7 +52,7 @@ test("requests match the same FlowSchemas as upstream", () => {
 });
 
 test("the levels share the seats as upstream computes it", () => {
-  const fairness = new Fairness(source(), { seats: 600, patience: 1000 });
+  const fairness = new Fairness(source(), { seats: 600, maxQueueWait: 1000 });
   fairness.classify(on(jane, "get", "pods"));
   const found = Object.fromEntries([...fairness.levels].map((l) => [l.name, [l.nominal, l.least]]));
   expect(found).toEqual({
@@ -61,11 +61,11 @@ test("the levels share the seats as upstream computes it", () => {
   });
 });
 
-test("a flow gets the same few queues each time, and they differ", () => {
+test("a flow always gets the same few distinct queues", () => {
   const hand = deal(flowHash("global-default", "jane"), 128, 6);
   expect(deal(flowHash("global-default", "jane"), 128, 6)).toEqual(hand);
   expect(hand).toEqual([24, 0, 86, 104, 74, 31]);
-  // As k8s.io/apiserver/pkg/util/shufflesharding deals them.
+  // The expected hands are those of k8s.io/apiserver/pkg/util/shufflesharding.
   expect(deal(0n, 128, 4)).toEqual([0, 1, 2, 3]);
   expect(deal(2n ** 64n - 1n, 64, 3)).toEqual([63, 15, 55]);
 });
@@ -159,9 +159,9 @@ test("a level without seats and queues works on one request at a time, and one w
   expect(new QueueSet(0, { queues: 1, lengthLimit: 5 }).offer(first, [0], 0)).toBe("wait");
 });
 
-test("a level borrows seats that others leave, and gives them back", async () => {
+test("a level borrows unused seats, and gives them back", async () => {
   let now = 1000;
-  const fairness = new Fairness(source(), { seats: 600, patience: 60_000, now: () => now });
+  const fairness = new Fairness(source(), { seats: 600, maxQueueWait: 60_000, now: () => now });
   const flow = fairness.classify(on(jane, "get", "pods"));
   const limit = () => flow.level.queues.limit;
   const before = limit();

@@ -32,7 +32,7 @@ export interface FairnessOptions {
   /** Seats of the whole server. */
   readonly seats: number;
   /** Milliseconds that a request may wait. */
-  readonly patience: number;
+  readonly maxQueueWait: number;
   readonly now?: () => number;
 }
 
@@ -109,7 +109,7 @@ export class Fairness {
         this.metrics.queued(labels, ticket.seats, -1);
         this.metrics.waited(labels, (this.#now() - now) / 1000, false);
         reject(this.#refusal(labels, "time-out"));
-      }, this.#options.patience);
+      }, this.#options.maxQueueWait);
       ticket.start = () => {
         clearTimeout(timer);
         const started = this.#now();

@@ -19,7 +19,7 @@ test("a permission in a namespace covers its flows only since it was created", a
   using ann = await connectServices({ kubeconfig: await s.kubeconfigFor("ann") });
   await expect(ann.flows.listFlows({})).rejects.toMatchObject({ code: Code.PermissionDenied });
   for (const { flows } of [admin, ann]) await flows.listFlows({ namespace: "shop" });
-  const asked = kubelet.urls.flatMap((url) => /^\/flows\?request=(.*)/.exec(url)?.[1] ?? []);
-  const since = asked.map((text) => Number(fromBinary(ListFlowsRequestSchema, Buffer.from(text, "base64url")).since));
+  const requests = kubelet.urls.flatMap((url) => /^\/flows\?request=(.*)/.exec(url)?.[1] ?? []);
+  const since = requests.map((text) => Number(fromBinary(ListFlowsRequestSchema, Buffer.from(text, "base64url")).since));
   expect(since).toEqual([0, Date.parse(shop.metadata.creationTimestamp!)]);
 });

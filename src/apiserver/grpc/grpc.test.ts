@@ -1,4 +1,4 @@
-// The cluster over gRPC, gRPC-Web and Connect, with clients that are not ours.
+// Tests the cluster API over gRPC, gRPC-Web and Connect, with third-party clients.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { dirname, join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -45,8 +45,8 @@ afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
 });
 
-/** What a command said, and how it ended. */
-function said(answers: readonly ExecResponse[]) {
+/** Collects a command's output and exit status. */
+function collectOutput(answers: readonly ExecResponse[]) {
   const all = (name: "stdout" | "stderr") => answers.map(({ response: r }) => (r.case === name ? text(r.value) : "")).join("");
   return [all("stdout"), all("stderr"), answers.at(-1)?.response];
 }
@@ -90,7 +90,7 @@ test("grpc-js applies, lists, watches, deletes, and runs a command", async () =>
   exec.write({ request: { case: "start", value: { namespace: "default", pod: "p", command: ["echo", "a b"], stdin: true } } });
   exec.write({ request: { case: "stdin", value: Buffer.from("typed") } });
   exec.end();
-  expect(said(await Array.fromAsync(exec as AsyncIterable<ExecResponse>))).toEqual(["got typed", "ran echo a b\n", ended]);
+  expect(collectOutput(await Array.fromAsync(exec as AsyncIterable<ExecResponse>))).toEqual(["got typed", "ran echo a b\n", ended]);
   objects.close();
   pods.close();
 });
@@ -110,7 +110,7 @@ for (const [name, make] of [
   ["gRPC-Web", () => createGrpcWebTransport({ baseUrl: s.server, fetch: withTls as typeof fetch })],
   ["Connect", () => createConnectTransport({ baseUrl: s.server, fetch: withTls as typeof fetch })],
 ] as const)
-  test(`a client of ${name} reads objects and logs, runs a command, and hears of refusals`, async () => {
+  test(`a client of ${name} reads objects and logs, runs a command, and receives errors`, async () => {
     const objects = createWebClient(Objects, make());
     const pods = createWebClient(Pods, make());
     const pod = await objects.get(inDefault("Pod", "p"), { headers: { "user-agent": "Mozilla/5.0" } });
@@ -119,13 +119,13 @@ for (const [name, make] of [
     const log = await Array.fromAsync(pods.logs({ namespace: "default", pod: "p" }));
     expect(log.map(({ data }) => text(data)).join("")).toBe("first\nsecond\n");
     const command = { namespace: "default", pod: "p", command: ["sh"] };
-    expect(said(await Array.fromAsync(pods.run({ command, stdin: Buffer.from("x") })))).toEqual(["got x", "ran sh\n", ended]);
+    expect(collectOutput(await Array.fromAsync(pods.run({ command, stdin: Buffer.from("x") })))).toEqual(["got x", "ran sh\n", ended]);
     const error = ConnectError.from(await objects.get(inDefault("Pod", "q")).catch((e) => e));
     expect([error.code, error.rawMessage]).toEqual([Code.NotFound as number, 'pods "q" not found']);
   });
 
 describe("a call", () => {
-  test("has the rights of who sends it, by certificate, token or impersonation, and no others", async () => {
+  test("has the caller's permissions, by certificate, token or impersonation, and no others", async () => {
     const role = { metadata: { name: "reader", namespace: "default" }, rules: [{ apiGroups: [""], resources: ["pods"], verbs: ["get"] }] };
     await s.call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles", role);
     await s.call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings", {
@@ -154,7 +154,7 @@ describe("a call", () => {
     expect((await cluster.objects.get(pod, { headers: asTeam })).kind).toBe("Pod");
   });
 
-  test("gives and takes objects as protobuf, and JSON without losing a digit", async () => {
+  test("sends and receives objects as protobuf, and as JSON without losing precision", async () => {
     const page = await cluster.objects.list({ apiVersion: "v1", kind: "Namespace", limit: 1n, encoding: Encoding.PROTOBUF });
     expect([page.items.length, page.continue === ""]).toEqual([1, false]);
     const rest = await cluster.objects.list({ apiVersion: "v1", kind: "Namespace", continue: page.continue });
@@ -200,7 +200,7 @@ describe("a call", () => {
     expect((await refused(cluster.objects.get({ ...mark, name: "m", encoding: Encoding.PROTOBUF })))[0]).toBe(Code.Unimplemented);
   });
 
-  test("ends what it has begun when its client leaves, or the server ends", async () => {
+  test("is cleaned up when its client disconnects or the server stops", async () => {
     const lasting = async () => {
       const { body } = await s.api
         .transport({ name: "a", groups: ["system:masters"] })
@@ -229,7 +229,7 @@ describe("a call", () => {
     expect(seen).toBeGreaterThan(0);
   });
 
-  test("that takes too long is answered in its place, and gives its place back once it has ended", async () => {
+  test("that times out gets an error, and releases its seat once its handler has ended", async () => {
     const webhook = Promise.withResolvers<void>();
     const key = await s.pki.leaf({ name: "hook", commonName: "hook", hosts: ["127.0.0.1"] });
     const hook = Bun.serve({ hostname: "127.0.0.1", port: 0, tls: key, fetch: () => webhook.promise.then(() => new Response("{}")) });
@@ -255,13 +255,13 @@ describe("a call", () => {
     const apply = (name: string) => services.objects.apply({ object: { content: configMap(name, {}) }, fieldManager: "t" });
     expect((await refused(apply("a")))[0]).toBe(Code.DeadlineExceeded);
     webhook.resolve();
-    // It is refused by then because of the webhook's answer, and not because all places are taken.
+    // By then the call is denied by the webhook, and not because all seats are taken.
     let code = Code.OK;
     while (code !== Code.Internal) [code] = await refused(apply("a"));
     await hook.stop(true);
   });
 
-  test("that makes no sense is refused in words", async () => {
+  test("that is invalid is rejected with a message", async () => {
     const { objects, pods } = cluster;
     const cases: [Promise<unknown>, string][] = [
       [objects.get({ apiVersion: "v1", kind: "Pots", name: "p" }), 'no kind "Pots" is served in "v1"'],

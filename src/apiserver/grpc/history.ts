@@ -22,10 +22,10 @@ function targetOf(resources: Resources, { resource: text, namespace, name }: Lis
   if (!text) return { group: "", resource: "", namespace, name };
   const [word = "", ...rest] = text.toLowerCase().split(".");
   const group = rest.join(".");
-  const isMeant = (kind: Kind): boolean =>
+  const isRequested = (kind: Kind): boolean =>
     [kind.plural, kind.singular, kind.kind.toLowerCase(), ...kind.shortNames].includes(word) &&
     ["", kind.group, `${kind.version}.${kind.group}`].includes(group);
-  const found = [...resources.all()].find(({ info }) => isMeant(info))?.stored;
+  const found = [...resources.all()].find(({ info }) => isRequested(info))?.stored;
   if (!found && group.includes(".")) return { group, resource: word, namespace, name };
   if (!found) throw new RpcError(Code.NotFound, `the server has no resource type "${text}"; if its CRD was deleted, use PLURAL.GROUP`);
   if (isCore({ group: found.group, resource: found.plural }, "events") || found.group === "coordination.k8s.io")
@@ -82,7 +82,7 @@ export function history(rest: Rest, resources: Resources, recorder: HistoryRecor
   };
   const forget = async (request: ForgetRequest, context: HandlerContext): Promise<number> => {
     const { resource, namespace, name } = request;
-    // Not a permission on the object: who may change it must not be able to hide that they did.
+    // A permission on the object is not enough: a user who may change it must not be able to hide that change.
     const { user } = await rest.authorize(context, "DELETE", `/history?${new URLSearchParams({ resource, namespace, name })}`);
     if (!name) throw invalid("the name is missing");
     const target = targetOf(resources, request);

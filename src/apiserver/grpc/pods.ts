@@ -8,7 +8,7 @@ import { segment } from "./paths.ts";
 import { invalid, refusal } from "./refusal.ts";
 import type { Rest } from "./rest.ts";
 
-/** Bytes of output that wait for their reader. */
+/** The bytes of output that are buffered for the reader. */
 const MAX_BUFFERED = 256 * 1024;
 
 type Output = Pick<ExecResponse, "response">;
@@ -29,15 +29,15 @@ function podPath({ namespace, pod }: PodName, subresource: string, query: URLSea
  */
 function outputOf(command: RemoteCommand, fed?: Promise<void>): AsyncIterable<Output> {
   let held = 0;
-  let room: { promise: Promise<void>; resolve(): void } | undefined;
+  let drained: { promise: Promise<void>; resolve(): void } | undefined;
   const queue = new MessageQueue<Output>(
     (bytes) => {
       held -= bytes;
-      if (held < MAX_BUFFERED) room?.resolve();
+      if (held < MAX_BUFFERED) drained?.resolve();
     },
     () => {
       command.close();
-      room?.resolve();
+      drained?.resolve();
     },
   );
   const pass = async (name: "stdout" | "stderr", from: AsyncIterable<Uint8Array> | undefined) => {
@@ -45,8 +45,8 @@ function outputOf(command: RemoteCommand, fed?: Promise<void>): AsyncIterable<Ou
       held += value.length;
       queue.push({ response: { case: name, value } }, value.length);
       if (held < MAX_BUFFERED) continue;
-      room = Promise.withResolvers<void>();
-      await room.promise;
+      drained = Promise.withResolvers<void>();
+      await drained.promise;
     }
   };
   const end = async () => {

@@ -27,7 +27,7 @@ function once<T>(answers: Map<string, T>, { group, resource, namespace, name }: 
   return answers.get(key)!;
 }
 
-/** Keeps the answers, so it is for one call. A target without a name is a list. */
+/** Caches the authorizer's decisions, so use one instance per call. A target without a name is a list. */
 export class HistoryAccess {
   readonly #options: AccessOptions;
   readonly #grants = new Map<string, Promise<Grant | undefined>>();

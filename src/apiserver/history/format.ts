@@ -44,7 +44,7 @@ export const isErased = (value: Uint8Array): boolean => erasedValue.equals(value
 export interface Block extends Span {
   /** The oldest first. */
   changes: ChangeHead[];
-  /** Of the change at this position. The first call decompresses all of them. */
+  /** Returns the values of the change at this position. The first call decompresses all of them. */
   values(position: number): Values;
 }
 

@@ -36,7 +36,7 @@ function setUp(maxBytes = 2 ** 20) {
     store,
     files,
     bytes: () => files().reduce((sum, file) => sum + fs.statSync(file).size, 0),
-    /** Closing its client is as a kill: it writes nothing more. */
+    /** Starts a server. Closing its client simulates a kill: it writes nothing more. */
     async start(own = dir) {
       const [clock, client] = [new SimulatedClock(), store.client()];
       const recorder = new HistoryRecorder({

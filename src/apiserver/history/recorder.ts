@@ -29,7 +29,7 @@ const STOP_TIMEOUT = 200;
 const absent = new Uint8Array(0);
 
 export interface RecorderOptions {
-  /** Gives the values as they are stored. */
+  /** The store, which returns values as they are stored. */
   store: StoreClient;
   /** "/registry" by default. */
   storePrefix?: string | undefined;
@@ -45,14 +45,14 @@ export class HistoryRecorder {
   readonly #options: RecorderOptions & { prefix: string };
   readonly #clock: Clock;
   readonly #writer: SegmentWriter;
-  /** Where the next block begins. */
+  /** The point at which the next block begins. */
   #written = { through: 0, until: 0, encrypted: "" };
   #seen = 0;
   #pending: (ChangeHead & Values)[] = [];
   #pendingBytes = 0;
   #checkpointDue = 0;
   #watch: Watch | undefined;
-  /** For the next block, or without a watch for the next attempt. */
+  /** The timer for the next block or, without a watch, for the next attempt. */
   #timer: Timer | undefined;
   readonly #waiters = new Set<() => void>();
   #problem: string | undefined;
@@ -262,7 +262,7 @@ export class HistoryRecorder {
     if (!this.#watch) return false;
     const { prefix, encryption } = this.#options;
     const { through: after, until: since } = this.#written;
-    // Not the present time: after a restart, earlier changes are still to come.
+    // This is not the current time, because after a restart earlier changes are still to come.
     const until = this.#pending.reduce((latest, { time }) => Math.max(latest, time), since);
     const next = { through: this.#seen, until, encrypted: encryption?.scope ?? "" };
     try {

@@ -8,7 +8,7 @@ import { writeDurable } from "../../platform/files.ts";
 import { type Block, type ChangeHead, decodeSegment, segmentHeader, splitSegment, withoutChanges } from "./format.ts";
 
 const MAX_SEGMENT_BYTES = 2 * 2 ** 20;
-/** So that deleting one frees only a small part of the history. */
+/** The minimum number of segments, so that deleting one drops only a small part of the history. */
 const MIN_SEGMENTS = 16;
 const DIGITS = 12;
 
@@ -39,7 +39,7 @@ export class SegmentWriter {
   /** The oldest first. */
   #segments: { name: string; bytes: number }[] = [];
   #next = 1;
-  /** Of the last segment. No segment of an earlier run is continued, since its end may be torn. */
+  /** The descriptor of the last segment. No segment of an earlier run is continued, since its end may be torn. */
   #fd: number | undefined;
 
   constructor(dir: string, maxBytes: number) {
@@ -67,7 +67,7 @@ export class SegmentWriter {
   /** Rewrites the present segments without some changes, and without damaged blocks, which may hold them. Appending goes on meanwhile. */
   async erase(isDropped: (change: ChangeHead) => boolean): Promise<void> {
     this.close();
-    // What a kill during an earlier call left.
+    // Remove the files left by a kill during an earlier call.
     for (const name of readdirSync(this.#dir)) if (/\.history\..*\.tmp$/.test(name)) rmSync(join(this.#dir, name));
     for (const name of namesIn(this.#dir)) {
       const path = join(this.#dir, name);

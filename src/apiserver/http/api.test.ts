@@ -1,4 +1,4 @@
-// What clients rely on of the REST API that kubectl does not show.
+// Behavior of the REST API that clients rely on and that kubectl does not show.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:http2";
 import { HttpTransport } from "../../client/http.ts";
@@ -26,7 +26,7 @@ async function call(method: string, path: string, body?: unknown, headers: Recor
   return { status: response.status, headers: response.headers, text, json: () => JSON.parse(text) };
 }
 
-test("a table, partial objects, YAML and pretty JSON are given to those who ask", async () => {
+test("tables, partial objects, YAML and pretty JSON are served on request", async () => {
   const table = await call("GET", "/api/v1/namespaces/default/configmaps", undefined, {
     accept: "application/json;as=Table;v=v1;g=meta.k8s.io",
   });
@@ -43,7 +43,7 @@ test("a table, partial objects, YAML and pretty JSON are given to those who ask"
   expect((await call("GET", "/api/v1/namespaces/default", undefined, { accept: "image/png" })).status).toBe(406);
 });
 
-test("what is never listed has no table", async () => {
+test("a resource that cannot be listed has no table", async () => {
   const asTable = "application/json;as=Table;v=v1;g=meta.k8s.io";
   const review = { spec: { nonResourceAttributes: { path: "/", verb: "get" } } };
   const ask = async (path: string, body: object, accept: string) => (await call("POST", path, body, { accept })).status;
@@ -53,7 +53,7 @@ test("what is never listed has no table", async () => {
   expect((await call("GET", "/api/v1/namespaces/default/status", undefined, { accept: asTable })).json().kind).toBe("Table");
 });
 
-test("protobuf bodies and answers carry the same object", async () => {
+test("protobuf requests and responses carry the same object", async () => {
   const { decodeProtobuf, builtinSchema } = await import("../../api/codec/protobuf.ts");
   const { cert, key } = s.admin;
   const accept = { accept: "application/vnd.kubernetes.protobuf" };
@@ -67,7 +67,7 @@ test("protobuf bodies and answers carry the same object", async () => {
   expect([list.kind, ...list.items.map((i) => i.metadata.name)]).toEqual(["ConfigMapList", "m0", "m1", "m2"]);
 });
 
-test("CBOR bodies, answers and watches carry the same object", async () => {
+test("CBOR requests, responses and watches carry the same object", async () => {
   const { decodeCbor, decodeCborSequence, encodeCbor } = await import("../../api/codec/cbor.ts");
   const { cert, key } = s.admin;
   const tls = { ca: s.ca, cert, key };
@@ -81,7 +81,7 @@ test("CBOR bodies, answers and watches carry the same object", async () => {
   await call("DELETE", "/api/v1/namespaces/default/configmaps/binary");
 });
 
-test("large answers are compressed for those who take that", async () => {
+test("large responses are compressed for clients that accept gzip", async () => {
   const body = { metadata: { name: "large" }, data: { k: "x".repeat(300_000) } };
   await call("POST", "/api/v1/namespaces/default/configmaps", body);
   const zipped = await call("GET", "/api/v1/namespaces/default/configmaps/large", undefined, { "accept-encoding": "gzip" });
@@ -102,7 +102,7 @@ test("a long list is the same with gzip as without, whatever the sizes of its it
   expect(zipped.json().items).toEqual(plain.json().items);
 });
 
-test("bodies that are too long, of no known type, or no JSON are refused", async () => {
+test("bodies that are too long, of an unknown type, or not JSON are rejected", async () => {
   const path = "/api/v1/namespaces/default/configmaps";
   expect(await call("POST", path, "x".repeat(3 * 1024 * 1024 + 1))).toMatchObject({ status: 413 });
   expect((await call("POST", path, "{}", { "content-type": "text/plain" })).status).toBe(415);
@@ -119,7 +119,7 @@ test("bodies that are too long, of no known type, or no JSON are refused", async
   );
 });
 
-test("lists say what they can't do in upstream's words", async () => {
+test("unsupported list options are rejected with upstream's messages", async () => {
   const pods = "/api/v1/namespaces/default/pods";
   expect((await call("GET", `${pods}?fieldSelector=spec.color%3Dred`)).json().message).toContain("field label not supported: spec.color");
   expect((await call("GET", `${pods}?labelSelector=a%20b`)).status).toBe(400);
@@ -129,7 +129,7 @@ test("lists say what they can't do in upstream's words", async () => {
   expect([future.status, future.json().message]).toEqual([504, expect.stringContaining("Too large resource version: 99999999")]);
 }, 10_000);
 
-test("preconditions of a deletion hold, and a deletion answers with a Status", async () => {
+test("a deletion checks its preconditions, and returns a Status", async () => {
   const path = "/api/v1/namespaces/default/configmaps/once";
   const made = (await call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name: "once" } })).json();
   const refused = await call("DELETE", path, { preconditions: { uid: "other" } });
@@ -145,7 +145,7 @@ test("preconditions of a deletion hold, and a deletion answers with a Status", a
   });
 });
 
-test("deletecollection takes what a selector names", async () => {
+test("deletecollection deletes what its selector matches", async () => {
   for (const name of ["d1", "d2"]) await call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name, labels: { d: "1" } } });
   const answer = await call("DELETE", "/api/v1/namespaces/default/configmaps?labelSelector=d%3D1");
   expect(answer.json().items).toHaveLength(2);
@@ -178,18 +178,18 @@ test("a watch over HTTP/2 shares a connection with requests, and outlives silenc
   const watch = (seconds: number) => session.request({ ":path": `/api/v1/namespaces/default/secrets?watch=1&timeoutSeconds=${seconds}` });
   const [stream, brief] = [watch(60), watch(1)];
   let text = "";
-  const told = new Promise<void>((resolve) =>
+  const received = new Promise<void>((resolve) =>
     stream.on("data", (d) => {
       text += d;
       if (text.includes("\n")) resolve();
     }),
   );
-  // One ends at its time, the other on the same connection is not ended by that.
+  // One watch ends at its timeout, which does not end the other on the same connection.
   const ended = new Promise<void>((resolve) => brief.resume().on("end", () => resolve()));
   await new Promise<void>((resolve) => stream.on("response", () => resolve()));
   await ended;
   await call("POST", "/api/v1/namespaces/default/secrets", { metadata: { name: "s" }, stringData: { a: "b" } });
-  await told;
+  await received;
   session.destroy();
   const event = JSON.parse(text.split("\n")[0]!);
   expect([event.type, event.object.data]).toEqual(["ADDED", { a: Buffer.from("b").toString("base64") }]);
@@ -209,7 +209,7 @@ test("the client's HTTP transport gets what the direct one gets", async () => {
   await expect(http.get({ ...target, name: made.metadata.name! })).rejects.toMatchObject({ reason: "NotFound" });
 });
 
-test("what is too much at once is told to come back", async () => {
+test("requests beyond the in-flight limit get 429 with Retry-After", async () => {
   const { InFlight } = await import("./inflight.ts");
   const gate = new InFlight(1, 1);
   const leave = gate.enter(false);

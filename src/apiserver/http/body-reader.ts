@@ -111,11 +111,11 @@ export class BodyReader implements StreamListener {
   /** Streams the body with backpressure, as an alternative to read(). The stream fails with a BodyError. */
   stream(): ReadableStream<Uint8Array> {
     this.#exchange?.proceed?.();
-    let owed = 0;
+    let unacknowledged = 0;
     const start = (to: ReadableStreamDefaultController<Uint8Array>) => {
       const take = (chunk: Uint8Array) => {
         to.enqueue(chunk);
-        owed += chunk.length;
+        unacknowledged += chunk.length;
         if ((to.desiredSize ?? 0) > 0) pull();
       };
       const before = this.#close();
@@ -125,8 +125,8 @@ export class BodyReader implements StreamListener {
       this.#flow = { take, end: () => to.close(), fail: (error) => to.error(error) };
     };
     const pull = () => {
-      this.#exchange?.consume(owed);
-      owed = 0;
+      this.#exchange?.consume(unacknowledged);
+      unacknowledged = 0;
     };
     const cancel = () => {
       this.#flow = undefined;
@@ -158,7 +158,7 @@ export class BodyReader implements StreamListener {
     waiting.reject(error);
   }
 
-  // StreamListener
+  // The methods of StreamListener follow.
 
   /** Trailers are ignored. */
   headers(_fields: readonly string[], end: boolean): void {

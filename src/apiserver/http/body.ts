@@ -27,7 +27,7 @@ async function bytesOf(request: Incoming): Promise<Uint8Array> {
   throw entityTooLarge(`limit is ${MAX_BODY_BYTES}`);
 }
 
-/** Rethrows a parser's error in upstream's words. */
+/** Rethrows a parser's error with upstream's message. */
 const reworded =
   (text: (cause: string) => string) =>
   (error: unknown): never => {

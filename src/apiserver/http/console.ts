@@ -1,4 +1,4 @@
-// /console is a client of the API that shares its port. Whoever assembles the cluster supplies it (src/console).
+// /console is a client of the API that shares its port. The code that assembles the cluster supplies it (src/console).
 import type { Incoming } from "./incoming.ts";
 import { Reply } from "./reply.ts";
 

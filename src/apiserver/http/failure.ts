@@ -25,7 +25,7 @@ export class Failure extends Reply {
     this.#status = status;
   }
 
-  /** The same in the format that the client asked for. */
+  /** Returns the Status in the format that the client asked for. */
   async negotiated(incoming: Incoming, { path, query }: RequestInfo): Promise<Reply> {
     const { code, fields } = this;
     if (code === 404 && !isBuiltIn(path) && this.#status.message === unknownPath().message) return text(404, "404 page not found\n");

@@ -1,4 +1,4 @@
-// Requests at the port, as fault rules see them.
+// Applies injected faults to HTTP requests.
 import type { FaultInjector } from "../faults/injector.ts";
 import { resumes } from "../faults/rules.ts";
 import type { UserInfo } from "../model/request.ts";

@@ -40,7 +40,7 @@ async function whoami(pair: KeyPair | undefined, headers: Record<string, string>
   return response.ok ? body.status.userInfo : response.status;
 }
 
-test("a proxy's certificate vouches for the user in its headers", async () => {
+test("a front proxy's certificate authenticates the user in its headers", async () => {
   const headers = {
     "x-remote-user": "zoe",
     "x-remote-uid": "7",
@@ -63,11 +63,11 @@ test.each<[string, () => KeyPair]>([
   ["that one of its certificates has signed", () => signed({}, signed())],
   ["that has ended", () => signed({ notAfter: new Date(Date.now() - HOUR) })],
   ["of a server", () => signed({ usages: ["serverAuth"] })],
-])("a certificate %s vouches for nobody", async (_, pair) => {
+])("a certificate %s authenticates no user", async (_, pair) => {
   expect(await whoami(pair(), root)).toBe(401);
 });
 
-test("a proxy is no user itself, and a user is no proxy", async () => {
+test("a proxy's certificate is not a user's, and a user's is not a proxy's", async () => {
   expect(await whoami(signed({ organizations: ["system:masters"] }), {})).toBe(401);
   const user = s.pki.leaf({ name: "proxy", commonName: "proxy" });
   expect(await whoami(user, root)).toMatchObject({ username: "proxy", groups: ["system:authenticated"] });
@@ -75,7 +75,7 @@ test("a proxy is no user itself, and a user is no proxy", async () => {
   expect(await whoami(undefined, root)).toBe(403);
 });
 
-test("the headers are not passed on, and a connection vouches only until its certificate ends", () => {
+test("the headers are not forwarded, and a connection is trusted only until its certificate expires", () => {
   let now = Date.now();
   const proxy = new FrontProxy(requestHeaders, () => now);
   const unverified = Buffer.from(signed().cert.replace(/-----[^-]+-----/g, ""), "base64");

@@ -31,7 +31,7 @@ export class Incoming {
   onDone: ((bytes: number) => void) | undefined;
   /** Marks it as the request that the thread works on, for the stall monitor. */
   resumed: (() => void) | undefined;
-  /** On a test cluster, lets injected faults end this watch. Returns what undoes that. */
+  /** On a test cluster, lets injected faults end this watch. Returns a function that unsubscribes. */
   followFaults: ((end: (error: StatusError | undefined) => void) => () => void) | undefined;
   /** Set for the request of a node. */
   followRevocation: FollowRevocation | undefined;

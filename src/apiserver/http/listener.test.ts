@@ -121,7 +121,7 @@ for (const [protocol, send] of [
   test(`${protocol}: a large body arrives whole`, async () => {
     expect(await send("/size", { body: new Uint8Array(3_000_000) })).toEqual({ status: 200, body: "3000000" });
   });
-  test(`${protocol}: a client that leaves ends the answer it was given`, async () => {
+  test(`${protocol}: a client's disconnect ends its response`, async () => {
     const before = cancelled;
     expect((await send("/endless", { first: true })).body).toStartWith("tick\n");
     const deadline = Date.now() + 30_000;
@@ -130,14 +130,14 @@ for (const [protocol, send] of [
   });
 }
 
-test("HTTP/2: an answer waits for a short body that is on its way, and the request ends in order", async () => {
+test("HTTP/2: a response waits for a short request body in flight, and the stream ends cleanly", async () => {
   const session = connectHttp2(`https://127.0.0.1:${port}`, { ca });
   try {
     const stream = session.request({ ":path": "/who", ":method": "POST", "content-length": "4" });
     let whole = false;
     const answer = new Promise<boolean>((resolve) => stream.on("response", () => resolve(whole)));
     stream.write("ab");
-    // The server has taken what came before when it answers a ping.
+    // Once the server answers a ping, it has processed all earlier frames.
     await new Promise((resolve) => session.ping(resolve));
     await new Promise((resolve) => session.ping(resolve));
     whole = true;

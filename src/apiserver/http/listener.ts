@@ -79,7 +79,7 @@ const BODY_WAIT = 1000;
  */
 const isEarly = ({ exchange, incoming }: ActiveRequest): boolean =>
   !incoming.rest.complete &&
-  // HTTP/1.1 sends its answers in any case.
+  // Over HTTP/1.1, an early response always reaches the client.
   !exchange.proceed &&
   (incoming.length ?? Number.POSITIVE_INFINITY) <= STREAM_WINDOW &&
   incoming.header("expect") === undefined;

@@ -18,7 +18,7 @@ const APPLY = "application/apply-patch+yaml";
 
 const call = (...ask: Parameters<TestApiServer["call"]>) => s.call(...ask);
 
-/** The code and the words of a refusal. */
+/** Returns the code and message of an error response. */
 async function refusal(...ask: Parameters<typeof call>): Promise<string> {
   const { code, body } = await call(...ask);
   return `${code} ${body.message}`;
@@ -62,7 +62,7 @@ test("a dry run stores nothing, for any verb or subresource", async () => {
   const paths = [MAPS, pods, deployments, "/api/v1/namespaces", "/api/v1/services"];
   const state = async () => Promise.all(paths.map(async (path) => (await call("GET", path)).body.items));
   const before = await state();
-  const asked: Parameters<typeof call>[] = [
+  const requests: Parameters<typeof call>[] = [
     ["POST", `${MAPS}?dryRun=All`, { metadata: { name: "new" } }],
     ["POST", `${MAPS}?dryRun=All`, { metadata: { generateName: "new-" } }],
     ["PUT", `${MAPS}/km?dryRun=All`, { metadata: { name: "km" }, data: { a: "c" } }],
@@ -83,7 +83,7 @@ test("a dry run stores nothing, for any verb or subresource", async () => {
     ["PUT", "/api/v1/namespaces/default/finalize?dryRun=All", { metadata: { name: "default" }, spec: { finalizers: [] } }],
     ["POST", "/api/v1/namespaces/default/services?dryRun=All", { metadata: { name: "s" }, spec: { ports: [{ port: 80 }] } }],
   ];
-  for (const ask of asked) expect([ask[0], ask[1], Math.floor((await call(...ask)).code / 100)]).toEqual([ask[0], ask[1], 2]);
+  for (const ask of requests) expect([ask[0], ask[1], Math.floor((await call(...ask)).code / 100)]).toEqual([ask[0], ask[1], 2]);
   expect(await state()).toEqual(before);
 });
 

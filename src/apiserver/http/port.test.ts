@@ -17,15 +17,15 @@ let dir: string;
 let ca: string;
 let serving: KeyPair;
 let jane: KeyPair;
-/** A certificate that another authority has signed. */
-let stranger: KeyPair;
+/** A certificate that another CA has signed. */
+let untrusted: KeyPair;
 let listener: Listener;
 let port = 0;
 
-/** What the handlers have seen. */
+/** The requests that the handlers have received. */
 const seen = { streams: 0, ended: 0, written: 0, blocked: 0, tunnels: 0 };
 const quarter = new Uint8Array(256 * 1024).fill(120);
-/** Wakes all that wait at /ticks. */
+/** Wakes all requests that wait at /ticks. */
 let tick = Promise.withResolvers<void>();
 
 async function handler(request: Incoming): Promise<Response> {
@@ -120,7 +120,7 @@ beforeAll(async () => {
   serving = pki.leaf({ name: "s", commonName: "server", hosts: ["localhost", "127.0.0.1"] });
   jane = pki.leaf({ name: "c", commonName: "jane", organizations: ["dev", "ops"] });
   const other = mkdtempSync(join(dir, "other-"));
-  stranger = Pki.open(other).leaf({ name: "c", commonName: "jane", organizations: ["system:masters"] });
+  untrusted = Pki.open(other).leaf({ name: "c", commonName: "jane", organizations: ["system:masters"] });
   writeFileSync(join(dir, "jane.crt"), jane.cert);
   writeFileSync(join(dir, "jane.key"), jane.key);
   writeFileSync(join(dir, "authority.crt"), ca);
@@ -138,7 +138,7 @@ interface Wire {
   closed: boolean;
 }
 
-/** A TLS connection that says whatever a test wants. */
+/** A TLS connection on which a test sends raw bytes. */
 async function wire(options: { at?: number; client?: KeyPair; alpn?: string } = {}): Promise<Wire> {
   const { at = port, client, alpn = "http/1.1" } = options;
   const socket = connectTls({
@@ -159,7 +159,7 @@ async function wire(options: { at?: number; client?: KeyPair; alpn?: string } = 
   return w;
 }
 
-/** What one connection gets for some bytes, until the server ends it. */
+/** Sends bytes on a new connection, and returns all that the server sends until it closes it. */
 async function talk(bytes: string | Uint8Array, at = port): Promise<string> {
   const w = await wire({ at });
   w.socket.write(bytes);
@@ -180,7 +180,7 @@ async function session(at = port, client?: KeyPair): Promise<ClientHttp2Session>
   return made;
 }
 
-/** A request whose answer is gathered. */
+/** Sends a request and collects its response. */
 function ask(on: ClientHttp2Session, path: string, body?: Uint8Array) {
   const stream = on.request({ ":path": path, ":method": body ? "POST" : "GET" }, { endStream: !body });
   const state = { stream, status: 0, got: "", ended: false, failed: false };
@@ -203,7 +203,7 @@ const curl = Bun.which("curl");
 describe.skipIf(lacks("curl"))(curl ? "curl" : "curl (not on PATH)", () => {
   const base = (...args: string[]) => ["curl", "-sS", "--max-time", "20", "--cacert", join(dir, "authority.crt"), ...args];
   for (const version of ["1.1", "2"]) {
-    test(`HTTP/${version}: shows its certificate, sends a body, gets 413 for one that is too long`, async () => {
+    test(`HTTP/${version}: presents its certificate, sends a body, and gets 413 for one that is too long`, async () => {
       const flags = [`--http${version}`, "-w", " %{http_version} %{http_code}"];
       const cert = ["--cert", join(dir, "jane.crt"), "--key", join(dir, "jane.key")];
       const who = await run([...base(...flags, ...cert), `https://127.0.0.1:${port}/who`]);
@@ -239,7 +239,7 @@ test("a client certificate applies to all requests of its connection, and an inv
   const last = "GET /who HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
   for (const [client, subject, error] of [
     [jane, { commonName: "jane", organizations: ["dev", "ops"] }, null],
-    [stranger, null, expect.any(String)],
+    [untrusted, null, expect.any(String)],
     [undefined, null, null],
   ] as const) {
     const one = await wire({ client });
@@ -248,9 +248,9 @@ test("a client certificate applies to all requests of its connection, and an inv
     const bodies = one.got.match(/\{.*\}/g)!.map((b) => JSON.parse(b));
     expect(bodies).toHaveLength(3);
     const two = await session(port, client);
-    const asked = [ask(two, "/who"), ask(two, "/who")];
-    await untilTrue(() => asked.every((a) => a.ended));
-    for (const body of [...bodies, ...asked.map((a) => JSON.parse(a.got))]) expect(body).toMatchObject({ subject, error });
+    const requested = [ask(two, "/who"), ask(two, "/who")];
+    await untilTrue(() => requested.every((a) => a.ended));
+    for (const body of [...bodies, ...requested.map((a) => JSON.parse(a.got))]) expect(body).toMatchObject({ subject, error });
     two.destroy();
     one.socket.destroy();
   }
@@ -268,7 +268,7 @@ test("requests that are malformed get 400 over HTTP/1.1, and the connection ends
   }
 });
 
-test("a handler that throws gives 500; a writer that throws breaks the answer off", async () => {
+test("a handler that throws gives 500, and a writer that throws aborts the response", async () => {
   const two = await session();
   for (const [path, status] of [
     ["/throws", 500],
@@ -278,10 +278,10 @@ test("a handler that throws gives 500; a writer that throws breaks the answer of
     expect(got).toStartWith(`HTTP/1.1 ${status} `);
     expect(got).not.toContain("0\r\n\r\n0");
     if (status === 200) expect(got).toEndWith("4\r\npart\r\n");
-    const asked = ask(two, path);
-    await untilTrue(() => asked.ended);
-    expect(asked.status).toBe(status);
-    expect(asked.failed).toBe(status === 200);
+    const requested = ask(two, path);
+    await untilTrue(() => requested.ended);
+    expect(requested.status).toBe(status);
+    expect(requested.failed).toBe(status === 200);
   }
   two.destroy();
 });
@@ -303,14 +303,14 @@ test("an answer that does not read the body leaves the connection usable, or clo
   expect(long).not.toContain("HTTP/1.1 200 ");
 });
 
-test("a body that does not come in time is not waited for", async () => {
+test("a request body that is too slow times out", async () => {
   const w = await wire();
   w.socket.write("POST /hurried HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\nslow");
   await untilTrue(() => w.got.includes("within requested timeout"));
   w.socket.destroy();
 });
 
-test("a client that closes its half gets its answer; a watch ends", async () => {
+test("a client that half-closes still gets its response, and a watch ends", async () => {
   const w = await wire();
   w.socket.end("GET /who HTTP/1.1\r\nHost: a\r\n\r\n");
   await untilTrue(() => w.ended);
@@ -336,7 +336,7 @@ test("a thousand watches on one connection get every event, and end with it", as
     now.resolve();
     await untilTrue(() => watches.every((w) => w.got === "tick\n".repeat(i)));
   }
-  // One more is refused, and nothing else suffers.
+  // One more stream is refused, and the others are unaffected.
   two.destroy();
   await untilTrue(() => seen.ended === before.ended + 1000);
 });
@@ -358,7 +358,7 @@ for (const version of [1, 2]) {
         .pause();
       gone = () => two.destroy();
     }
-    // Blocked, and not by the size of a buffer that grows.
+    // The writer is blocked, rather than filling an unbounded buffer.
     await untilTrue(() => seen.blocked > before.blocked);
     let written = -1;
     for (let same = 0; same < 10; same = seen.written === written ? same + 1 : 0) {
@@ -372,7 +372,7 @@ for (const version of [1, 2]) {
   });
 }
 
-test("clients that are killed while they are sent to leave nothing behind", async () => {
+test("clients that are killed during a response leak nothing", async () => {
   const before = { ...seen };
   const children = Array.from({ length: 8 }, (_, i) =>
     Bun.spawn(["curl", "-sSk", "--limit-rate", i % 2 ? "100M" : "1K", i % 3 ? "--http2" : "--http1.1", `https://127.0.0.1:${port}/flood`], {
@@ -393,10 +393,10 @@ test("a large answer comes whole to slow and fast readers", async () => {
   await Bun.sleep(50);
   w.socket.resume();
   const two = await session();
-  const asked = ask(two, "/large");
-  await untilTrue(() => w.ended && asked.ended);
+  const requested = ask(two, "/large");
+  await untilTrue(() => w.ended && requested.ended);
   expect(w.got.slice(w.got.indexOf("\r\n\r\n") + 4)).toHaveLength(8 * 1024 * 1024);
-  expect(asked.got).toHaveLength(8 * 1024 * 1024);
+  expect(requested.got).toHaveLength(8 * 1024 * 1024);
   two.destroy();
 });
 
@@ -405,23 +405,23 @@ function numbered(): string[] {
   return Array.from({ length: 3000 }, (_, i) => `${i},`.repeat(i % 500 === 7 ? 40_000 : i % 1200));
 }
 
-test("an answer of many parts comes as it is to readers that keep it waiting", async () => {
+test("a response of many chunks arrives intact at readers that stall", async () => {
   const w = await wire();
   w.socket.write("GET /numbered HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
   w.socket.pause();
   const two = await session();
-  const asked = [ask(two, "/numbered"), ask(two, "/numbered")];
-  await untilTrue(() => asked.every(({ ended }) => ended));
+  const requested = [ask(two, "/numbered"), ask(two, "/numbered")];
+  await untilTrue(() => requested.every(({ ended }) => ended));
   w.socket.resume();
   await untilTrue(() => w.ended);
-  const bodies = [w.got.slice(w.got.indexOf("\r\n\r\n") + 4), ...asked.map(({ got }) => got)];
+  const bodies = [w.got.slice(w.got.indexOf("\r\n\r\n") + 4), ...requested.map(({ got }) => got)];
   expect(bodies.map((body) => Bun.hash(body))).toEqual(Array(3).fill(Bun.hash(numbered().join(""))));
   two.destroy();
 });
 
 describe("an upgraded connection", () => {
   const upgrade = "GET /exec HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n\r\n";
-  test("carries what follows both ways, from the first byte, in any amount", async () => {
+  test("carries data both ways, from the first byte, in any amount", async () => {
     const before = seen.tunnels;
     const w = await wire();
     w.socket.write(`GET /who HTTP/1.1\r\nHost: a\r\n\r\n${upgrade}first`);
@@ -432,7 +432,7 @@ describe("an upgraded connection", () => {
     w.socket.write(sent);
     await untilTrue(() => w.got.length === head + sent.length);
     expect(w.got.endsWith(sent)).toBe(true);
-    // Each half ends by itself: what is under way arrives.
+    // Each direction closes separately, and data in flight still arrives.
     w.socket.end("last");
     await untilTrue(() => w.ended);
     expect(w.got).toEndWith("last");
@@ -459,7 +459,7 @@ describe("an upgraded connection", () => {
     w.socket.destroy();
     await untilTrue(() => seen.tunnels === before);
   });
-  test("ends with the port", async () => {
+  test("closes with the listener", async () => {
     await using own = await start();
     const before = seen.tunnels;
     const w = await wire({ at: own.port });
@@ -470,16 +470,16 @@ describe("an upgraded connection", () => {
   });
 });
 
-test("idle connections, and those that never ask, are ended", async () => {
+test("idle connections, and those that never send a request, are closed", async () => {
   // Long enough for a busy machine to bring a request that is sent at once.
   await using own = await start({ idleTimeout: 1000, headTimeout: 1000 });
-  const says = async (what: string) => {
+  const receives = async (what: string) => {
     const w = await wire({ at: own.port });
     w.socket.write(what);
     return w;
   };
   const [silent, silent2] = [await wire({ at: own.port }), await wire({ at: own.port, alpn: "h2" })];
-  const [idle, slow] = [await says("GET /who HTTP/1.1\r\nHost: a\r\n\r\n"), await says("GET /who HTTP/1.1\r\nHost:")];
+  const [idle, slow] = [await receives("GET /who HTTP/1.1\r\nHost: a\r\n\r\n"), await receives("GET /who HTTP/1.1\r\nHost:")];
   const two = await session(own.port);
   let warned = false;
   two.on("goaway", (code) => (warned = code === 0));
@@ -527,10 +527,10 @@ test("a random GOAWAY loses no requests", async () => {
   const two = await session(own.port);
   let code = -1;
   two.on("goaway", (c) => (code = c));
-  const asked = ask(two, "/who");
-  await untilTrue(() => asked.ended && two.closed);
-  expect([asked.status, code]).toEqual([200, 0]);
-  // HTTP/1.1 has no such thing.
+  const requested = ask(two, "/who");
+  await untilTrue(() => requested.ended && two.closed);
+  expect([requested.status, code]).toEqual([200, 0]);
+  // HTTP/1.1 has no GOAWAY.
   const w = await wire({ at: own.port });
   w.socket.write("GET /who HTTP/1.1\r\nHost: a\r\n\r\nGET /who HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
   await untilTrue(() => w.ended);
@@ -538,13 +538,13 @@ test("a random GOAWAY loses no requests", async () => {
 });
 
 test("slow handlers and slow readers time out", async () => {
-  let asked = 0;
+  let requested = 0;
   let open = 0;
   await using own = await start({
     requestTimeout: 200,
     late: () => text(504, "too late"),
     handler(request) {
-      asked++;
+      requested++;
       open++;
       request.onDone = () => open--;
       // A long-running request has no timeout.
@@ -559,13 +559,13 @@ test("slow handlers and slow readers time out", async () => {
   await untilTrue(() => stuck.ended && one.got.includes("\r\n\r\n"));
   expect([stuck.status, stuck.got]).toEqual([504, "too late"]);
   expect(one.got).toMatch(/^HTTP\/1\.1 504 [\s\S]*too late$/);
-  // 8 MB that nobody reads.
+  // The client never reads these 8 MB.
   const slow = ask(two, "/large");
   slow.stream.pause();
   const blocked = await wire({ at: own.port });
   blocked.socket.pause();
   blocked.socket.write("GET /large HTTP/1.1\r\nHost: a\r\n\r\n");
-  await untilTrue(() => asked === 5 && open === 1);
+  await untilTrue(() => requested === 5 && open === 1);
   slow.stream.resume();
   blocked.socket.resume();
   await untilTrue(() => slow.ended && blocked.ended);
@@ -579,7 +579,7 @@ test("slow handlers and slow readers time out", async () => {
   await untilTrue(() => open === 0);
 });
 
-test("an answer is done when its client has taken it, and not before", async () => {
+test("a response is done only when its client has received it", async () => {
   const done: number[] = [];
   await using own = await start({
     handler(request) {

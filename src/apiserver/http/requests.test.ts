@@ -31,7 +31,7 @@ interface Answer {
   text: string;
 }
 
-/** The bytes of a path as they are, which fetch would tidy up. */
+/** Sends a raw path, which fetch would normalize. */
 function ask(path: string, headers: Record<string, string> = {}, on = session): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const stream = on.request({ ":path": path, ...headers });
@@ -49,7 +49,7 @@ async function metric(name: string, labels = ""): Promise<string[]> {
   return text.split("\n").filter((line) => line.startsWith(`${name}{`) && line.includes(labels));
 }
 
-test("a path means what it says without its escapes, as in Go", () => {
+test("a path is percent-decoded, as in Go", () => {
   expect(decodePath("/api/v1")).toBe("/api/v1");
   expect(decodePath("/%61pi/a%2Fb%c3%a4%ff+")).toBe("/api/a/bä\ufffd+");
   expect(decodePath("/\xc3\xa4")).toBe("/ä");
@@ -68,13 +68,13 @@ test("a path is decoded before authorization", async () => {
   expect(JSON.parse(wrong.text)).toMatchObject({ reason: "BadRequest", message: expect.stringContaining('invalid URL escape "%zz"') });
 });
 
-test("documents are found with a slash behind them, and health checks are not", async () => {
+test("documents accept a trailing slash, and health checks do not", async () => {
   for (const path of ["/api/", "/apis/", "/api/v1/", "/apis/apps/", "/apis/apps/v1/", "/version/"])
     expect(await ask(path)).toMatchObject({ status: 200, text: (await ask(path.slice(0, -1))).text });
   expect((await ask("/healthz/")).status).toBe(404);
 });
 
-test("HEAD has the fields of GET and no body, and a watch that is asked for so is over", async () => {
+test("HEAD has the headers of GET and no body, and ends a watch at once", async () => {
   for (const path of ["/version", "/api/v1/namespaces/default", "/api/v1/namespaces/none"]) {
     const [head, get] = [await ask(path, { ":method": "HEAD" }), await ask(path)];
     for (const name of ["content-type", "content-length"]) expect(head.headers[name]).toBe(get.headers[name]);
@@ -132,7 +132,7 @@ test.skipIf(lacks("kubectl"))("kubectl sends a long one over HTTP/2", async () =
   expect(await s.kubectl(["get", "--raw", `/version?${"x".repeat(120_000)}`])).toContain('"gitVersion"');
 });
 
-/** A store whose answers are held up for as long as a promise is open. */
+/** A store whose responses are delayed until a promise resolves. */
 class HeldStore extends MemoryStore {
   writes: Promise<void> | undefined;
   reads: Promise<void> | undefined;
@@ -173,11 +173,11 @@ test("shutdown fails readiness, waits, ends watches cleanly and drains requests"
   await untilTrue(() => store.held > 0);
   const since = performance.now();
   const ended = own.api.stop();
-  const asked = ["/readyz", "/livez", "/api/v1/namespaces/default"].map((path) => ask(path, {}, client));
-  expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([500, 200, 200]);
+  const requests = ["/readyz", "/livez", "/api/v1/namespaces/default"].map((path) => ask(path, {}, client));
+  expect((await Promise.all(requests)).map(({ status }) => status)).toEqual([500, 200, 200]);
   await untilTrue(() => goaway);
   expect(performance.now() - since).toBeGreaterThanOrEqual(1999);
-  // It ends rather than breaks.
+  // The watch ends cleanly rather than with an error.
   await untilTrue(() => whole);
   release.resolve();
   expect(await created).toBe(201);

@@ -6,20 +6,20 @@ import { isGlobalUnicast, originOf } from "../kubelet/proxy-target.ts";
 
 let s: TestApiServer;
 let backend: ReturnType<typeof Bun.serve>;
-/** What came through to the pod. */
+/** The requests that reached the pod. */
 const seen: string[] = [];
 const sessions: Record<string, ClientHttp2Session> = {};
 
 const RBAC = "/apis/rbac.authorization.k8s.io/v1";
 
-interface Asked {
+interface RawRequest {
   method?: string;
   body?: object;
   headers?: Record<string, string>;
 }
 
-/** Asks as a user; the bytes of path and method are as given. */
-function ask(user: string, path: string, { method = "GET", body, headers = {} }: Asked = {}): Promise<{ status: number; text: string }> {
+/** Sends a request as a user, with the raw path and method. */
+function ask(user: string, path: string, { method = "GET", body, headers = {} }: RawRequest = {}): Promise<{ status: number; text: string }> {
   return new Promise((resolve, reject) => {
     const stream = sessions[user]!.request({ ":path": path, ":method": method, "content-type": "application/json", ...headers });
     const answer = { status: 0, text: "" };
@@ -34,7 +34,7 @@ function ask(user: string, path: string, { method = "GET", body, headers = {} }:
     stream.end(body && JSON.stringify(body));
   });
 }
-const status = async (user: string, path: string, asked?: Asked) => (await ask(user, path, asked)).status;
+const status = async (user: string, path: string, asked?: RawRequest) => (await ask(user, path, asked)).status;
 
 async function login(user: string, ...organizations: string[]): Promise<void> {
   const { cert, key } = s.pki.leaf({ name: `user-${user}`, commonName: user, organizations });
@@ -127,7 +127,7 @@ test("a namespace's Role can allow reading only that Namespace", async () => {
   expect(await status("owner", "/api/v1/namespaces")).toBe(403);
 });
 
-test("a rule of one name is for lists of that name too", async () => {
+test("a rule for one name also allows lists that select that name", async () => {
   const list = "/api/v1/namespaces/x/secrets";
   const { status: code, text } = await ask("reader", `${list}?fieldSelector=metadata.name%3Ds1`);
   expect([code, (JSON.parse(text) as { items: unknown[] }).items.length]).toEqual([200, 1]);

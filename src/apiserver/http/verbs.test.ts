@@ -1,5 +1,4 @@
-// What PUT and DELETE may do is upstream's choice for each resource, and what
-// they are not to do leaves everything as it was.
+// Which resources allow PUT and DELETE follows upstream, and a rejected request changes nothing.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { kinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -30,7 +29,7 @@ test("all namespaces can't be deleted at once", async () => {
   expect(left.body.items.map((n: { status: object }) => n.status)).toEqual([{ phase: "Active" }, { phase: "Active" }]);
 });
 
-test("PUT creates what upstream lets it create, and nothing else", async () => {
+test("PUT creates only the kinds that upstream lets it create", async () => {
   const creating: string[] = [];
   for (const info of kinds.filter((k) => !k.virtual)) {
     const { code } = await call("PUT", `${at(info)}/absent`, { metadata: { name: "absent" } });
@@ -103,7 +102,7 @@ test("a Job or a ReplicationController that is deleted without a policy leaves i
   expect(await finalizers(events, event, "DELETE", `${events}/o?propagationPolicy=Foreground`)).toMatchObject({ finalizers: undefined });
 });
 
-test("a report of status raises no generation, whatever else it changes", async () => {
+test("a status update never increases the generation", async () => {
   const path = "/apis/apps/v1/namespaces/default/deployments";
   const made = await call("POST", path, { metadata: { name: "g" }, spec: { selector: { matchLabels: { a: "b" } }, template } });
   const annotated = { metadata: { annotations: { revision: "1" } }, status: { replicas: 1 } };
@@ -128,7 +127,7 @@ test("binding a pod to a node leaves its generation at 1", async () => {
   expect((await call("GET", `${pods}/p`)).body.metadata.generation).toBe(2);
 });
 
-test("a PUT that means another object is told so, whether or not there is the one of its path", async () => {
+test("a PUT whose body names another object is rejected, whether or not the path's object exists", async () => {
   const put = (metadata: object) => call("PUT", "/api/v1/namespaces/default/configmaps/absent", { metadata });
   expect(await put({ name: "other" })).toMatchObject({
     code: 400,
@@ -141,7 +140,7 @@ test("a PUT that means another object is told so, whether or not there is the on
   expect((await put({ name: "absent" })).code).toBe(404);
 });
 
-test("a deletion is answered as upstream's", async () => {
+test("a deletion gets upstream's response", async () => {
   await call("POST", "/api/v1/namespaces", { metadata: { name: "answers" } });
   const here = "/api/v1/namespaces/answers";
   await call("POST", `${here}/serviceaccounts`, { metadata: { name: "default" } });
@@ -157,10 +156,10 @@ test("a deletion is answered as upstream's", async () => {
   expect((await call("DELETE", here)).body.metadata).not.toHaveProperty("deletionGracePeriodSeconds");
 });
 
-test("a field that nothing can be selected by is refused in the server's words, to which kubectl adds its own", async () => {
-  const said = async (plural: string) => (await call("GET", `/api/v1/${plural}?fieldSelector=x%3Dy`)).body.message;
-  expect(await said("pods")).toBe("field label not supported: x");
-  expect(await said("configmaps")).toBe('"x" is not a known field selector: only "metadata.name", "metadata.namespace"');
+test("an unsupported field selector is rejected with upstream's message", async () => {
+  const messageFor = async (plural: string) => (await call("GET", `/api/v1/${plural}?fieldSelector=x%3Dy`)).body.message;
+  expect(await messageFor("pods")).toBe("field label not supported: x");
+  expect(await messageFor("configmaps")).toBe('"x" is not a known field selector: only "metadata.name", "metadata.namespace"');
 });
 
 test("the error for a body that cannot be parsed depends on the verb and the media type", async () => {

@@ -12,7 +12,7 @@ afterAll(async () => {
 
 const MAPS = "/api/v1/namespaces/default/configmaps";
 
-interface Heard {
+interface Received {
   type: string;
   object: { metadata: { name: string } };
 }
@@ -22,14 +22,14 @@ function watch(
   path: string,
   protocols: string[],
   onEvent: (count: number, socket: WebSocket) => void,
-): Promise<{ events: Heard[]; protocol: string }> {
+): Promise<{ events: Received[]; protocol: string }> {
   const { cert, key } = s.admin;
   const options = { protocols, tls: { ca: s.ca, cert, key } };
   const socket = new WebSocket(s.server.replace("https", "wss") + path, options as unknown as string[]);
-  const events: Heard[] = [];
+  const events: Received[] = [];
   return new Promise((resolve, reject) => {
     socket.onmessage = ({ data }) => {
-      events.push(JSON.parse(data as string) as Heard);
+      events.push(JSON.parse(data as string) as Received);
       onEvent(events.length, socket);
     };
     socket.onerror = (event) => reject(new Error((event as ErrorEvent).message));
@@ -37,21 +37,21 @@ function watch(
   });
 }
 
-test.each([[], ["binary.k8s.io"], ["base64.binary.k8s.io"]])("a watch sends a message an event (%j)", async (...protocols) => {
+test.each([[], ["binary.k8s.io"], ["base64.binary.k8s.io"]])("a watch sends one message per event (%j)", async (...protocols) => {
   for (const name of ["a", "b"]) await s.call("POST", MAPS, { metadata: { name } });
-  const heard = await watch(`${MAPS}?watch=true`, protocols, (count, socket) => {
+  const received = await watch(`${MAPS}?watch=true`, protocols, (count, socket) => {
     if (count === 4) socket.close();
     if (count === 2) void s.call("DELETE", `${MAPS}/a`).then(() => s.call("DELETE", `${MAPS}/b`));
   });
-  expect(heard.protocol).toBe(protocols[0] ?? "");
-  expect(heard.events.map((e) => `${e.type} ${e.object.metadata.name}`)).toEqual(["ADDED a", "ADDED b", "DELETED a", "DELETED b"]);
+  expect(received.protocol).toBe(protocols[0] ?? "");
+  expect(received.events.map((e) => `${e.type} ${e.object.metadata.name}`)).toEqual(["ADDED a", "ADDED b", "DELETED a", "DELETED b"]);
 });
 
 test("a watch over a WebSocket ends after the time that was asked for", async () => {
   expect((await watch(`${MAPS}?watch=true&timeoutSeconds=1`, [], () => {})).events).toEqual([]);
 });
 
-test("what can't be watched is refused before the WebSocket opens", async () => {
+test("an invalid watch is rejected before the WebSocket opens", async () => {
   await expect(watch("/api/v1/nothing?watch=true", [], () => {})).rejects.toThrow("101");
   await expect(watch(`${MAPS}?watch=true&resourceVersion=x`, [], () => {})).rejects.toThrow("101");
 });

@@ -47,7 +47,7 @@ export async function sendMessages(incoming: Incoming, socket: Duplex, head: Uin
       drained?.();
     },
   });
-  // An empty message tells the client that it is connected before there is output.
+  // An empty message confirms the connection to the client before there is output.
   if (isLog) connection.send(new Uint8Array(0), isBase64);
   await payload({
     signal: gone.signal,

@@ -58,7 +58,7 @@ test("a namespace is terminating exactly when it was deleted", async () => {
   expect([await say("Terminating"), await say("Active")]).toEqual([200, 422]);
 });
 
-test("one priority class is the default, and the system's stay", async () => {
+test("only one PriorityClass is the default, and the system's cannot be deleted", async () => {
   const classes = "/apis/scheduling.k8s.io/v1/priorityclasses";
   const make = (name: string) => s.call("POST", classes, { metadata: { name }, globalDefault: true });
   expect((await make("one")).code).toBe(201);
@@ -68,7 +68,7 @@ test("one priority class is the default, and the system's stay", async () => {
   expect((await s.call("DELETE", `${classes}/system-node-critical`)).code).toBe(403);
 });
 
-test("a token's answer says its kind, where the request does not", async () => {
+test("a TokenRequest response has its kind, even if the request lacks it", async () => {
   await s.call("POST", `${CORE}/serviceaccounts`, { metadata: { name: "a" } });
   const { body } = await s.call("POST", `${CORE}/serviceaccounts/a/token`, { spec: {} });
   expect([body.apiVersion, body.kind]).toEqual(["authentication.k8s.io/v1", "TokenRequest"]);

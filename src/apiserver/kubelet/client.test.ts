@@ -50,7 +50,7 @@ test("a log request can skip verification without affecting other requests", asy
   await expect(get("portforward")).rejects.toMatchObject({ code: 500 });
 });
 
-test("a kubelet is asked directly where the environment names a proxy", async () => {
+test("a kubelet is called directly, despite proxy environment variables", async () => {
   const before = process.env.HTTPS_PROXY;
   process.env.HTTPS_PROXY = "http://127.0.0.1:1";
   try {

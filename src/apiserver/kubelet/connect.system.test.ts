@@ -1,5 +1,4 @@
-// log, exec, port-forward and proxies from kubectl through the apiserver to
-// what answers as a kubelet does.
+// Tests logs, exec, port-forward and proxies from kubectl through the API server to a fake kubelet.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createServer, type Server } from "node:https";
 import { type AddressInfo, connect } from "node:net";
@@ -9,7 +8,7 @@ import { lacks } from "../../testing/needs.ts";
 
 const LINK = '<a href="/x">x</a>';
 
-/** Says how long a body is, and otherwise greets. */
+/** Reports the length of a request body, or sends a greeting if there is none. */
 async function echoed(request: Request): Promise<Response> {
   const { pathname } = new URL(request.url);
   if (pathname === "/packed")
@@ -113,7 +112,7 @@ describe.skipIf(lacks("kubectl"))("streams to a kubelet", () => {
     });
 
   for (const websocket of ["true", "false"])
-    test(`what a kubelet says to an exec by ${websocket === "true" ? "WebSocket" : "SPDY"} that it refuses is told`, async () => {
+    test(`a kubelet's refusal of an exec by ${websocket === "true" ? "WebSocket" : "SPDY"} reaches the client`, async () => {
       const child = Bun.spawn(["kubectl", "exec", "p", "--", "ended"], {
         env: { ...process.env, KUBECONFIG: s.kubeconfig, KUBECTL_REMOTE_COMMAND_WEBSOCKETS: websocket },
         stdout: "pipe",
@@ -131,7 +130,7 @@ describe.skipIf(lacks("kubectl"))("streams to a kubelet", () => {
         stderr: "pipe",
       });
       try {
-        // Read to the end: kubectl ends when nobody takes what it says.
+        // Read to the end, because kubectl exits when its output is not consumed.
         const reader = child.stdout.getReader();
         let text = "";
         while (!/127\.0\.0\.1:(\d+)/.test(text)) text += Buffer.from((await reader.read()).value!).toString();
@@ -148,7 +147,7 @@ describe.skipIf(lacks("kubectl"))("streams to a kubelet", () => {
     expect(await s.kubectl(["get", "--raw", `/api/v1/namespaces/default/pods/p:${echo.port}/proxy/page`])).toBe("hello from /page");
   });
 
-  test("a proxy leads links back through itself, and asks for the slash that they need", async () => {
+  test("a proxy rewrites links to itself, and redirects to add the trailing slash", async () => {
     const { cert, key } = s.admin;
     const ask = (path: string, method = "GET") => fetch(`${s.server}${path}`, { method, redirect: "manual", tls: { ca: s.ca, cert, key } });
     const proxy = `/api/v1/namespaces/default/pods/p:${echo.port}/proxy`;

@@ -35,7 +35,7 @@ export function kubeletOrigin(node: core.Node): string {
 
 const names = (list: readonly { name: string }[] | undefined) => (list ?? []).map((c) => c.name);
 
-/** The container that a request means. Throws a 400 in upstream's words when that is not clear. */
+/** Resolves a request's container. Throws upstream's 400 if it is ambiguous. */
 export function containerOf(pod: core.Pod, requested: string | null): string {
   const { initContainers, containers, ephemeralContainers } = pod.spec;
   const all = [initContainers, containers, ephemeralContainers].flatMap(names);

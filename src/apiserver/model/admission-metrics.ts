@@ -12,7 +12,7 @@ const MAX_CODE = 600;
 
 const celSet = new MetricSet();
 
-/** Of the whole process, as upstream's. */
+/** These metrics are process-wide, as upstream's. */
 export const celMetrics = {
   compilation: celSet.histogram("apiserver_cel_compilation_duration_seconds", "Seconds to compile a CRD's validation rule.", defaultBounds),
   evaluation: celSet.histogram(

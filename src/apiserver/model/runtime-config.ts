@@ -51,10 +51,10 @@ export function isServed(kind: Kind, gates: FeatureGates, config: RuntimeConfig)
 export function runtimeConfigWarnings(config: RuntimeConfig, kinds: readonly Kind[], gates: FeatureGates): string[] {
   return Object.entries(config).flatMap(([key, isOn]) => {
     if (stages.has(key)) return [];
-    const meant = kinds.filter((kind) => existsIn(gates.version, kind) && keysOf(kind).includes(key));
-    if (meant.length === 0) return [`--runtime-config ${key}=${isOn} is ignored: this server has no such version or resource`];
-    return isOn && !meant.some((kind) => isAvailable(kind, gates))
-      ? [`--runtime-config ${key}=true needs --feature-gates ${meant[0]!.gate}=true`]
+    const matching = kinds.filter((kind) => existsIn(gates.version, kind) && keysOf(kind).includes(key));
+    if (matching.length === 0) return [`--runtime-config ${key}=${isOn} is ignored: this server has no such version or resource`];
+    return isOn && !matching.some((kind) => isAvailable(kind, gates))
+      ? [`--runtime-config ${key}=true needs --feature-gates ${matching[0]!.gate}=true`]
       : [];
   });
 }

@@ -21,7 +21,7 @@ class NodePool {
   readonly #waiting: ((end: TunnelEnd | undefined) => void)[] = [];
   #lastAnswer = Number.NEGATIVE_INFINITY;
 
-  /** Also while the node replaces the connections that a burst has used up. */
+  /** Also true while the node replaces the connections that a burst has used up. */
   get isOpen(): boolean {
     return this.#idle.length > 0 || performance.now() - this.#lastAnswer < REFILL_TIMEOUT;
   }
@@ -55,7 +55,7 @@ class NodePool {
     for (const waiter of this.#waiting.splice(0)) waiter(undefined);
   }
 
-  /** The newest, which is the most likely to be alive. */
+  /** Takes the newest connection, which is the most likely to be alive. */
   #take(): Promise<TunnelEnd | undefined> | TunnelEnd {
     const idle = this.#idle.pop();
     if (idle) return idle;
@@ -134,7 +134,7 @@ export class NodeTunnels {
     return forwarder;
   }
 
-  /** Its connections go on. */
+  /** Closes the forwarder's port. Its open connections continue. */
   #closeForwarder(key: string): void {
     const forwarder = this.#forwarders.get(key);
     this.#forwarders.delete(key);

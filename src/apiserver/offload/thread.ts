@@ -14,7 +14,7 @@ const IDLE_TIMEOUT = 10_000;
 /** What the worker posts for each task. */
 export type Outcome = { readonly value: unknown } | { readonly status: Status } | { readonly error: string };
 
-/** As much of a Worker as is used. */
+/** The part of the Worker interface that is used. */
 export type TaskWorker = Pick<Worker, "postMessage" | "terminate" | "onmessage" | "onerror"> & { unref?(): void };
 
 interface Job {

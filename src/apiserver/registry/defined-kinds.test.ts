@@ -1,5 +1,4 @@
-// A kind that is no part of kubun is served like those that are: made up here,
-// and added to servers that run.
+// Tests that a kind added to running servers is served like a built-in one.
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mergeTypeOf } from "../../api/apply/types.ts";
@@ -49,7 +48,7 @@ const widgets = definedKind(
   },
 );
 
-/** Takes anything, as a definition that preserves unknown fields does. */
+/** A schema that accepts anything, like a CRD that preserves unknown fields. */
 const free = new MessageSchema("com.example.v1.Note", () => ({
   kind: true,
   own: {
@@ -101,7 +100,7 @@ async function* events(path: string, on: TestApiServer): AsyncGenerator<string> 
   }
 }
 
-test("a kind that nobody has added is not there", async () => {
+test("a kind that was not added is not served", async () => {
   expect((await s.call("GET", AT)).code).toBe(404);
 });
 
@@ -133,18 +132,18 @@ test("it is in discovery, and in the OpenAPI documents", async () => {
   expect((await s.call("GET", "/openapi/v2")).body.definitions["com.example.v1.Widget"]).toMatchObject(gvk("Widget"));
 });
 
-test("a client that likes protobuf best gets JSON, and one that takes nothing else 406", async () => {
+test("a client that prefers protobuf gets JSON, and one that accepts nothing else gets 406", async () => {
   const protobuf = "application/vnd.kubernetes.protobuf";
   const either = await ask(AT, `${protobuf},application/json`);
   expect([either.status, either.headers.get("content-type")]).toEqual([200, "application/json"]);
   const only = await ask(AT, protobuf);
   expect([only.status, ((await only.json()) as { reason: string }).reason]).toEqual([406, "NotAcceptable"]);
-  // A table is a kind that has the format.
+  // Table itself supports protobuf.
   const table = await ask(AT, `${protobuf};as=Table;g=meta.k8s.io;v=v1`);
   expect([table.status, table.headers.get("content-type")]).toEqual([200, protobuf]);
 });
 
-test("objects that are there already are found by another server, which sees what the first one writes", async () => {
+test("another server finds the existing objects, and sees the first one's writes", async () => {
   await using other = await startApiServer({ store });
   expect((await other.call("GET", AT)).code).toBe(404);
   await other.api.resources.add(widgets);
@@ -160,7 +159,7 @@ test("objects that are there already are found by another server, which sees wha
   expect((await seen.next()).done).toBe(true);
 });
 
-test("it is gone once it is removed, and its objects are there when it comes again", async () => {
+test("it is not served after its removal, and its objects return with it", async () => {
   s.api.resources.remove(widgets);
   expect((await s.call("GET", `${AT}/a`)).code).toBe(404);
   expect((await s.call("GET", "/apis/example.com/v1")).code).toBe(404);

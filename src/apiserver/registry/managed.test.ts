@@ -1,4 +1,4 @@
-// Who manages fields after writes that are more than they look.
+// Field management for writes that have side effects on other fields.
 import { afterAll, expect, test } from "bun:test";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import { startApiServer } from "../../testing/api-server.ts";
@@ -29,14 +29,14 @@ test("binding and eviction leave a pod's managers as they are, and the apiserver
   });
 });
 
-test("who writes a Secret's stringData manages its data", async () => {
+test("the writer of a Secret's stringData manages its data", async () => {
   await s.call("POST", `${CORE}/secrets`, { metadata: { name: "s" }, data: { a: "eA==" }, stringData: { a: "1", b: "2" } });
   const { body } = await s.call("GET", `${CORE}/secrets/s`);
   expect([body.data, body.stringData]).toEqual([{ a: "MQ==", b: "Mg==" }, undefined]);
   expect(body.metadata.managedFields[0].fieldsV1).toEqual({ "f:data": { ".": {}, "f:a": {}, "f:b": {} }, "f:type": {} });
 });
 
-test("what is stored otherwise than it was applied changes nothing when it is applied again later", async () => {
+test("reapplying a value that was stored in another form changes nothing", async () => {
   const quota = { apiVersion: "v1", kind: "ResourceQuota", spec: { hard: { cpu: "1000m" } } };
   const objects = {
     secrets: { apiVersion: "v1", kind: "Secret", stringData: { a: "1" } },
@@ -49,7 +49,7 @@ test("what is stored otherwise than it was applied changes nothing when it is ap
   };
   const applyAll = () => Promise.all(Object.entries(objects).map(([resource, object]) => apply(resource, object)));
   await applyAll();
-  // A later manager, whom the first would pass in the order of their times.
+  // Add a later manager, which the first would overtake if its timestamp changed.
   await apply("resourcequotas", { ...quota, spec: { hard: { pods: "1" } } }, "other");
   const first = await applyAll();
   expect(first[0].metadata.managedFields[0].fieldsV1).toEqual({ "f:stringData": { "f:a": {} } });

@@ -12,15 +12,15 @@ import { ResourceTable } from "./resources.ts";
 import { create, update } from "./write.ts";
 
 const ended: string[] = [];
-/** Remembers how each write ended, as a plugin would that counts them. */
-const hears = ({ operation, ending }: AdmissionRequest) => ending.on((stored) => void ended.push(`${operation} ${stored}`));
+/** Records each write's outcome, as a plugin that counts writes would. */
+const recordOutcome = ({ operation, ending }: AdmissionRequest) => ending.on((stored) => void ended.push(`${operation} ${stored}`));
 const protobuf = { decode: () => ({}) as never, encode: () => undefined };
 const storages = new Storages(new MemoryStore(), new Map(), (client) => new Storage(client, "/registry", protobuf));
 const resources = new ResourceTable(storages, {});
 const registry: Registry = {
   metrics: new ControllerMetrics(),
   ...{ storage: storages.main, resources, gates: new FeatureGates({}), now: Date.now },
-  admission: { admit: async (request: AdmissionRequest) => hears(request), validate: async () => {} },
+  admission: { admit: async (request: AdmissionRequest) => recordOutcome(request), validate: async () => {} },
   parts: {} as Registry["parts"],
 };
 const maps = resources.need("", "v1", "configmaps");
@@ -36,19 +36,19 @@ test("each pipeline step has a unique name and a description", () => {
 });
 
 test("admission is notified once of each write's outcome", async () => {
-  const heard = async (write: Promise<unknown>) => {
+  const outcomesOf = async (write: Promise<unknown>) => {
     ended.length = 0;
     await write.catch(() => undefined);
     return ended.join();
   };
-  expect(await heard(make("a"))).toBe("create true");
-  expect(await heard(make("a"))).toBe("create false");
-  expect(await heard(make("b", { dryRun: true }))).toBe("create false");
-  expect(await heard(make("b", {}, { data: { "no/key": "" } }))).toBe("create false");
+  expect(await outcomesOf(make("a"))).toBe("create true");
+  expect(await outcomesOf(make("a"))).toBe("create false");
+  expect(await outcomesOf(make("b", { dryRun: true }))).toBe("create false");
+  expect(await outcomesOf(make("b", {}, { data: { "no/key": "" } }))).toBe("create false");
   const change = (data: object) =>
     update(registry, maps, { user: loopback }, "n", "a", (current) => ({ ...structuredClone(current), data }) as never);
-  expect(await heard(change({ x: "1" }))).toBe("update true");
-  expect(await heard(change({ x: "1" }))).toBe("update false");
-  expect(await heard(change({ "no/key": "" }))).toBe("update false");
-  expect(await heard(remove(registry, maps, { user: loopback }, "n", "a"))).toBe("delete true");
+  expect(await outcomesOf(change({ x: "1" }))).toBe("update true");
+  expect(await outcomesOf(change({ x: "1" }))).toBe("update false");
+  expect(await outcomesOf(change({ "no/key": "" }))).toBe("update false");
+  expect(await outcomesOf(remove(registry, maps, { user: loopback }, "n", "a"))).toBe("delete true");
 });

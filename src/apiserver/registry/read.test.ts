@@ -1,5 +1,4 @@
-// What lists and watches cost is counted in objects that are looked at: it
-// follows what is asked for, however many others there are.
+// The cost of lists and watches, counted in scanned objects, depends on the request and not on the collection's size.
 import { afterEach, describe, expect, test } from "bun:test";
 import { definedKind } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -32,7 +31,7 @@ async function cluster() {
     { ...names, namespaced: true, shortNames: [], categories: [], subresources: [], schema: pods.info.schema },
     { fields: { "spec.nodeName": (o: KubeObject) => (o as Placed).spec.nodeName } },
   );
-  // As custom resources are: each object is brought to the version that is asked for.
+  // As for custom resources, each object is converted to the requested version.
   await resources.add(widgets, { versions: { show: (stored) => stored, store: (object) => object } });
   return { store, pods, widgets: resources.need("example.com", "v1", "widgets") };
 }
@@ -76,7 +75,7 @@ async function pages(resource: Resource, namespace: string | undefined, options:
 }
 
 describe.each(["pods", "widgets"] as const)("%s", (plural) => {
-  test("a page costs what it returns, the first and later ones, at the newest and at an old revision", async () => {
+  test("a page scans only what it returns, for first and later pages, at the newest and an old revision", async () => {
     const resource = (await cluster())[plural];
     await fill(resource, 0, 600);
     const small = await pages(resource, undefined, { limit: 100 });
@@ -84,13 +83,13 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
     await fill(resource, 600, 1500);
     const large = await pages(resource, undefined, { limit: 100 });
     expect(large.found).toHaveLength(15);
-    // One more tells whether there is another page.
+    // One extra object shows whether there is another page.
     for (const { looked } of [small, large]) expect(Math.max(...looked)).toBe(101);
     const old = await pages(resource, undefined, { limit: 100, resourceVersion: small.revision, resourceVersionMatch: "Exact" });
     expect(old.found).toEqual(small.found);
   });
 
-  test("a selector costs what has its values, whether of fields, labels or a namespace", async () => {
+  test("a selector scans only matching objects, whether it selects fields, labels or a namespace", async () => {
     const resource = (await cluster())[plural];
     await fill(resource, 0, 1500);
     for (const [namespace, options, most] of [
@@ -140,7 +139,7 @@ describe("a list whose revision was compacted away", () => {
       (error: StatusError) => error,
     );
 
-  test("goes on with what there is now, from where it was, by a token that the refusal has", async () => {
+  test("continues at the latest revision with the token in the error", async () => {
     const { store, pods } = await cluster();
     await fill(pods, 0, 100);
     const first = await list(pods, undefined, { limit: 40 });
@@ -153,7 +152,7 @@ describe("a list whose revision was compacted away", () => {
       message: expect.stringContaining("or use the continue token in this response"),
     });
     const { found, revision } = await pages(pods, undefined, { limit: 40, continue: (status.metadata as { continue: string }).continue });
-    // What came to the first namespace meanwhile lies before that place.
+    // Objects added to the first namespace meanwhile sort before the continuation point.
     expect(found.flat()).toEqual(
       pods.bucket
         .all()

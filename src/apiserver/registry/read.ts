@@ -115,13 +115,13 @@ async function listed(
   resource: Resource,
   selection: Selection,
   options: ListOptions,
-  tell?: (where: ListPosition) => void,
+  onPosition?: (where: ListPosition) => void,
 ): Promise<ListResult> {
   const { storage } = resource;
   const { limit = 0, resourceVersion, resourceVersionMatch: match } = options;
-  const cached = (where: ListPosition, most = limit) => {
-    tell?.(where);
-    return cachedPage(resource, selection, where, most);
+  const cached = (where: ListPosition, batchSize = limit) => {
+    onPosition?.(where);
+    return cachedPage(resource, selection, where, batchSize);
   };
   if (options.continue) {
     const place = decodeToken(options.continue);
@@ -203,8 +203,8 @@ async function storedPage(resource: Resource, selection: Selection, where: ListP
   let more = true;
   let left = 0;
   while (more && (!limit || entries.length < limit)) {
-    const most = selection.matches && limit ? Math.max(limit, 500) : limit;
-    const part = await resource.storage.rangeAt(resource.bucket, below, from, revision, most);
+    const batchSize = selection.matches && limit ? Math.max(limit, 500) : limit;
+    const part = await resource.storage.rangeAt(resource.bucket, below, from, revision, batchSize);
     revision ||= part.revision;
     more = part.more;
     left = part.count - part.entries.length;

@@ -63,13 +63,16 @@ export interface Resource {
   readonly watchers: Set<{ close(): void }>;
 }
 
-/** A kind's server-side behavior, with one file per kind in ../kinds. Shared definitions are in src/api/kinds. */
+/**
+ * A kind's server-side behavior (upstream's REST strategy, with PrepareForCreate and PrepareForUpdate). There is one
+ * file per kind in ../kinds. Shared definitions are in src/api/kinds.
+ */
 export interface Strategy<T = ApiObject> {
   /** Set if the storage version differs. */
   readonly conversion?: Conversion<T, KubeObject>;
   readonly versions?: Versions;
   prepareCreate?(object: T, context: RequestContext, gates: FeatureGates): void;
-  /** `old` is frozen. */
+  /** Prepares an update. `old` is frozen. */
   prepareUpdate?(next: T, old: T, context: RequestContext, gates: FeatureGates): void;
   prepareStatus?(next: T, old: T): void;
   /** The grace period in seconds, or undefined to delete immediately. */
@@ -92,10 +95,10 @@ export interface Strategy<T = ApiObject> {
   validateInCluster?(object: T, old: T | undefined, parts: Parts): readonly FieldError[];
   /** Authorization that depends on the object's content. Throws a StatusError to deny. */
   guard?(write: GuardedWrite<T>, parts: Parts): Promise<void> | void;
-  /** The same for the subresource status. */
+  /** Like `guard`, for the status subresource. */
   guardStatus?(write: GuardedWrite<T> & { verb: "update" | "patch"; gates: FeatureGates }, parts: Parts): Promise<void> | void;
   hook?(parts: Parts): Hook<T>;
-  /** Besides status and scale, which are the same for all kinds. */
+  /** The kind's subresources other than status and scale, which are the same for all kinds. */
   readonly subresources?: Readonly<Record<string, Subresource>>;
 }
 

@@ -32,7 +32,7 @@ export class ResourceTable implements Resources {
   readonly #listeners = new Set<(removed?: Kind) => void>();
   readonly off: ReadonlySet<Kind>;
 
-  /** @param strategies of the kinds that come with kubun, by name */
+  /** @param strategies those of the built-in kinds, by name */
   constructor(
     storages: Storages,
     strategies: Readonly<Record<string, Strategy | undefined>>,

@@ -51,11 +51,11 @@ type Tasks = typeof tasks;
 export interface TaskMessage {
   readonly task: keyof Tasks;
   readonly kind: GroupVersionKind;
-  /** Of a custom kind, in JSON. */
+  /** The CRD of a custom kind, as JSON. */
   readonly definition: string | undefined;
   readonly features: Features;
   readonly context: Pick<RequestContext, "user" | "fieldManager" | "fieldValidation" | "force">;
-  /** In JSON, which is written many times faster than a structured clone. */
+  /** The input as JSON, which is many times faster to write than a structured clone. */
   readonly input: string;
 }
 
@@ -101,7 +101,7 @@ export const decode = (scope: Scope, body: Body, alike?: readonly string[]): Fre
 /** The object after a patch of any type and size. */
 export function patch(resources: Resources, scope: Scope, input: Patch): Fresh | Promise<Fresh> {
   const { value } = input.body;
-  // Copies make a small object large.
+  // JSON patch copy operations can make a small object large.
   const copies = input.type === "json" && Array.isArray(value) && value.some((operation) => operation?.op === "copy");
   const large = copies || isLarge(value) || isLarge(input.current);
   return withConversions(resources, scope.info, (conversions) => runTask("patch", scope, { ...input, conversions }, large));

@@ -72,7 +72,7 @@ test("an endpoint's deprecatedTopology can't be written", async () => {
   expect((await patch(`${path}/a`, { endpoints })).endpoints).toEqual(body.endpoints);
 });
 
-test("an owner that is named twice is kept once, with a warning", async () => {
+test("a duplicate owner reference is stored once, with a warning", async () => {
   const owner = { apiVersion: "v1", kind: "Node", name: "n", uid: "u" };
   const others = [owner, { ...owner, blockOwnerDeletion: true }];
   const metadata = { name: "owned", ownerReferences: [...others, owner] };
@@ -96,11 +96,11 @@ test("an error response includes the warnings", async () => {
   expect([code, headers.get("warning")]).toEqual([422, '299 - "unknown field \\"spec.port\\""']);
 });
 
-test("PUT makes a RuntimeClass that is not there", async () => {
+test("PUT creates a missing RuntimeClass", async () => {
   expect((await s.call("PUT", "/apis/node.k8s.io/v1/runtimeclasses/a", { metadata: { name: "a" }, handler: "a" })).code).toBe(201);
 });
 
-test("a DaemonSet's status update without annotations leaves the count of its templates", async () => {
+test("a DaemonSet's status update without annotations keeps its template generation", async () => {
   const [path, labels] = ["/apis/apps/v1/namespaces/default/daemonsets", { a: "b" }];
   const template = { metadata: { labels }, spec: { containers: [{ name: "c", image: "c" }] } };
   await s.call("POST", path, { metadata: { name: "a" }, spec: { selector: { matchLabels: labels }, template } });

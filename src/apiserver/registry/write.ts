@@ -250,7 +250,7 @@ async function renewed(resource: Resource, { key, object }: Entry, seen: Stored)
   return next;
 }
 
-/** The state to store: undefined where nothing changes, "gone" where the last finalizer went. */
+/** Returns the state to store: undefined if nothing changes, or "gone" if the last finalizer was removed. */
 async function advance(write: Write & { readonly old: Stored }): Promise<Fresh | "gone" | undefined> {
   await run(write);
   const { resource, object, old } = write;

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { AllocationError, checkAddress, checkPort, freeAddress, freePort, reservedFor } from "./allocator.ts";
 
-test("every address of a network but the first and the broadcast is given out once, the upper ones first", () => {
+test("every address except the first and the broadcast is allocated once, the upper ones first", () => {
   const network = parseNetwork("10.1.0.0/27");
   const taken = new Set<string>();
   for (let i = 0; i < 30; i++) {
@@ -24,7 +24,7 @@ test("a requested address must be in a Service CIDR", () => {
     expect(() => checkAddress(networks, bad)).toThrow(AllocationError);
 });
 
-test("ports come from the range, and those below it are refused in upstream's words", () => {
+test("ports come from the range, and those below it are rejected with upstream's message", () => {
   const range = { from: 30_000, to: 30_003 };
   const taken = new Set<number>();
   for (let i = 0; i < 4; i++) taken.add(freePort(range, (p) => taken.has(p)));

@@ -84,7 +84,7 @@ test("unavailable or inconsistent IP families get upstream's errors", async () =
   );
 });
 
-test("a second address comes and goes with the policy, and the first stays", async () => {
+test("a second address is added and removed with the policy, and the first stays", async () => {
   const made = await make(dual, {});
   const [first] = made.spec.clusterIPs!;
   const both = await patch(made, { ipFamilyPolicy: "RequireDualStack" });

@@ -13,7 +13,7 @@ const taken = (...ports: number[]) => {
 const port = (port: number, nodePort?: number, protocol = "TCP") => ({ port, protocol, ...(nodePort ? { nodePort } : {}) });
 const spec = (fields: object) => fields as core.ServiceSpec;
 
-test("ports that are asked for come before those that are picked", () => {
+test("requested ports are allocated before random ones", () => {
   const bitmap = taken();
   // The first free one would be 30016.
   const plan = planPorts(spec({ type: "NodePort", ports: [port(80), port(443, 30_016)] }), undefined, bitmap, low);

@@ -59,10 +59,10 @@ async function audit(admin: ApiTransport, store: StoreClient, prefix: string) {
 test("a service gets addresses of a range that was added, unless that is not ready", async () => {
   const admin = await apiServer(new MemoryStore(), "/more", { serviceCidr: "10.96.0.0/29" });
   const cidrs = { group: "networking.k8s.io", version: "v1", resource: "servicecidrs" };
-  const asked = (name: string, clusterIP: string) => admin.create<core.Service>(services, service(name, { type: "ClusterIP", clusterIP }));
-  await expect(asked("early", "10.200.0.5")).rejects.toThrow("not in the valid range");
+  const createWithIp = (name: string, clusterIP: string) => admin.create<core.Service>(services, service(name, { type: "ClusterIP", clusterIP }));
+  await expect(createWithIp("early", "10.200.0.5")).rejects.toThrow("not in the valid range");
   const added = await admin.create<networking.ServiceCIDR>(cidrs, { metadata: { name: "more" }, spec: { cidrs: ["10.200.0.0/24"] } });
-  expect((await asked("named", "10.200.0.5")).spec!.clusterIP).toBe("10.200.0.5");
+  expect((await createWithIp("named", "10.200.0.5")).spec!.clusterIP).toBe("10.200.0.5");
   // The cluster's own range has six addresses, and the service kubernetes has one of them.
   const made: string[] = [];
   for (let i = 0; i < 7; i++)
@@ -70,10 +70,10 @@ test("a service gets addresses of a range that was added, unless that is not rea
   expect(made.filter((ip) => ip.startsWith("10.200.0."))).toHaveLength(2);
   const conditions = [{ type: "Ready", status: "False", reason: "Terminating", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" }];
   await admin.update({ ...cidrs, name: "more", subresource: "status" }, { ...added, status: { conditions } });
-  await expect(asked("late", "10.200.0.9")).rejects.toThrow("not in the valid range");
+  await expect(createWithIp("late", "10.200.0.9")).rejects.toThrow("not in the valid range");
 });
 
-/** Every address and port has one service, and what is taken is what services have. */
+/** Checks that every address and port has one Service, and that the allocations match the Services. */
 async function expectNoDuplicates(admin: ApiTransport, store: StoreClient, prefix: string): Promise<void> {
   const { ports, ips, portsTaken, ipsTaken } = await audit(admin, store, prefix);
   expect(new Set(ports).size).toBe(ports.length);
@@ -136,7 +136,7 @@ function suite(makeStore: () => StoreClient): void {
     expect(await audit(admins[0]!, store, at)).toEqual({ ports: [], ips: ["10.96.0.1"], portsTaken: [], ipsTaken: ["10.96.0.1"] });
   }, 60_000);
 
-  test("a port and an address can be had again as soon as the deletion is answered, at another server too", async () => {
+  test("a port and an address can be reused as soon as the deletion returns, also at another server", async () => {
     const [store, at] = [makeStore(), prefix()];
     const admins = await Promise.all([0, 1].map(() => apiServer(store, at)));
     for (let i = 0; i < 10; i++) {
@@ -148,7 +148,7 @@ function suite(makeStore: () => StoreClient): void {
   });
 }
 
-describe("on a store of our own", () => {
+describe("on kubun's etcd", () => {
   suite(() => new MemoryStore());
 
   test("ports in kube-apiserver's bitmap stay allocated", async () => {
@@ -186,7 +186,7 @@ describe("on a store of our own", () => {
     expect((await audit(admin, store, at)).portsTaken).toEqual([30_009]);
   });
 
-  test("a port without a service is given back by the third repair in a row, and by none before", async () => {
+  test("a leaked port is released by the third consecutive repair, and not before", async () => {
     const json = { decode: () => ({ metadata: {} }), encode: () => undefined };
     const storage = new Storage(new MemoryStore(), "/registry", json);
     const used = new Set([30_001]);
@@ -210,7 +210,7 @@ describe("on a store of our own", () => {
     expect(await taken()).toEqual([30_001, 30_003]);
   });
 
-  test("in upstream's form the list of ports is a RangeAllocation in protobuf, which servers of either form go on with", async () => {
+  test("in protobuf, the port bitmap is upstream's RangeAllocation, which servers with either encoding can update", async () => {
     const [store, at] = [new MemoryStore(), "/registry"];
     const one = await apiServer(store, at, { storageMediaType: "application/vnd.kubernetes.protobuf" });
     await one.create(services, service("a", { ports: [{ port: 80, nodePort: 30_009 }] }));

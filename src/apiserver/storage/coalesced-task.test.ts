@@ -13,7 +13,7 @@ test("calls that come while the work runs share one run that begins after them",
   runs[0]!.resolve(1);
   expect(await first).toBe(1);
   expect(runs).toHaveLength(2);
-  // The second run has begun: who comes now needs a third.
+  // The second run has begun, so a new call needs a third.
   const last = shared.call();
   runs[1]!.reject(new Error("no"));
   for (const call of later) expect(call).rejects.toThrow("no");

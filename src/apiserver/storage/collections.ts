@@ -10,7 +10,7 @@ import { WatchCache } from "./watch-cache.ts";
 
 const log = logger("kube-apiserver");
 /** Milliseconds between evictions of old history. */
-const TIDY_INTERVAL = 30_000;
+const EVICTION_INTERVAL = 30_000;
 
 /** The storage operations that collections need. */
 export interface Source {
@@ -39,7 +39,7 @@ export class Collections {
   /** This process's in-flight writes, by key below #prefix. Their events need no decoding. */
   readonly #sent = new Map<string, Uint8Array>();
   #loaded: Promise<number> | undefined;
-  #tidied = 0;
+  #lastEviction = 0;
 
   constructor(source: Source, prefix: string, codec: Codec) {
     this.#source = source;
@@ -218,8 +218,8 @@ export class Collections {
   /** Evicts old history, including that of idle collections. */
   tidy(): void {
     const now = performance.now();
-    if (now - this.#tidied < TIDY_INTERVAL) return;
-    this.#tidied = now;
+    if (now - this.#lastEviction < EVICTION_INTERVAL) return;
+    this.#lastEviction = now;
     for (const bucket of this.#buckets.values()) {
       bucket.expire(now);
       bucket.slim(now);

@@ -5,7 +5,7 @@ import { Compactor } from "./compactor.ts";
 const key = Buffer.from("/registry/a");
 const put = (store: MemoryStore) => store.txn([], [{ type: "put", key, value: Buffer.from("x") }]);
 
-test("history goes one round after it was made", async () => {
+test("history is compacted one round after it was written", async () => {
   const store = new MemoryStore();
   const compactor = new Compactor(store);
   const first = (await put(store)).revision;
@@ -17,7 +17,7 @@ test("history goes one round after it was made", async () => {
   expect((await store.range(key)).kvs).toHaveLength(1);
 });
 
-test("of two servers one compacts in a round", async () => {
+test("only one of two servers compacts in each round", async () => {
   const store = new MemoryStore();
   const compacted: number[] = [];
   const compact = store.compact.bind(store);

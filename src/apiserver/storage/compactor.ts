@@ -8,7 +8,7 @@ const key = Buffer.from("compact_rev_key");
 /** When the last round was, in milliseconds since 1970. Upstream has no such key. */
 const timeKey = Buffer.from("kubun_compact_time");
 const DEFAULT_INTERVAL = 300_000;
-/** Milliseconds in which watchers catch up after a start, before any history goes. */
+/** Milliseconds for watchers to catch up after a start, before any history is compacted. */
 const SETTLE = 20_000;
 
 export class Compactor {

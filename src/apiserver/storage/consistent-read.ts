@@ -144,12 +144,12 @@ export class ConsistentReader {
   /** Queries the keys that changed since the cache's revision. Concurrent callers share a query. */
   #changes(part: Part): Promise<RangeResult> {
     const name = Buffer.from(part.key).toString("latin1");
-    let look = this.#changeQueries.get(name);
-    if (!look) {
-      look = new CoalescedTask(() => this.#feed.range(part.key, { end: part.end, keysOnly: true, minModRevision: this.#revision + 1 }));
-      this.#changeQueries.set(name, look);
+    let query = this.#changeQueries.get(name);
+    if (!query) {
+      query = new CoalescedTask(() => this.#feed.range(part.key, { end: part.end, keysOnly: true, minModRevision: this.#revision + 1 }));
+      this.#changeQueries.set(name, query);
     }
-    return look.call();
+    return query.call();
   }
 
   async #wait(revision: number, due: () => boolean, go?: () => void): Promise<void> {

@@ -36,11 +36,11 @@ function slow(store: MemoryStore, gates: { range?: Gate; watch?: Gate }): StoreC
     return answer;
   };
   way.watch = (key, options, handler) => {
-    let told = Promise.resolve();
+    let delivered = Promise.resolve();
     const inOrder =
       <A extends unknown[]>(tell: (...args: A) => void) =>
       (...args: A) => {
-        told = told.then(() => gates.watch?.opened).then(() => tell(...args));
+        delivered = delivered.then(() => gates.watch?.opened).then(() => tell(...args));
       };
     const { progress = () => {} } = handler;
     const closed = () => {};
@@ -65,8 +65,8 @@ for (const late of ["range", "watch"] as const)
     for (const name of ["a", "b", "c"]) await put(name);
     if (late === "range") gates.range = held;
     const ours = reader.addBucket("example.com/widgets");
-    const told: string[] = [];
-    ours.listen(({ type, entry }) => told.push(`${type} ${entry.key}`));
+    const delivered: string[] = [];
+    ours.listen(({ type, entry }) => delivered.push(`${type} ${entry.key}`));
     await put("d");
     await drop("a");
     held.open();
@@ -74,7 +74,7 @@ for (const late of ["range", "watch"] as const)
     await reader.whole();
     expect(ours.all().map((e) => [e.key, e.revision])).toEqual(theirs.all().map((e) => [e.key, e.revision]));
     // Listeners get only the changes after the snapshot.
-    expect(told).toEqual(["ADDED d", "DELETED a"]);
+    expect(delivered).toEqual(["ADDED d", "DELETED a"]);
     // A watch can begin where a list has ended.
     expect(ours.after(reader.revision)).toEqual([]);
   });
@@ -91,7 +91,7 @@ test("rejects if the store cannot be read, and can be added again", async () => 
   await storage.joined(storage.addBucket("example.com/widgets"));
 });
 
-test("one value that can't be read keeps no other from being served", async () => {
+test("one unreadable value does not keep the others from being served", async () => {
   const store = new MemoryStore();
   const put = (name: string, value: string) =>
     store.txn([], [{ type: "put", key: Buffer.from(`/registry/widgets/${name}`), value: Buffer.from(value) }]);

@@ -6,7 +6,7 @@ import { Row, Rows } from "./rows.ts";
 const row = (key: string) => new Row(key, new Entry(key, 1, { metadata: {} }));
 const keyOf = (n: number) => String(n).padStart(4, "0");
 
-test("rows stay in order and are counted, whatever comes and goes", () => {
+test("rows stay sorted and counted after any inserts and deletes", () => {
   const some = fc.array(fc.record({ key: fc.nat(1500), gone: fc.boolean() }), { maxLength: 1000 });
   fc.assert(
     fc.property(some, fc.nat(1500), fc.nat(1500), fc.boolean(), (steps, from, end, ordered) => {

@@ -75,7 +75,7 @@ test("concurrent gets share one range request, and see earlier writes", async ()
   expect(await storage.get(bucket, "d")).toBeUndefined();
 });
 
-test("an object shares what is equal with its last revision, and a new one with the one before it", async () => {
+test("an object shares equal parts with its last revision, and a new object with the previous one", async () => {
   const { storage, bucket } = await remote();
   const thing = (name: string, image: string, phase: string) => ({ metadata: { name }, spec: { image }, status: { phase } });
   const a = await storage.create(bucket, "a", thing("a", "web", "Pending"));

@@ -18,8 +18,8 @@ const schema = messageSchema("k8s.io.api.core.v1.ConfigMap");
 test("a change reaches only the listeners for its namespace and its old and new node", () => {
   const b = bucket();
   b.reset([new Entry("a/x", 1, pod("a", "x", "n1", 1))], 1);
-  const heard: string[] = [];
-  const listen = (what: string, concern: ChangeFilter) => b.listen((c) => heard.push(`${what} ${c.type}`), concern);
+  const received: string[] = [];
+  const listen = (what: string, concern: ChangeFilter) => b.listen((c) => received.push(`${what} ${c.type}`), concern);
   for (const namespace of ["a", "b"]) {
     listen(`in ${namespace}`, { namespace });
     for (const node of ["n1", "n2", "n3"]) listen(`on ${node} in ${namespace}`, { namespace, trait: on(node) });
@@ -27,7 +27,7 @@ test("a change reaches only the listeners for its namespace and its old and new 
   for (const node of ["n1", "n2", "n3"]) listen(`on ${node}`, { trait: on(node) });
   listen("all", {});
   b.apply("a/x", 2, pod("a", "x", "n2", 2), 0);
-  expect(heard.sort()).toEqual([
+  expect(received.sort()).toEqual([
     "all MODIFIED",
     "in a MODIFIED",
     "on n1 MODIFIED",
@@ -48,7 +48,7 @@ test("a deletion carries the last state under its own revision", () => {
 });
 
 describe("history", () => {
-  test("gives the changes after a revision, and says when it no longer can", () => {
+  test("returns the changes after a revision, and reports when they have been evicted", () => {
     const b = bucket();
     b.reset([], 10);
     for (let rv = 11; rv <= 20; rv++) b.apply(`a/p${rv}`, rv, pod("a", `p${rv}`, "n", rv), 0);

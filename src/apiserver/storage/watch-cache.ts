@@ -49,7 +49,7 @@ export class WatchCache {
   /** Every change after this revision is in the ring. */
   #since = 0;
   #generation = 0;
-  #looked = 0;
+  #scanned = 0;
   #now = 0;
   #aged = 0;
 
@@ -70,7 +70,7 @@ export class WatchCache {
 
   /** The number of objects that visit() has scanned. */
   get looked(): number {
-    return this.#looked;
+    return this.#scanned;
   }
 
   get(key: string): Entry | undefined {
@@ -112,16 +112,16 @@ export class WatchCache {
   /** Visits entries in key order until `visit` returns false. The revision must be within the history. */
   visit({ traits = [], revision, ...span }: Part, visit: (entry: Entry) => boolean | void): void {
     let rows = this.#sorted;
-    let least = traits.length > 0 ? rows.count(span) : 0;
+    let fewest = traits.length > 0 ? rows.count(span) : 0;
     for (const trait of traits) {
       const found = this.#lookups.find(trait, this.#rows.values(), this.#now);
       const count = found.count(span);
-      if (count >= least) continue;
+      if (count >= fewest) continue;
       rows = found;
-      least = count;
+      fewest = count;
     }
     rows.visit(span, (row) => {
-      this.#looked++;
+      this.#scanned++;
       const entry = revision === undefined ? row.entry : row.at(revision);
       return entry ? visit(entry) : true;
     });

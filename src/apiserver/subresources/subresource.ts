@@ -5,7 +5,7 @@ import type { Entry } from "../storage/entry.ts";
 
 export const whole = (entry: Entry): Entry => entry;
 
-/** Everything but what `take` copies stays as it was. */
+/** Keeps everything unchanged except what `take` copies. */
 export function only<T extends KubeObject>(
   take: (next: T, old: T, gates: FeatureGates) => Partial<T>,
 ): (next: T, old: T, gates: FeatureGates) => void {

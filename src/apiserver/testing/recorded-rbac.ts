@@ -1,4 +1,4 @@
-// The questions that auth/testdata/upstream-rbac.txt has upstream's answers to.
+// The requests for which auth/testdata/upstream-rbac.txt records upstream's decisions.
 import type { UserInfo } from "../model/request.ts";
 
 export const recordedVerbs = "get list watch create update patch delete deletecollection impersonate bind escalate approve".split(" ");

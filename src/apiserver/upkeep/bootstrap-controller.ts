@@ -1,4 +1,5 @@
-// Periodically reconciles the API server's own objects, and recreates them if they are deleted.
+// Periodically reconciles the API server's own objects, and recreates them if they are deleted. Upstream does this in
+// post-start hooks and its bootstrap controller.
 // Upstream does this in post-start hooks and its bootstrap controller.
 import { logger } from "../../platform/log.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";

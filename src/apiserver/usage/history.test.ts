@@ -21,7 +21,7 @@ describe("usage", () => {
     expect(podUsages(history).get("ns/p")!.get("c")).toEqual({ time: AT + 1015 * SECOND, window: 15 * SECOND, cpu: 0.2, memory: 7 });
   });
 
-  test("of a container that is seen for the first time is there once it is ten seconds old, since its start", () => {
+  test("of a new container is reported once it is ten seconds old, measured from its start", () => {
     expect(cpuOf(after({ "ns/p/c": point(9, 9) }))).toBeUndefined();
     expect(cpuOf(after({ "ns/p/c": point(10, 5) }))).toBe(0.5);
     expect(cpuOf(after({ "ns/p/c": point(3600, 5) }))).toBeUndefined();
@@ -37,7 +37,7 @@ describe("usage", () => {
     expect(cpuOf(after(first, next, next))).toBe(0.1);
   });
 
-  test("of a pod is there when all of its containers have one", () => {
+  test("of a pod is reported when all of its containers have one", () => {
     const old = { "ns/p/c": point(1000, 5), "ns/q/c": point(1000, 5) };
     const later = { "ns/p/c": point(1010, 6), "ns/q/c": point(1010, 6), "ns/p/late": point(1010, 1, { start: AT + 1005 * SECOND }) };
     expect([...podUsages(after(old, later)).keys()]).toEqual(["ns/q"]);

@@ -45,7 +45,7 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
   let firstAsked = 0;
   const k = (...args: string[]) => s.kubectl(args);
   const fails = (...args: string[]) => s.kubectl(args, { fails: true });
-  /** Millicores are shown rounded up, and what time it took to answer shifts them a little. */
+  /** Millicores are rounded up, and the response's latency shifts them a little. */
   const rows = (text: string) =>
     text
       .trim()

@@ -28,7 +28,7 @@ type ApiVersion = (typeof apiVersions)[number];
 type InAnyVersion<T> = Omit<T, "apiVersion"> & { apiVersion: ApiVersion };
 /** Milliseconds per kubelet. A list of all nodes waits for the slowest. */
 const SCRAPE_TIMEOUT = 5000;
-/** What the cache has is new enough for averages. */
+/** Cached objects are recent enough for averages. */
 const CACHED = "0";
 
 /** Reads the counters of a node's kubelet. */

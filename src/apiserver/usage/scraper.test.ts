@@ -6,40 +6,40 @@ import { Scraper } from "./scraper.ts";
 function nodeWith({ started = -3_600_000, answers = true } = {}) {
   let now = 1_700_000_000_000;
   const start = now + started;
-  const looks: number[] = [];
+  const scrapes: number[] = [];
   const read = async () => {
-    looks.push(now);
+    scrapes.push(now);
     return answers ? new Map([["ns/p/c", { start, time: now, cpu: (now - start) / 2000, memory: 1 }]]) : undefined;
   };
   const pass = async (milliseconds: number) => {
     now += milliseconds;
   };
-  const asked = new Scraper(read, { now: () => now, delay: pass });
+  const onDemand = new Scraper(read, { now: () => now, delay: pass });
   const window = async () =>
-    podUsages((await asked.of("n")) ?? new Map())
+    podUsages((await onDemand.of("n")) ?? new Map())
       .get("ns/p")
       ?.get("c")?.window;
-  return { looks, pass, window };
+  return { scrapes, pass, window };
 }
 
 describe("scrapes of a node", () => {
   test("run twice for the first request, and once more after 15 seconds", async () => {
-    const { looks, pass, window } = nodeWith();
+    const { scrapes, pass, window } = nodeWith();
     expect(await Promise.all([window(), window()])).toEqual([1000, 1000]);
     await pass(14_999);
     expect(await window()).toBe(1000);
-    expect(looks).toHaveLength(2);
+    expect(scrapes).toHaveLength(2);
     await pass(1);
     expect(await window()).toBe(15_000);
-    expect(looks).toHaveLength(3);
+    expect(scrapes).toHaveLength(3);
   });
 
   test("start over after a minute without requests", async () => {
-    const { looks, pass, window } = nodeWith();
+    const { scrapes, pass, window } = nodeWith();
     await window();
     await pass(60_001);
     expect(await window()).toBe(1000);
-    expect(looks).toHaveLength(4);
+    expect(scrapes).toHaveLength(4);
   });
 
   test("come as soon as a young container is old enough", async () => {
@@ -52,11 +52,11 @@ describe("scrapes of a node", () => {
   });
 
   test("are not retried immediately after a failure", async () => {
-    const { looks, pass, window } = nodeWith({ answers: false });
+    const { scrapes, pass, window } = nodeWith({ answers: false });
     for (let i = 0; i < 3; i++) expect(await window()).toBeUndefined();
-    expect(looks).toHaveLength(1);
+    expect(scrapes).toHaveLength(1);
     await pass(15_000);
     await window();
-    expect(looks).toHaveLength(2);
+    expect(scrapes).toHaveLength(2);
   });
 });

@@ -173,7 +173,7 @@ function suite(): void {
     expect((await admin.get<apps.Deployment>(target)).metadata.generation).toBe(2);
   });
 
-  test("a pod goes at once before it runs, and with grace after that", async () => {
+  test("a pod is deleted at once before it runs, and with a grace period afterwards", async () => {
     const { admin } = await server();
     await admin.create({ group: "", version: "v1", resource: "serviceaccounts", namespace: "default" }, { metadata: { name: "default" } });
     const pod = { metadata: { name: "p" }, spec: template.spec };
@@ -239,7 +239,7 @@ function suite(): void {
     expect(Object.keys(found.data ?? {})).toHaveLength(20);
   });
 
-  test("a user without rights is refused in upstream's words", async () => {
+  test("a user without permissions is denied with upstream's message", async () => {
     const { api } = await server();
     const jane = api.transport({ name: "jane", groups: ["system:authenticated"] });
     const error = await failure(jane.list(pods));

@@ -8,7 +8,7 @@ let server: Bun.Server<undefined>;
 let caBundle: string;
 /** The server's own certificate. */
 let pinned: string;
-const asked: string[] = [];
+const received: string[] = [];
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
@@ -22,7 +22,7 @@ beforeAll(async () => {
     tls: { cert, key },
     fetch(request) {
       const { pathname, search } = new URL(request.url);
-      asked.push(pathname + search);
+      received.push(pathname + search);
       return pathname === "/no" ? new Response("not today\n", { status: 500 }) : Response.json({ fine: true });
     },
   });
@@ -51,7 +51,7 @@ const service = { namespace: "tools", name: "hook", path: "/convert" };
 
 test("a Service's webhook is called at a ready endpoint, and verified against the Service's name", async () => {
   expect(await callWebhook(collections(), { service, caBundle }, {}, 30)).toEqual({ fine: true });
-  expect(asked).toEqual(["/convert?timeout=30s"]);
+  expect(received).toEqual(["/convert?timeout=30s"]);
   // The certificate is for the Service and for no address.
   const url = `https://127.0.0.1:${server.port}/convert`;
   await expect(callWebhook(collections(), { url, caBundle }, {}, 30)).rejects.toThrow(

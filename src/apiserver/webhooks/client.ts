@@ -39,10 +39,10 @@ export async function callWebhook(collections: Collections, address: WebhookAddr
   const named = url ?? `https://${service!.name}.${service!.namespace}.svc:${service!.port ?? 443}${withSlash(service!.path)}`;
   const ca = Buffer.from(caBundle, "base64").toString().trim();
   const shown = `Post "${named}${named.includes("?") ? "&" : "?"}timeout=${seconds}s"`;
-  const asked = new URL(named);
-  asked.searchParams.set("timeout", `${seconds}s`);
+  const requestUrl = new URL(named);
+  requestUrl.searchParams.set("timeout", `${seconds}s`);
   const endpoint = service && (await endpointOf(collections, service));
-  const target = endpoint ? endpoint.origin + asked.pathname + asked.search : asked;
+  const target = endpoint ? endpoint.origin + requestUrl.pathname + requestUrl.search : requestUrl;
   const tls = { ...trusting(ca), ...(endpoint ? { serverName: endpoint.serverName } : {}) };
   let response: Response;
   try {

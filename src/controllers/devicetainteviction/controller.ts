@@ -95,7 +95,7 @@ class DeviceTaintEviction implements Controller {
     const evictsForExtendedResources = this.#ctx.gates.has("EvictForExtendedResources");
     return {
       rules,
-      // Whoever can write a claim's status can name any UID in it.
+      // Any client that can write a claim's status can name any UID in it.
       claimsOf: ({ metadata, status }) =>
         this.#claims.lister
           .byIndex(BY_CONSUMER, metadata.uid!)

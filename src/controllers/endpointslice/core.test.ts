@@ -64,7 +64,7 @@ const endpointsOf = (s: Slice) => s.endpoints ?? [];
 const reconcile = (s: coreV1.Service, pods: coreV1.Pod[], slices: Slice[] = [], limit = 100) =>
   reconcileSlices({ service: s, pods, slices, node, limit });
 
-test("a slice says of each pod whether it is ready, serving and terminating", () => {
+test("a slice reports whether each pod is ready, serving and terminating", () => {
   const pods = [
     pod("1"),
     pod("2", { ready: false }),

@@ -232,7 +232,7 @@ test("a successPolicy over billions of indexes is evaluated without expanding th
 describe("failures", () => {
   const rule = (action: batchV1.PodFailurePolicyAction, values: number[]) => ({ action, onExitCodes: { operator: "In" as const, values } });
 
-  test("end the Job by podFailurePolicy, or do not count", () => {
+  test("end the Job by podFailurePolicy, or are ignored", () => {
     const disrupted = { action: "Ignore" as const, onPodConditions: [{ type: "DisruptionTarget" as const }] };
     const spec = { backoffLimit: 0, podFailurePolicy: { rules: [disrupted, rule("Ignore", [7]), rule("FailJob", [42])] } };
     const c = new Cluster(spec).end("j-0", "Failed", 7);

@@ -61,9 +61,9 @@ describe("of two pods the first to be deleted is the one", () => {
 
   test("whose node has more related pods", () => {
     const alone = pod("a", { readyFor: 10, node: "n2" });
-    const crowded = pod("b", { readyFor: 10, node: "n1" });
+    const colocated = pod("b", { readyFor: 10, node: "n1" });
     const relatedPod = pod("c", { readyFor: 10, node: "n1" });
-    expect(podsToDelete([alone, crowded], [alone, crowded, relatedPod], 1, now)).toEqual([crowded]);
+    expect(podsToDelete([alone, colocated], [alone, colocated, relatedPod], 1, now)).toEqual([colocated]);
   });
 });
 

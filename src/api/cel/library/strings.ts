@@ -78,7 +78,7 @@ const searchCost = cost(
 );
 const sameSizeCost = cost((s) => ({ cost: scale(s.of(0), CHARACTER), size: s.of(0) }));
 
-/** How long a text can be after parts of it were replaced. */
+/** The maximum length of a string after replacements. */
 function replaced(s: Sizes): Range {
   const [text, from, to] = [s.of(0), s.of(1), s.of(2)];
   const bound = (length: number, part: number, by: number, keeps: boolean) =>
@@ -149,7 +149,7 @@ export const strings: Functions = {
 /** A name as a part of a JSON pointer (RFC 6901). */
 const escapeKey = (key: string): string => key.replaceAll("~", "~0").replaceAll("/", "~1");
 
-/** Only for mutations. */
+/** Available only in mutating policies. */
 export const jsonPatch: Functions = {
   "jsonpatch.escapeKey": [global("string_jsonpatch_escapeKey_string", [stringType], stringType, escapeKey, reads())],
 };

@@ -35,7 +35,7 @@ const RFC3339 = /^(\d{4}-\d\d-\d\d)[Tt](\d\d:\d\d:\d\d)(?:\.(\d+))?([Zz]|[+-]\d\
 export function parseTimestamp(text: string): Timestamp {
   const m = RFC3339.exec(text);
   const millis = m ? Date.parse(`${m[1]}T${m[2]}${m[4]!.toUpperCase()}`) : Number.NaN;
-  // JavaScript takes 30 February for 2 March.
+  // JavaScript would parse 30 February as 2 March.
   const real = m && !Number.isNaN(millis) && new Date(`${m[1]}T00:00:00Z`).toISOString().startsWith(m[1]!);
   if (!real) throw new CelError(`parsing time ${JSON.stringify(text)} as "2006-01-02T15:04:05Z07:00": cannot parse`);
   return inRange(BigInt(millis) * 1_000_000n + BigInt((m[3] ?? "").slice(0, 9).padEnd(9, "0")), fixedOffset(m[4]!));

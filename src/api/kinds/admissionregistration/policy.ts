@@ -1,4 +1,4 @@
-// What validating and mutating policies have in common.
+// Rules shared by validating and mutating admission policies.
 import type { ParamKind, ParamRef } from "../../gen/admissionregistration/v1.ts";
 import type { LabelSelector } from "../../gen/meta/v1.ts";
 import type { KubeObject } from "../../object.ts";

@@ -1,4 +1,4 @@
-// What validating and mutating webhooks have in common.
+// Rules shared by validating and mutating webhook configurations.
 import type * as admission from "../../gen/admissionregistration/v1.ts";
 import { age, ageColumn, name, nameColumn, number, type Printer } from "../../printers/column.ts";
 
@@ -17,7 +17,7 @@ export const webhookTable: Printer<admission.ValidatingWebhookConfiguration | ad
   cells: (c) => [name(c), c.webhooks?.length ?? 0, age(c)],
 };
 
-/** What policies and their bindings match. */
+/** Defaults the match resources of policies and their bindings. */
 export function matchDefaults(match: admission.MatchResources | undefined): void {
   if (!match) return;
   match.matchPolicy ??= "Equivalent";

@@ -57,9 +57,9 @@ export const event: Rules<core.Event> = {
       ["reason", 128],
       ["message", 1024],
     ] as const) {
-      const said = e[key] ?? "";
-      if (!said && key !== "message") errors.required(key);
-      if (said.length > max) errors.invalid(key, "", `can have at most ${max} characters`);
+      const fieldValue = e[key] ?? "";
+      if (!fieldValue && key !== "message") errors.required(key);
+      if (fieldValue.length > max) errors.invalid(key, "", `can have at most ${max} characters`);
     }
   },
   table: {

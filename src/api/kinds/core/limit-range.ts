@@ -38,15 +38,15 @@ function checkItem(item: core.LimitRangeItem, at: string, errors: Errors): void 
       if (low !== undefined && high !== undefined && compareQuantity(low, high) > 0)
         errors.invalid(`${at}.${field}[${name}]`, value, `${lowName} value ${low} is greater than ${highName} value ${high}`);
     };
-    const [least, most] = [min?.[name], max?.[name]];
+    const [least, maxRatio] = [min?.[name], max?.[name]];
     const [asked, allowed] = isPod ? [] : [request?.[name], limit?.[name]];
-    inOrder(least, "min", most, "max", "min");
+    inOrder(least, "min", maxRatio, "max", "min");
     inOrder(least, "min", asked, "default request", "defaultRequest", asked);
-    inOrder(asked, "default request", most, "max", "defaultRequest");
+    inOrder(asked, "default request", maxRatio, "max", "defaultRequest");
     inOrder(asked, "default request", allowed, "default limit", "defaultRequest");
     inOrder(least, "min", allowed, "default", "default");
-    inOrder(allowed, "default", most, "max", "default");
-    checkRatio(ratio?.[name], least, most, `${at}.maxLimitRequestRatio[${name}]`, errors);
+    inOrder(allowed, "default", maxRatio, "max", "default");
+    checkRatio(ratio?.[name], least, maxRatio, `${at}.maxLimitRequestRatio[${name}]`, errors);
     if (!mayOvercommit(name) && allowed !== undefined && asked !== undefined && compareQuantity(allowed, asked) !== 0)
       errors.invalid(
         `${at}.defaultRequest[${name}]`,
@@ -60,8 +60,8 @@ function checkRatio(ratio: Amount, min: Amount, max: Amount, at: string, errors:
   if (ratio === undefined) return;
   if (compareQuantity(ratio, "1") < 0) errors.invalid(at, ratio, `ratio ${ratio} is less than 1`);
   if (min === undefined || max === undefined) return;
-  const most = toMilli(max) / toMilli(min);
-  if (toMilli(ratio) / 1000 > most) errors.invalid(at, ratio, `ratio ${ratio} is greater than max/min = ${most.toFixed(6)}`);
+  const maxRatio = toMilli(max) / toMilli(min);
+  if (toMilli(ratio) / 1000 > maxRatio) errors.invalid(at, ratio, `ratio ${ratio} is greater than max/min = ${maxRatio.toFixed(6)}`);
 }
 
 export const limitRange: Rules<core.LimitRange> = {

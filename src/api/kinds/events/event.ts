@@ -41,7 +41,7 @@ export const event: Rules<events.Event> = {
       if (e.series && !e.series.lastObservedTime) errors.required("series.lastObservedTime");
     }
     if (old) {
-      // Events of the core group may be without some of them.
+      // Events of the core group may lack some of these fields.
       for (const [key, field] of Object.entries(fixed))
         if (!deepEqual(e[key as keyof typeof fixed] || undefined, old[key as keyof typeof fixed] || undefined))
           errors.invalid(field, e[key as keyof typeof fixed], IMMUTABLE);

@@ -39,9 +39,9 @@ export interface KindInfo {
 
 /** The per-kind switches of upstream's strategies and storage (pkg/registry). */
 export interface Traits {
-  /** Answered by a function, and never stored. */
+  /** The resource is computed on request, and never stored. */
   readonly virtual: boolean;
-  /** DELETE of a collection is a verb. */
+  /** The resource supports deletecollection. */
   readonly deleteCollection: boolean;
   /** PUT of an absent object creates it. */
   readonly createOnUpdate: boolean;
@@ -53,7 +53,7 @@ export interface Traits {
   readonly dependents: "Background" | "Orphan" | "None";
   /** The warning for a deletion that orphans dependents by default. */
   readonly orphansWarning?: string;
-  /** What a status update leaves as it was, besides the spec. */
+  /** The fields that a status update preserves, besides the spec. */
   readonly statusKeeps?: "labels" | "metadata";
   /** status is part of an ordinary write, although there is a subresource. */
   readonly statusWithSpec: boolean;
@@ -69,17 +69,20 @@ export interface Traits {
   readonly generationCountsEmpty?: true;
   /** metadata.generation is counted only from this version on. */
   readonly generationSince?: KubernetesVersion;
-  /** By subresource, "" for the object itself: the fields that a write does not come to manage, unless those are the spec or the status. */
+  /**
+   * The fields that a write does not take ownership of, by subresource ("" for the object itself). Defaults to the spec
+   * or the status.
+   */
   readonly resetFields?: Readonly<Record<string, readonly string[]>>;
   /** Its objects are deleted after --event-ttl. */
   readonly expires?: true;
   /** Objects are stored as JSON, regardless of the storage media type. */
   readonly storedAsJson: boolean;
-  /** It is served only while this is on. */
+  /** The feature gate without which the kind is not served. */
   readonly gate?: Feature;
   /** The Kubernetes version from which `storageVersion` no longer applies, and the stable version is stored. */
   readonly storageVersionUntil?: KubernetesVersion;
-  /** What upstream warns of when the resource is used. */
+  /** Upstream's deprecation warning for the resource. */
   readonly deprecated?: string;
 }
 
@@ -113,11 +116,11 @@ export interface Rules<T> extends Partial<Traits> {
   readonly nameErrors?: (name: string, gates: FeatureGates) => string[];
   /** Fields that an update cannot change. */
   readonly immutable?: readonly FieldOf<T>[];
-  /** What field selectors can name besides metadata.name and metadata.namespace. */
+  /** The fields that selectors can name, besides metadata.name and metadata.namespace. */
   readonly fields?: Readonly<Record<string, (object: T) => string | undefined>>;
   /** Fields that are indexed for lists and watches. */
   readonly indexes?: readonly string[];
-  /** What its pods are made from. */
+  /** Returns the template of the kind's pods. */
   podTemplate?(object: T): core.PodTemplateSpec | undefined;
   /** For a kind that counts the changes of its template apart from its generation. */
   templateGeneration?(object: T): string | undefined;
@@ -127,7 +130,7 @@ export interface Rules<T> extends Partial<Traits> {
   validate?: Validator<T>;
   /** Warnings for a valid object. Those for pod templates are added automatically. */
   warnings?(object: T, old: T | undefined, gates: FeatureGates): readonly string[];
-  /** The same for a write of the status. */
+  /** Warnings for a status update. */
   statusWarnings?(object: T): readonly string[];
   /** The table for `kubectl get`. Defaults to name and age. */
   readonly table?: Printer<T>;
@@ -141,7 +144,7 @@ export interface Kind extends KindInfo, Traits {
   readonly storedAs?: Kind;
   /** The CRD of a custom kind. */
   readonly definition?: CustomResourceDefinition;
-  /** Of a custom kind: another of its versions, served or not. */
+  /** For a custom kind, returns another of its versions, served or not. */
   readonly inVersion?: (version: string) => Kind | undefined;
   readonly collection: string;
   readonly generation?: Counted<string>;
@@ -201,7 +204,7 @@ export function storageVersionOf(kind: Kind, version: KubernetesVersion): string
 export const kindIn = (version: KubernetesVersion, kind: Kind): Kind =>
   kind.statusSince && existsIn(version, { since: kind.statusSince }) ? { ...kind, subresources: [...kind.subresources, "status"] } : kind;
 
-/** A kind out of its names and rules. */
+/** Builds a kind from its names and rules. */
 export function makeKind(info: KindInfo, rules: AnyRules = {}): Kind {
   const { deleteCollection = true } = rules;
   return {

@@ -37,7 +37,7 @@ export const resourceClaims: Evaluator<resource.ResourceClaim> = {
   mayGrow: (_next, _old, subresource) => !subresource,
 };
 
-/** What it takes to count a claim's devices as extended resources too (DRAExtendedResource). */
+/** The lookups needed to count a claim's devices as extended resources too (DRAExtendedResource). */
 export interface DeviceLookup {
   classes(): readonly resource.DeviceClass[];
   pods(namespace: string | undefined): readonly core.Pod[];
@@ -46,7 +46,7 @@ export interface DeviceLookup {
 
 const ownerOf = ({ metadata }: resource.ResourceClaim): string | undefined => metadata.ownerReferences?.find((o) => o.controller)?.uid;
 
-/** What the pod that the scheduler made this claim for is charged already. One claim of a pod gets that discount. */
+/** The usage already charged to the pod for which the scheduler created this claim. Only one claim of a pod gets that discount. */
 function chargedToPod(claim: resource.ResourceClaim, lookup: DeviceLookup, now: number): Quantities | undefined {
   const { namespace, name, annotations } = claim.metadata;
   if (annotations?.[EXTENDED_CLAIM] !== "true") return undefined;

@@ -74,7 +74,7 @@ export const pods: Evaluator<core.Pod> = {
   missing(limited, { spec }) {
     if (Object.keys({ ...spec.resources?.requests, ...spec.resources?.limits }).some(isPodLevel)) return undefined;
     const containers = [...spec.containers, ...(spec.initContainers ?? [])];
-    const said = limited
+    const required = limited
       .filter((name) => wanted.has(name))
       .sort()
       .flatMap((name) => {
@@ -84,6 +84,6 @@ export const pods: Evaluator<core.Pod> = {
         const silent = containers.filter(({ resources }) => resources?.[field]?.[resource] === undefined).map((c) => c.name);
         return silent.length > 0 ? [`${name} for: ${silent.sort().join(",")}`] : [];
       });
-    return said.length > 0 ? `must specify ${said.join("; ")}` : undefined;
+    return required.length > 0 ? `must specify ${required.join("; ")}` : undefined;
   },
 };

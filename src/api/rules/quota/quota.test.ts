@@ -1,4 +1,4 @@
-// The right answers are those of upstream's evaluators.
+// The expected values are those of upstream's evaluators.
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../../object.ts";
 import { evaluatorOf, type GroupResource, inScopes, limitedBy, listOf } from "./mod.ts";
@@ -74,7 +74,7 @@ test("each limit is about one resource", () => {
   expect(about("example.com/gpu")).toBeUndefined();
 });
 
-test("a pod is in all of a quota's scopes or not in the quota", () => {
+test("a quota covers a pod only if all of its scopes match", () => {
   const term = { topologyKey: "zone", namespaceSelector: {} };
   const affinity = { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 1, podAffinityTerm: term }] } };
   const object = pod({ cpu: "1" }, { priorityClassName: "high", activeDeadlineSeconds: 0, affinity }) as unknown as KubeObject;

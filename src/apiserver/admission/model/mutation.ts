@@ -14,17 +14,17 @@ const INVALID_MANAGED_FIELDS =
 
 /** Tracks which webhooks or policies need reinvocation because the object changed after they ran. */
 export class Round<Who> {
-  #willing = new Set<Who>();
+  #reinvocable = new Set<Who>();
   readonly #wanted = new Set<Who>();
   #left: Fresh | undefined;
 
   /** Marks all reinvocable mutators so far for reinvocation. */
   changed(): void {
-    for (const who of this.#willing) this.#wanted.add(who);
-    this.#willing = new Set();
+    for (const who of this.#reinvocable) this.#wanted.add(who);
+    this.#reinvocable = new Set();
   }
   asked(who: Who, reinvocationPolicy: string | undefined): void {
-    if (reinvocationPolicy === "IfNeeded") this.#willing.add(who);
+    if (reinvocationPolicy === "IfNeeded") this.#reinvocable.add(who);
   }
   isWanted = (who: Who): boolean => this.#wanted.has(who);
   /** Snapshots the object, to detect changes by other plugins between the rounds. */

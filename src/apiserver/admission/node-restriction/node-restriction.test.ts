@@ -25,10 +25,10 @@ const cri = {
 let s: TestApiServer;
 let one: ApiTransport;
 let agent: NodeAgent;
-let mine: core.Pod;
+let ownPod: core.Pod;
 let other: core.Pod;
 
-const said = (answer: Promise<unknown>) =>
+const messageOf = (answer: Promise<unknown>) =>
   answer.then(
     () => "done",
     (e: Error) => e.message,
@@ -45,7 +45,7 @@ beforeAll(async () => {
     const spec = { nodeName, serviceAccountName: account, containers: [{ name: "c", image: "i" }], volumes };
     return (await s.call("POST", "/api/v1/namespaces/team/pods", { metadata: { name }, spec })).body;
   };
-  [mine, other] = [await pod("mine", "one", "robot", "mine"), await pod("other", "two", "foreign", "foreign")];
+  [ownPod, other] = [await pod("mine", "one", "robot", "mine"), await pod("other", "two", "foreign", "foreign")];
   agent = new NodeAgent({
     ...{ transport: one, cri, log, machine: machine(), name: "one", ips: ["192.0.2.1"], labels: {}, taints: [], register: true },
     ...{
@@ -76,23 +76,23 @@ test("a kubelet registers its node and reports its status", async () => {
 
 test("a kubelet reads the objects and tokens that its pods use", async () => {
   const objects = new ObjectCache(one, () => {});
-  expect((await objects.secret(mine, "mine")).metadata.name).toBe("mine");
+  expect((await objects.secret(ownPod, "mine")).metadata.name).toBe("mine");
   await objects.stop();
-  expect(await new TokenManager(one).get(mine, { path: "token" })).toContain(".");
-  expect(await said(one.get({ ...of("secrets"), ...team, name: "foreign" }))).toEndWith(
+  expect(await new TokenManager(one).get(ownPod, { path: "token" })).toContain(".");
+  expect(await messageOf(one.get({ ...of("secrets"), ...team, name: "foreign" }))).toEndWith(
     "no relationship found between node 'one' and this object",
   );
 });
 
 test("a kubelet gets no tokens for other nodes' pods or for unused audiences", async () => {
-  expect(await said(new TokenManager(one).get(other, { path: "token" }))).toContain("no relationship found");
+  expect(await messageOf(new TokenManager(one).get(other, { path: "token" }))).toContain("no relationship found");
   const stolen = { ...other, spec: { ...other.spec, serviceAccountName: "robot" } };
-  expect(await said(new TokenManager(one).get(stolen, { path: "token" }))).toContain("bound to a pod scheduled on a different node");
-  expect(await said(new TokenManager(one).get(mine, { path: "token", audience: "vault" }))).toContain(
+  expect(await messageOf(new TokenManager(one).get(stolen, { path: "token" }))).toContain("bound to a pod scheduled on a different node");
+  expect(await messageOf(new TokenManager(one).get(ownPod, { path: "token", audience: "vault" }))).toContain(
     'audience "vault" not found in pod spec volume, system:node:one is not authorized',
   );
   const unbound = { metadata: {}, spec: { audiences: [] } };
-  expect(await said(one.create({ ...of("serviceaccounts"), ...team, name: "robot", subresource: "token" }, unbound))).toContain(
+  expect(await messageOf(one.create({ ...of("serviceaccounts"), ...team, name: "robot", subresource: "token" }, unbound))).toContain(
     "node requested token not bound to a pod",
   );
 });
@@ -107,22 +107,22 @@ test("a kubelet creates only mirror pods", async () => {
   expect(await mirrors.delete(mirror)).toBe(true);
   const pods = { ...of("pods"), ...team };
   expect(
-    await said(one.create(pods, { metadata: { name: "x" }, spec: { ...file.spec, nodeName: "one", serviceAccountName: "robot" } })),
+    await messageOf(one.create(pods, { metadata: { name: "x" }, spec: { ...file.spec, nodeName: "one", serviceAccountName: "robot" } })),
   ).toContain("can only create mirror pods");
   const reading = { ...mirror, metadata: { ...mirror.metadata, uid: undefined, resourceVersion: undefined } };
   reading.spec = { ...mirror.spec, volumes: [{ name: "v", secret: { secretName: "foreign" } }] };
-  expect(await said(one.create({ ...pods, namespace: "default" }, reading))).toContain("can not create pods that reference secrets");
+  expect(await messageOf(one.create({ ...pods, namespace: "default" }, reading))).toContain("can not create pods that reference secrets");
 });
 
 test("a kubelet updates, evicts and deletes only its own pods", async () => {
   const at = (name: string, subresource?: string) => ({ ...of("pods"), ...team, name, ...(subresource && { subresource }) });
-  expect(await said(one.patch(at("mine", "status"), "merge", { status: { phase: "Running" } }))).toBe("done");
-  expect(await said(one.patch(at("mine", "status"), "merge", { metadata: { labels: { a: "b" } } }))).toContain("cannot update labels");
-  expect(await said(one.patch(at("other", "status"), "merge", { status: { phase: "Failed" } }))).toContain(
+  expect(await messageOf(one.patch(at("mine", "status"), "merge", { status: { phase: "Running" } }))).toBe("done");
+  expect(await messageOf(one.patch(at("mine", "status"), "merge", { metadata: { labels: { a: "b" } } }))).toContain("cannot update labels");
+  expect(await messageOf(one.patch(at("other", "status"), "merge", { status: { phase: "Failed" } }))).toContain(
     "can only update pod status for pods with spec.nodeName set to itself",
   );
-  expect(await said(one.create(at("other", "eviction"), { metadata: {} }))).toContain("node one can only evict pods");
-  expect(await said(one.delete(at("other")))).toContain("can only delete pods with spec.nodeName set to itself");
+  expect(await messageOf(one.create(at("other", "eviction"), { metadata: {} }))).toContain("node one can only evict pods");
+  expect(await messageOf(one.delete(at("other")))).toContain("can only delete pods with spec.nodeName set to itself");
 });
 
 test("a kubelet stops reporting a pod that was recreated on another node", async () => {
@@ -136,7 +136,7 @@ test("a kubelet stops reporting a pod that was recreated on another node", async
 
 test("a kubelet cannot attract pods to its node, or change another node", async () => {
   const node = (name: string) => ({ ...of("nodes"), name });
-  const label = (key: string) => said(one.patch(node("one"), "merge", { metadata: { labels: { [key]: "x" } } }));
+  const label = (key: string) => messageOf(one.patch(node("one"), "merge", { metadata: { labels: { [key]: "x" } } }));
   expect(await label("example.com/rack")).toBe("done");
   expect(await label("topology.kubernetes.io/zone")).toBe("done");
   expect(await label("node.kubernetes.io/pool")).toBe("done");
@@ -144,17 +144,17 @@ test("a kubelet cannot attract pods to its node, or change another node", async 
     "is not allowed to modify labels: node-role.kubernetes.io/control-plane",
   );
   expect(await label("node-restriction.kubernetes.io/secret")).toContain("is not allowed to modify labels");
-  expect(await said(one.patch(node("one"), "merge", { spec: { taints: [] } }))).toContain('node "one" is not allowed to modify taints');
-  expect(await said(one.create(of("nodes"), { metadata: { name: "two" } }))).toContain('node "one" is not allowed to modify node "two"');
+  expect(await messageOf(one.patch(node("one"), "merge", { spec: { taints: [] } }))).toContain('node "one" is not allowed to modify taints');
+  expect(await messageOf(one.create(of("nodes"), { metadata: { name: "two" } }))).toContain('node "one" is not allowed to modify node "two"');
   expect(
-    await said(one.create({ ...of("leases", "coordination.k8s.io"), namespace: "kube-node-lease" }, { metadata: { name: "two" } })),
+    await messageOf(one.create({ ...of("leases", "coordination.k8s.io"), namespace: "kube-node-lease" }, { metadata: { name: "two" } })),
   ).toContain("can only access node lease with the same name as the requesting node");
 });
 
 test("a kubelet requests certificates only in its own name", async () => {
   const ask = async (name: string, subject: string) => {
     const spec = { request: await certificateRequest(subject), signerName: "kubernetes.io/kubelet-serving", usages: ["server auth"] };
-    return said(one.create(of("certificatesigningrequests", "certificates.k8s.io"), { metadata: { name }, spec }));
+    return messageOf(one.create(of("certificatesigningrequests", "certificates.k8s.io"), { metadata: { name }, spec }));
   };
   expect(await ask("own", "CN=system:node:one, O=system:nodes")).toBe("done");
   expect(await ask("foreign", "CN=system:node:two, O=system:nodes")).toContain("can only create a node CSR with CN=system:node:one");
@@ -164,9 +164,9 @@ test("flannel reads all nodes as a user of its own", async () => {
   const flannel = s.api.transport({ name: "system:flannel", groups: ["system:authenticated"] });
   expect((await flannel.list(of("nodes"))).items.length).toBe(1);
   expect(
-    await said(
+    await messageOf(
       flannel.patch({ ...of("nodes"), name: "one", subresource: "status" }, "strategic", { metadata: { annotations: { a: "b" } } }),
     ),
   ).toBe("done");
-  expect(await said(one.list(of("nodes")))).toContain("node 'one' cannot read all nodes, only its own Node object");
+  expect(await messageOf(one.list(of("nodes")))).toContain("node 'one' cannot read all nodes, only its own Node object");
 });

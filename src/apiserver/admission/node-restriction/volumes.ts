@@ -1,4 +1,4 @@
-// What the volume provisioner of a kubun node may write: volumes in directories of that node.
+// Restricts a kubun node's volume provisioner to volumes in that node's directories.
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { volumeAnnotations } from "../../../api/rules/volumes.ts";

@@ -16,14 +16,14 @@ const hardenedPod: core.PodSpec = {
   containers: [container(hardened)],
 } as core.PodSpec;
 
-const told = (level: Level, spec: Partial<core.PodSpec>, minor = Number.POSITIVE_INFINITY, annotations?: Record<string, string>) =>
+const violationsOf = (level: Level, spec: Partial<core.PodSpec>, minor = Number.POSITIVE_INFINITY, annotations?: Record<string, string>) =>
   violations({ level, minor }, defaultGates, { annotations }, { containers: [container()], ...spec } as core.PodSpec).map(
     (v) => `${v.reason} (${v.detail})`,
   );
 
 describe("the standards", () => {
   test("Baseline forbids privilege escalations", () => {
-    const rows: [spec: Partial<core.PodSpec>, told: string][] = [
+    const rows: [spec: Partial<core.PodSpec>, violationsOf: string][] = [
       [{ hostNetwork: true, hostPID: true }, "host namespaces (hostNetwork=true, hostPID=true)"],
       [{ volumes: [{ name: "v", hostPath: { path: "/" } }] }, 'hostPath volumes (volume "v")'],
       [{ containers: [container({ privileged: true })] }, 'privileged (container "c" must not set securityContext.privileged=true)'],
@@ -61,35 +61,35 @@ describe("the standards", () => {
         "hostProcess (pod must not set securityContext.windowsOptions.hostProcess=true)",
       ],
     ];
-    for (const [spec, words] of rows) expect(told("baseline", spec)).toEqual([words]);
-    expect(told("baseline", {})).toEqual([]);
-    expect(rows.flatMap(([spec]) => told("privileged", spec))).toEqual([]);
+    for (const [spec, words] of rows) expect(violationsOf("baseline", spec)).toEqual([words]);
+    expect(violationsOf("baseline", {})).toEqual([]);
+    expect(rows.flatMap(([spec]) => violationsOf("privileged", spec))).toEqual([]);
   });
 
   test("Restricted requires a hardened pod", () => {
-    expect(told("restricted", {})).toEqual([
+    expect(violationsOf("restricted", {})).toEqual([
       'allowPrivilegeEscalation != false (container "c" must set securityContext.allowPrivilegeEscalation=false)',
       'unrestricted capabilities (container "c" must set securityContext.capabilities.drop=["ALL"])',
       'runAsNonRoot != true (pod or container "c" must set securityContext.runAsNonRoot=true)',
       'seccompProfile (pod or container "c" must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost")',
     ]);
-    expect(told("restricted", hardenedPod)).toEqual([]);
+    expect(violationsOf("restricted", hardenedPod)).toEqual([]);
     const volumes = [{ name: "v", nfs: { server: "s", path: "/" } }] as core.Volume[];
-    expect(told("restricted", { ...hardenedPod, volumes })).toEqual([
+    expect(violationsOf("restricted", { ...hardenedPod, volumes })).toEqual([
       'restricted volume types (volume "v" uses restricted volume type "nfs")',
     ]);
     const root = { ...hardenedPod, containers: [container({ ...hardened, runAsUser: 0 })] };
-    expect(told("restricted", root)).toEqual(['runAsUser=0 (container "c" must not set runAsUser=0)']);
-    expect(told("restricted", { ...root, hostUsers: false })).toEqual([]);
+    expect(violationsOf("restricted", root)).toEqual(['runAsUser=0 (container "c" must not set runAsUser=0)']);
+    expect(violationsOf("restricted", { ...root, hostUsers: false })).toEqual([]);
   });
 
   test("a pinned version uses that version's rules", () => {
     const keepalive = { securityContext: { sysctls: [{ name: "net.ipv4.tcp_keepalive_time", value: "1" }] } };
-    expect(told("baseline", keepalive, 28)).toHaveLength(1);
-    expect(told("baseline", keepalive, 29)).toHaveLength(0);
-    expect(told("restricted", {}, 7).map((t) => t.split(" ")[0])).toEqual(["runAsNonRoot"]);
+    expect(violationsOf("baseline", keepalive, 28)).toHaveLength(1);
+    expect(violationsOf("baseline", keepalive, 29)).toHaveLength(0);
+    expect(violationsOf("restricted", {}, 7).map((t) => t.split(" ")[0])).toEqual(["runAsNonRoot"]);
     const annotations = { "seccomp.security.alpha.kubernetes.io/pod": "unconfined" };
-    expect(told("restricted", {}, 18, annotations)).toContain(
+    expect(violationsOf("restricted", {}, 18, annotations)).toContain(
       'seccompProfile (forbidden annotation seccomp.security.alpha.kubernetes.io/pod="unconfined")',
     );
   });

@@ -48,7 +48,7 @@ export async function usesOf<B extends Binding>(
   bindings: readonly B[],
   request: AdmissionRequest,
   source: AdmissionSource,
-  complain: ReportError<B>,
+  reportError: ReportError<B>,
 ): Promise<{ as: Resource; uses: Use<B>[] } | undefined> {
   /** A configuration error denies the request, unless failurePolicy is Ignore. */
   const configured = async <T>(run: () => Promise<T> | T, binding?: B): Promise<T | undefined> => {
@@ -56,7 +56,7 @@ export async function usesOf<B extends Binding>(
       return await run();
     } catch (error) {
       if (!(error instanceof Misconfigured || error instanceof StatusError)) throw error;
-      if (spec.failurePolicy !== "Ignore") complain(`failed to configure ${binding ? "binding" : "policy"}: ${error.message}`, binding);
+      if (spec.failurePolicy !== "Ignore") reportError(`failed to configure ${binding ? "binding" : "policy"}: ${error.message}`, binding);
       return undefined;
     }
   };

@@ -138,7 +138,7 @@ test.each([
   ],
   [labelled("{'a': object.nothing}"), "resulted in error: no such key: nothing"],
   [patch("[JSONPatch{op: 'remove', path: '/spec/nothing'}]"), "denied request: JSON Patch: "],
-])("a mutation that can't be carried out refuses the request, unless its policy may fail: %#", async (mutation, why) => {
+])("a failed mutation denies the request, unless failurePolicy is Ignore: %#", async (mutation, why) => {
   await policy({ mutations: [mutation] });
   const { code, body } = await pod();
   expect([code, body.reason]).toEqual([403, "Invalid"]);
@@ -148,7 +148,7 @@ test.each([
   expect((await pod()).code).toBe(201);
 });
 
-test("a binding whose parameter is missing says so", async () => {
+test("a missing parameter is reported with its binding", async () => {
   const spec = { paramKind: { apiVersion: "v1", kind: "ConfigMap" }, mutations: [labelled("{'a': 'b'}")] };
   await policy(spec, { paramRef: { name: "nobody", parameterNotFoundAction: "Deny" } });
   expect((await pod()).body).toMatchObject({

@@ -74,11 +74,11 @@ export async function mutate(request: AdmissionRequest, sets: readonly PolicySet
 async function invoke({ policy, as, param }: Invocation, request: AdmissionRequest, source: AdmissionSource, isDue: boolean) {
   const namespace = await namespaceOf(request, source);
   const decisions = new Decisions(source.allowed);
-  const look = async () => {
-    const asked = await question(request, as, true);
-    return { object: asked.object, variables: variablesOf(asked, request.context.user, decisions.allowed, { params: param, namespace }) };
+  const buildVariables = async () => {
+    const review = await question(request, as, true);
+    return { object: review.object, variables: variablesOf(review, request.context.user, decisions.allowed, { params: param, namespace }) };
   };
-  let seen = await look();
+  let seen = await buildVariables();
   const met = await decisions.evaluate(() => areMet(policy.conditions, seen.variables, policy.spec.failurePolicy));
   const outcome = { isMet: met === true && isDue, isApplied: false, changed: false, errors: typeof met === "object" ? [met.error] : [] };
   for (const { type, patch } of outcome.isMet && seen.object ? policy.mutations : []) {
@@ -92,7 +92,7 @@ async function invoke({ policy, as, param }: Invocation, request: AdmissionReque
       outcome.isApplied = true;
       if (!(await replaceObject(request, as, seen.object, next))) continue;
       outcome.changed = true;
-      seen = await look();
+      seen = await buildVariables();
     } catch (error) {
       if (!(error instanceof MutationError || error instanceof OutOfBudget)) throw error;
       outcome.errors.push(error.message);

@@ -14,11 +14,11 @@ const MAPS = "/api/v1/namespaces/default/configmaps";
 let s: TestApiServer;
 let hooks: Bun.Server<undefined>;
 let caBundle: string;
-const asked: { path: string; request: AdmissionRequest }[] = [];
+const received: { path: string; request: AdmissionRequest }[] = [];
 /** What each path answers. */
 const answers: Record<string, (request: AdmissionRequest) => Partial<AdmissionResponse> | Response | Promise<Response>> = {};
 const made: string[] = [];
-const folder = mkdtempSync(join(tmpdir(), "kubun-webhooks-"));
+const directory = mkdtempSync(join(tmpdir(), "kubun-webhooks-"));
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
@@ -32,25 +32,25 @@ beforeAll(async () => {
     async fetch(incoming) {
       const { request, ...review } = (await incoming.json()) as { request: AdmissionRequest };
       const path = new URL(incoming.url).pathname;
-      asked.push({ path, request });
+      received.push({ path, request });
       const answer = await (answers[path]?.(request) ?? {});
       return answer instanceof Response ? answer : Response.json({ ...review, response: { uid: request.uid, allowed: true, ...answer } });
     },
   });
   const policy = parsePolicy("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{ level: Request, verbs: [create] }]", () => {});
-  const file = { path: join(folder, "audit.log"), format: "json", maxSize: 1e9, maxAge: 0, maxBackups: 0 } as const;
+  const file = { path: join(directory, "audit.log"), format: "json", maxSize: 1e9, maxAge: 0, maxBackups: 0 } as const;
   s = await startApiServer({ audit: { ...file, policy, compress: false, strict: false } });
   await s.call("PATCH", "/api/v1/namespaces/default", { metadata: { labels: { team: "a" } } }, "application/merge-patch+json");
 });
 afterEach(async () => {
   for (const path of made.splice(0)) await s.call("DELETE", path);
   for (const path of Object.keys(answers)) delete answers[path];
-  asked.length = 0;
+  received.length = 0;
 });
 afterAll(async () => {
   hooks?.stop(true);
   await s?.[Symbol.asyncDispose]();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 type More = Partial<MutatingWebhook>;
@@ -75,7 +75,7 @@ async function create(name: string, more: object = {}, query = "") {
   if (result.code === 201 && !query) made.push(`${MAPS}/${name}`);
   return result;
 }
-const paths = () => asked.map((a) => a.path);
+const paths = () => received.map((a) => a.path);
 
 test("a validating webhook receives the request and user, and can deny with a message", async () => {
   answers["/no"] = ({ operation }) =>
@@ -83,7 +83,7 @@ test("a validating webhook receives the request and user, and can deny with a me
   await configure("validating", "v", webhook("no"));
   const { code, body } = await create("a", { data: { x: "1" } });
   expect([code, body.message]).toEqual([418, 'admission webhook "no.example.com" denied the request: not today']);
-  expect(asked[0]!.request).toMatchObject({
+  expect(received[0]!.request).toMatchObject({
     ...{ kind: { group: "", version: "v1", kind: "ConfigMap" }, resource: { group: "", version: "v1", resource: "configmaps" } },
     ...{ name: "a", namespace: "default", operation: "CREATE", dryRun: false, oldObject: null },
     userInfo: { username: "kubernetes-admin" },
@@ -101,7 +101,7 @@ test("a DELETE review contains the old object", async () => {
   answers["/keep"] = () => ({ allowed: false, status: { metadata: {}, message: "needed" } });
   await configure("validating", "v", webhook("keep"));
   expect((await s.call("DELETE", `${MAPS}/going`)).body.message).toBe('admission webhook "keep.example.com" denied the request: needed');
-  expect(asked[0]!.request).toMatchObject({ operation: "DELETE", object: null, oldObject: { data: { x: "1" } } });
+  expect(received[0]!.request).toMatchObject({ operation: "DELETE", object: null, oldObject: { data: { x: "1" } } });
   made.reverse();
 });
 
@@ -124,10 +124,10 @@ test("a webhook with IfNeeded is reinvoked once after later mutations", async ()
   await configure("mutating", "m", webhook("first", { reinvocationPolicy: "IfNeeded" }), webhook("second"));
   await create("r");
   expect(paths()).toEqual(["/first", "/second", "/first"]);
-  expect(asked[2]!.request.object).toMatchObject({ data: { late: "1" } });
+  expect(received[2]!.request.object).toMatchObject({ data: { late: "1" } });
 });
 
-test("selectors, conditions and scope say which requests a webhook is for", async () => {
+test("selectors, conditions and scope decide which requests a webhook gets", async () => {
   const condition = (expression: string) => ({ matchConditions: [{ name: "c", expression }] });
   const may = `authorizer.group("").resource("configmaps").namespace("default").check("create").allowed()`;
   await configure(
@@ -166,7 +166,7 @@ test("objects and patches are converted for a webhook that matches another versi
   const { body } = await s.call("POST", path, { metadata: { name: "h" }, spec });
   made.push(`${path}/h`);
   expect(paths()).toEqual(["/v1"]);
-  expect(asked[0]!.request).toMatchObject({
+  expect(received[0]!.request).toMatchObject({
     kind: { version: "v1" },
     requestKind: { version: "v2" },
     object: { apiVersion: "autoscaling/v1" },
@@ -192,11 +192,11 @@ test("a custom resource is converted to the webhook's version, and pruned afterw
   const { code, body } = await s.call("POST", path, { apiVersion: "a.example.com/v2", kind: "Widget", metadata: { generateName: "w-" } });
   expect([code, body.apiVersion, body.spec]).toEqual([201, "a.example.com/v2", { size: 2 }]);
   expect(body.metadata.name).toStartWith("w-");
-  expect(asked[0]!.request.object).toMatchObject({
+  expect(received[0]!.request.object).toMatchObject({
     apiVersion: "a.example.com/v1",
     metadata: { generateName: "w-", namespace: "default" },
   });
-  expect(asked[0]!.request.name).toBeUndefined();
+  expect(received[0]!.request.name).toBeUndefined();
   const change = { metadata: { labels: { a: "b" } } };
   const updated = await s.call("PATCH", `${path}/${body.metadata.name}`, change, "application/merge-patch+json");
   expect([updated.code, updated.body.spec, updated.body.metadata.labels]).toEqual([200, { size: 2 }, { a: "b" }]);
@@ -227,12 +227,12 @@ test("a failed call denies the request, unless failurePolicy is Ignore", async (
   );
 });
 
-test("warnings reach the client, and a dry run says that it is one", async () => {
+test("warnings reach the client, and the webhook sees the dryRun flag", async () => {
   answers["/warns"] = () => ({ warnings: ["old field"] });
   await configure("validating", "v", webhook("warns"));
   const { headers, code } = await create("d", {}, "?dryRun=All");
   expect([code, headers.get("warning")]).toEqual([201, '299 - "old field"']);
-  expect(asked[0]!.request.dryRun).toBe(true);
+  expect(received[0]!.request.dryRun).toBe(true);
 });
 
 test("webhooks see subresource bodies, but not the resulting writes", async () => {
@@ -256,21 +256,21 @@ test("webhooks see subresource bodies, but not the resulting writes", async () =
   expect((await s.call("POST", `${pods}/p/eviction`, {})).code).toBe(201);
   const { body } = await s.call("GET", "/api/v1/nodes/n/proxy/healthz");
   expect(body.message).toBe('admission webhook "no.example.com" denied the request without explanation');
-  expect(asked.map(({ request: r }) => `${r.operation} ${r.resource.resource}/${r.subResource} ${r.kind.kind}`)).toEqual([
+  expect(received.map(({ request: r }) => `${r.operation} ${r.resource.resource}/${r.subResource} ${r.kind.kind}`)).toEqual([
     "UPDATE deployments/scale Scale",
     "CREATE pods/binding Binding",
     "CREATE pods/eviction Eviction",
     "CONNECT nodes/proxy NodeProxyOptions",
   ]);
-  expect(asked[0]!.request).toMatchObject({ object: { spec: { replicas: 3 } }, oldObject: { spec: { replicas: 1 } } });
+  expect(received[0]!.request).toMatchObject({ object: { spec: { replicas: 3 } }, oldObject: { spec: { replicas: 1 } } });
 });
 
-test("webhooks are never asked about their own configurations", async () => {
+test("webhooks are never called for their own configurations", async () => {
   answers["/all"] = () => ({ allowed: false });
   const all = { apiGroups: ["*"], apiVersions: ["*"], resources: ["*/*"], operations: ["*"] as never };
   await configure("validating", "v", webhook("all", { rules: [all] }));
   expect((await s.call("DELETE", made.pop()!)).code).toBe(200);
-  expect(asked).toEqual([]);
+  expect(received).toEqual([]);
 });
 
 test("an invalid configuration gets upstream's errors", async () => {
@@ -304,7 +304,7 @@ test("the audit log records webhook mutations and annotations", async () => {
   await configure("mutating", "m", down, webhook("change"));
   await configure("validating", "v", webhook("fine"), down);
   await create("audited");
-  const last = readFileSync(join(folder, "audit.log"), "utf8").trimEnd().split("\n").at(-1)!;
+  const last = readFileSync(join(directory, "audit.log"), "utf8").trimEnd().split("\n").at(-1)!;
   const { annotations } = JSON.parse(last) as { annotations: Record<string, string> };
   const of = (webhook: string) => ({ configuration: "m", webhook: `${webhook}.example.com` });
   expect(annotations).toEqual({

@@ -10,7 +10,7 @@ import { checkClaims, claimSources, parseToken, timeClaim, type UnverifiedToken 
 import { IssuerClient } from "./issuer.ts";
 import type { TokenIdentity, TokenSource } from "./source.ts";
 
-/** What is accepted unless --oidc-signing-algs says otherwise. */
+/** The algorithms that are accepted unless --oidc-signing-algs is set. */
 const algorithms = ["RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "PS256", "PS384", "PS512"];
 /** Milliseconds for which a valid token is not checked again, as upstream. */
 const CACHE_TTL = 10_000;
@@ -24,7 +24,7 @@ export class JwtAuthenticator implements TokenSource {
   readonly #reader: ClaimReader;
   readonly #clock: Clock;
   readonly #latency: Histogram;
-  readonly #known = new Map<string, { vouched: TokenIdentity; until: number }>();
+  readonly #known = new Map<string, { identity: TokenIdentity; until: number }>();
   /** The other issuers that sign distributed claims, by URL. */
   readonly #claimIssuers = new LruCache<IssuerClient>(MAX_CACHED);
 
@@ -43,17 +43,17 @@ export class JwtAuthenticator implements TokenSource {
     const began = this.#clock.elapsed();
     const key = sha256(text);
     const known = this.#known.get(key);
-    if (known && known.until > began) return known.vouched;
+    if (known && known.until > began) return known.identity;
     const token = parseToken(text);
     if (token?.issuer !== this.#config.issuer.url) return undefined;
     let result = "failure";
     try {
       const claims = await this.#withGroups(await this.#verify(token));
-      const vouched = { user: this.#reader.userOf(claims) };
+      const identity = { user: this.#reader.userOf(claims) };
       if (this.#known.size >= MAX_CACHED) this.#known.clear();
-      this.#known.set(key, { vouched, until: began + Math.min(CACHE_TTL, timeClaim(claims, "exp") - this.#clock.now()) });
+      this.#known.set(key, { identity, until: began + Math.min(CACHE_TTL, timeClaim(claims, "exp") - this.#clock.now()) });
       result = "success";
-      return vouched;
+      return identity;
     } finally {
       this.#latency.observe((this.#clock.elapsed() - began) / 1000, { jwt_issuer_hash: `sha256:${sha256(token.issuer)}`, result });
     }

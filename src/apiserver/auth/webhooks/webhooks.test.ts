@@ -12,7 +12,7 @@ import { parseAuthorizationConfig } from "./config.ts";
 import { Authorization } from "./mod.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-authorization-"));
-const asked: authorization.SubjectAccessReviewSpec[] = [];
+const reviews: authorization.SubjectAccessReviewSpec[] = [];
 let webhook: Bun.Server<undefined>;
 let pki: TestPki;
 let api: TestApiServer;
@@ -46,7 +46,7 @@ beforeAll(async () => {
     tls: { cert, key },
     async fetch(request) {
       const { spec } = (await request.json()) as { spec: authorization.SubjectAccessReviewSpec };
-      asked.push(spec);
+      reviews.push(spec);
       const { verb, resource } = spec.resourceAttributes ?? {};
       const isDenied = resource === "secrets" || spec.user === "outlaw";
       return Response.json({ status: { allowed: !isDenied && verb !== "delete", denied: isDenied, reason: "the test says so" } });
@@ -84,22 +84,22 @@ const MAPS = "/api/v1/namespaces/default/configmaps";
 test("a webhook can allow, deny or have no opinion", async () => {
   expect(await code("jane", "POST", MAPS, { metadata: { name: "a" }, data: { a: "b" } })).toBe(201);
   expect(await code("jane", "GET", `${MAPS}/a`)).toBe(200);
-  // It has no opinion, and no role allows it.
+  // The webhook has no opinion, and no role allows the request.
   expect(await code("jane", "DELETE", `${MAPS}/a`)).toBe(403);
   expect(await code("jane", "GET", "/api/v1/secrets")).toBe(403);
   // RBAC lets all users read /version, but the webhook's denial comes first.
   expect([await code("outlaw", "GET", "/version"), await code("unasked", "GET", "/version")]).toEqual([403, 200]);
-  expect(asked.map(({ user }) => user)).not.toContain("unasked");
-  expect(asked.find((a) => a.resourceAttributes?.verb === "get")?.resourceAttributes).toEqual({
+  expect(reviews.map(({ user }) => user)).not.toContain("unasked");
+  expect(reviews.find((a) => a.resourceAttributes?.verb === "get")?.resourceAttributes).toEqual({
     ...{ verb: "get", group: "", version: "v1", resource: "configmaps", namespace: "default", name: "a" },
   });
 });
 
 test("decisions are cached for the configured TTL", async () => {
   await code("jane", "GET", `${MAPS}/a`);
-  const before = asked.length;
+  const before = reviews.length;
   expect(await code("jane", "GET", `${MAPS}/a`)).toBe(200);
-  expect(asked.length).toBe(before);
+  expect(reviews.length).toBe(before);
 });
 
 test("a SubjectAccessReview returns the webhook's decision", async () => {
@@ -115,7 +115,7 @@ test("an upgrade waits for the webhook as other requests do", async () => {
   const [response] = await once(socket, "data");
   socket.destroy();
   expect(String(response)).toStartWith("HTTP/1.1 404");
-  expect(asked.filter((a) => a.resourceAttributes?.subresource === "exec").map((a) => a.resourceAttributes?.verb)).toEqual([
+  expect(reviews.filter((a) => a.resourceAttributes?.subresource === "exec").map((a) => a.resourceAttributes?.verb)).toEqual([
     "get",
     "create",
   ]);
@@ -143,7 +143,7 @@ test("a policy that asks the authorizer does not make admission run again", asyn
   await make("validatingadmissionpolicies", { spec: { matchConstraints: { resourceRules: rules }, validations } });
   await make("validatingadmissionpolicybindings", { spec: { policyName: "a", validationActions: ["Deny"] } });
   expect(await code("jane", "POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "a" } })).toBe(201);
-  expect(asked.at(-2)?.resourceAttributes?.resource).toBe("nodes");
+  expect(reviews.at(-2)?.resourceAttributes?.resource).toBe("nodes");
   expect(calls).toBe(1);
 });
 

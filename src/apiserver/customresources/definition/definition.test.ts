@@ -108,7 +108,7 @@ test.each<[JSONSchemaProps, string[]]>([
       "spec.validation.openAPIV3Schema",
     ],
   ],
-])("a schema is held to upstream's rules: %j", (schema, expected) => {
+])("a schema must follow upstream's rules: %j", (schema, expected) => {
   const found = wrong(define(undefined, schema));
   for (const text of expected) expect(found.join("\n")).toContain(text);
   if (expected.length === 0) expect(found).toEqual([]);
@@ -140,7 +140,7 @@ test("storage-related fields are immutable once the CRD is established", () => {
   ]);
 });
 
-test("a name belongs to the definition that had it first", () => {
+test("a name belongs to the CRD that claimed it first", () => {
   const now = "2026-01-01T00:00:00Z";
   const first = define((d) => (d.spec.names.shortNames = ["w"]));
   first.status = statusOf(first, [first], now);

@@ -20,16 +20,16 @@ interface Expensive {
 /** The total cost of a schema's rules. */
 class Total {
   cost = 0;
-  readonly #most: Expensive[] = [];
+  readonly #mostExpensive: Expensive[] = [];
 
   add(at: string, cost: number): void {
     this.cost = Math.min(this.cost + cost, MAX_COST);
-    if (cost >= SCHEMA_LIMIT / 100) this.#most.push({ at, cost });
+    if (cost >= SCHEMA_LIMIT / 100) this.#mostExpensive.push({ at, cost });
   }
 
   tell(errors: Errors, at: string): void {
     if (this.cost <= SCHEMA_LIMIT) return;
-    const most = this.#most.sort((a, b) => b.cost - a.cost).slice(0, 4);
+    const most = this.#mostExpensive.sort((a, b) => b.cost - a.cost).slice(0, 4);
     for (const rule of most)
       errors.forbidden(rule.at, "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema");
     errors.forbidden(

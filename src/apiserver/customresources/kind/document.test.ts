@@ -37,7 +37,7 @@ test("embedded resources have apiVersion, kind and metadata", () => {
   });
 });
 
-test("a kind that keeps all fields names none, or kubectl would refuse the others", () => {
+test("a kind that preserves unknown fields lists none, or kubectl would reject the others", () => {
   expect(documentOf(undefined, 2)).toEqual({ type: "object" });
 });
 

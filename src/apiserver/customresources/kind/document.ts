@@ -10,7 +10,7 @@ const objectMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMet
 
 function resourceFields(dialect: Dialect): Document {
   const metadata = reference(objectMeta, dialect);
-  // Its first words are what upstream's conformance suite looks for.
+  // Upstream's conformance suite looks for the first words of this description.
   const description = "Standard object's metadata, such as its name and its labels.";
   return { ...typeMeta, metadata: dialect === 3 ? { allOf: [metadata], description } : { ...metadata, description } };
 }

@@ -253,7 +253,7 @@ class Checker {
   }
 }
 
-/** Whether an update left a value as it was. Only what the schema describes can be told to be the same. */
+/** Whether an update left a value unchanged. Only values that the schema describes can be compared. */
 export function isUnchanged(value: Json, before: Before | undefined, schema: JSONSchemaProps | undefined): boolean {
   if (!before || !schema) return false;
   const old = before.value;

@@ -21,8 +21,8 @@ export function checkLists(value: Json, schema: JSONSchemaProps | undefined, err
 }
 
 function checkKeys(items: readonly Json[], keys: readonly string[], errors: Errors, at: string): void {
-  const stranger = items.findIndex((item) => item !== null && (typeof item !== "object" || Array.isArray(item)));
-  if (stranger >= 0) return errors.invalid(`${at}[${stranger}]`, items[stranger], "must be an object for an array of list-type map");
+  const nonObject = items.findIndex((item) => item !== null && (typeof item !== "object" || Array.isArray(item)));
+  if (nonObject >= 0) return errors.invalid(`${at}[${nonObject}]`, items[nonObject], "must be an object for an array of list-type map");
   const identities = items.map((item) => {
     const object = (item ?? {}) as { [name: string]: Json };
     return Object.fromEntries(keys.flatMap((key) => (Object.hasOwn(object, key) ? [[key, object[key]!]] : [])));

@@ -74,13 +74,13 @@ test.each<[spec: Json, errors: string[]]>([
     { name: "a", from: { a: "x", b: "y" } },
     ['<nil>: Invalid value: "": "spec.from" must validate one and only one schema (oneOf). Found 2 valid alternatives'],
   ],
-])("%j is checked in upstream's words", (spec, expected) => {
+])("%j is validated with upstream's messages", (spec, expected) => {
   const errors = new Errors();
   checkSchema(wrap(spec), schema, errors);
   expect(texts(errors.list)).toEqual(expected);
 });
 
-test("an update is not refused for what it left as it was", () => {
+test("an update is not rejected for unchanged values", () => {
   const old = wrap({
     name: "UPPER",
     ports: [
@@ -112,40 +112,40 @@ test("sets and maps have each element once", () => {
   expect(texts(errors.list)).toEqual(['spec.tags[2]: Duplicate value: "a"', 'spec.ports[1]: Duplicate value: {"port":1}']);
 });
 
-function judge(rules: JSONSchemaProps["x-kubernetes-validations"], spec: Json, old?: Json) {
+function evaluateRules(rules: JSONSchemaProps["x-kubernetes-validations"], spec: Json, old?: Json) {
   const withRules = { ...schema, properties: { spec: { ...schema.properties!.spec!, "x-kubernetes-validations": rules } } };
   const { errors, warnings } = checkRules(wrap(spec), compileRules(withRules, true), old === undefined ? undefined : wrap(old));
   return { errors: texts(errors), warnings };
 }
 
-test("rules say why an object is refused", () => {
-  expect(judge([{ rule: "self.size > 1" }], { size: 1 }).errors).toEqual(["spec: Invalid value: failed rule: self.size > 1"]);
+test("rules report why an object is rejected", () => {
+  expect(evaluateRules([{ rule: "self.size > 1" }], { size: 1 }).errors).toEqual(["spec: Invalid value: failed rule: self.size > 1"]);
   expect(
-    judge([{ rule: "self.size > 1", message: "more!", reason: "FieldValueForbidden", fieldPath: ".size" }], { size: 1 }).errors,
+    evaluateRules([{ rule: "self.size > 1", message: "more!", reason: "FieldValueForbidden", fieldPath: ".size" }], { size: 1 }).errors,
   ).toEqual(["spec.size: Forbidden: more!"]);
-  expect(judge([{ rule: "false", messageExpression: "'size is ' + string(self.size)" }], { size: 1 }).errors).toEqual([
+  expect(evaluateRules([{ rule: "false", messageExpression: "'size is ' + string(self.size)" }], { size: 1 }).errors).toEqual([
     "spec: Invalid value: size is 1",
   ]);
-  expect(judge([{ rule: "self.labels['x'] == 'y'" }], { labels: {} }).errors).toEqual([
+  expect(evaluateRules([{ rule: "self.labels['x'] == 'y'" }], { labels: {} }).errors).toEqual([
     "spec: Invalid value: \"object\": no such key: x evaluating rule: self.labels['x'] == 'y'",
   ]);
 });
 
 test("transition rules apply to updates, and other rules ratchet", () => {
   const grows = [{ rule: "self.size >= oldSelf.size" }];
-  expect(judge(grows, { size: 1 }).errors).toEqual([]);
-  expect(judge(grows, { size: 1 }, { size: 2 }).errors).toEqual(["spec: Invalid value: failed rule: self.size >= oldSelf.size"]);
-  expect(judge([{ rule: "self.size > 1" }], { size: 1 }, { size: 1 })).toEqual({
+  expect(evaluateRules(grows, { size: 1 }).errors).toEqual([]);
+  expect(evaluateRules(grows, { size: 1 }, { size: 2 }).errors).toEqual(["spec: Invalid value: failed rule: self.size >= oldSelf.size"]);
+  expect(evaluateRules([{ rule: "self.size > 1" }], { size: 1 }, { size: 1 })).toEqual({
     errors: [],
     warnings: ["spec: Invalid value: failed rule: self.size > 1"],
   });
   const optional = [{ rule: "oldSelf.hasValue() || self.size == 1", optionalOldSelf: true }];
-  expect([judge(optional, { size: 2 }).errors.length, judge(optional, { size: 2 }, { size: 2 }).errors.length]).toEqual([1, 0]);
+  expect([evaluateRules(optional, { size: 2 }).errors.length, evaluateRules(optional, { size: 2 }, { size: 2 }).errors.length]).toEqual([1, 0]);
 });
 
 test("an object cannot exceed its cost budget", () => {
-  const dear = { rule: "lists.range(3000).all(x, lists.range(100).all(y, x + y >= 0))" };
-  expect(judge([dear, { rule: "false" }], {}).errors).toEqual([expect.stringContaining("no further validation rules will be run")]);
+  const expensive = { rule: "lists.range(3000).all(x, lists.range(100).all(y, x + y >= 0))" };
+  expect(evaluateRules([expensive, { rule: "false" }], {}).errors).toEqual([expect.stringContaining("no further validation rules will be run")]);
 });
 
 test.each<[JSONSchemaProps, string[]]>([
@@ -174,7 +174,7 @@ const taken: [schema: JSONSchemaProps, good: Json[], bad: Json[]][] = [
   [{ type: "string", format: "ipv4" }, ["10.0.0.1", "010.0.00.1", "::ffff:10.0.0.1"], ["::1", "10.0.0.256"]],
 ];
 
-test.each(taken)("%j takes what upstream takes", (schema, good, bad) => {
+test.each(taken)("%j accepts what upstream accepts", (schema, good, bad) => {
   const passes = (value: Json) => {
     const errors = new Errors();
     checkSchema(value, schema, errors);

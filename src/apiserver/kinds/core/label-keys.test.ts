@@ -34,7 +34,7 @@ test("a pod's own values of matchLabelKeys and mismatchLabelKeys become part of 
   expect(topologySpreadConstraints[0].labelSelector).toEqual({ ...web, matchExpressions: [version] });
 });
 
-test("keys that contradict the rest are refused in upstream's words", async () => {
+test("keys that conflict with the selector are rejected with upstream's messages", async () => {
   await using s = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
   const refused = async (spec: object) => (await s.call("POST", PATH, pod("a", spec))).body.message;
   const at = "spec.topologySpreadConstraints[0]";

@@ -83,7 +83,7 @@ export const pod: Strategy<core.Pod> = {
     next.status = { ...next.status, qosClass: next.status?.qosClass ?? old.status?.qosClass };
     keepObserved(next.status, old.status ?? {});
   },
-  /** A pod that never ran goes at once (podStrategy.CheckGracefulDelete). */
+  /** A pod that never ran is deleted at once (podStrategy.CheckGracefulDelete). */
   gracePeriod(p, requested) {
     let period = requested ?? p.spec?.terminationGracePeriodSeconds ?? 30;
     if (!p.spec?.nodeName) period = 0;

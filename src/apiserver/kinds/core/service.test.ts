@@ -5,7 +5,7 @@ import { startApiServer } from "../../../testing/api-server.ts";
 
 const [selector, ports] = [{ a: "b" }, [{ name: "http", port: 80 }]];
 
-test("a Service that is replaced by its manifest keeps what upstream's keeps", async () => {
+test("replacing a Service with its manifest keeps the allocated values, as upstream", async () => {
   await using s = await startApiServer();
   const all = resource(s.api.transport({ name: "admin", groups: ["system:masters"] }), services, "default");
   const replaced = async (name: string, before: core.ServiceSpec, spec: core.ServiceSpec) => {

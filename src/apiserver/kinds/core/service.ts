@@ -32,7 +32,7 @@ function keepAllocated(spec: Spec, before: Spec): void {
   if (hasHealthCheck(spec) && hasHealthCheck(before)) spec.healthCheckNodePort ??= before.healthCheckNodePort;
 }
 
-/** Fields that a type can't have go with the old type, unless the client changed them too (dropTypeDependentFields). */
+/** Drops the fields that the new type does not allow, unless the client changed them too (dropTypeDependentFields). */
 function dropTypeDependent(spec: Spec, before: Spec): void {
   const drop = (field: keyof Spec, has: (s: Spec) => boolean) => {
     if (has(before) && !has(spec) && deepEqual(spec[field], before[field])) delete spec[field];
