@@ -14,12 +14,12 @@ const SLOW = "takes minutes; test:all runs it";
 
 export const allowedSkips: readonly AllowedSkip[] = [
   { file: "src/runtime/oci/apparmor.test.ts", name: "a machine with", reason: "one of the two runs, by whether the kernel has AppArmor" },
-  { file: "src/runtime/guards.system.test.ts", name: "AppArmor keeps them", reason: IN_MACHINE },
+  { file: "src/runtime/guards.system.test.ts", name: "AppArmor denies mounts", reason: IN_MACHINE },
   { file: "src/testing/kubelet-memory.system.test.ts", name: "ends as a whole", reason: IN_MACHINE },
   { file: "src/testing/kubelet-memory.system.test.ts", name: "huge pages", reason: IN_MACHINE },
   { file: "src/testing/kubelet-memory.system.test.ts", name: "swap", reason: IN_MACHINE },
   { file: "src/testing/kubelet-nfs.system.test.ts", reason: IN_MACHINE },
-  { file: "src/apiserver/older-etcd.system.test.ts", name: "without asking for progress", reason: "needs an etcd as old as Debian 12's" },
+  { file: "src/apiserver/older-etcd.system.test.ts", name: "without progress requests", reason: "needs an etcd as old as Debian 12's" },
   { file: "src/provisioner/provisioner.test.ts", name: "can't hold a volume", reason: "needs a disk without project quotas" },
   { file: "src/calico/truth-table.system.test.ts", reason: "needs upstream's Felix, which no package registry has" },
   { file: "src/calico/upstream.system.test.ts", reason: "needs upstream's Felix and calicoctl, which no package registry has" },
