@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the strings are source code
 import { expect, test } from "bun:test";
-import { findWords } from "./wording.ts";
+import { findWords, findWordsInCode } from "./wording.ts";
 
 const rows: [what: string, file: string, source: string, found: string[]][] = [
   ["a log message", "a.ts", 'const a = 1;\nlog.warn("Reading the folder anew");', ["2 folder", "2 anew"]],
@@ -19,6 +19,16 @@ const rows: [what: string, file: string, source: string, found: string[]][] = [
   ["prose, but no code span or link target", "a.md", "# A\n\nThe `folder` [page](name-folder.md) mends it.", ["3 mends"]],
   ["only the comments of a code block", "a.md", "```sh\nls folder # it tells\n# anew\n```\nfolder", ["2 tells", "3 anew", "5 folder"]],
 ];
+
+test("in code, finds words in the file's name, comments and identifiers", () => {
+  const source = "// It tells.\nconst cdiFolders = MAX_PATIENCE;\nconst amended = 1;\nf(folder); // wording-ignore: stored";
+  expect(findWordsInCode("layer-folders.ts", source).map((f) => `${f.line} ${f.found}`)).toEqual([
+    "0 folders",
+    "1 tells",
+    "2 Folders",
+    "2 PATIENCE",
+  ]);
+});
 
 test.each(rows)("finds %s", (_, file, source, found) => {
   expect(findWords(file, source).map((f) => `${f.line} ${f.found}`)).toEqual(found);

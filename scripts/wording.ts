@@ -1,4 +1,5 @@
-// Words that users would not search for, in text that they read. Each has a term in Kubernetes' own documentation.
+// Words that users would not search for, in messages, pages, comments and names.
+// Each has a term in Kubernetes' own documentation.
 import { type Literal, stringLiterals } from "./string-literals.ts";
 
 /** Only words that are wrong in every context belong here. */
@@ -48,9 +49,22 @@ function textsOf(file: string, source: string): Literal[] {
   return (file.endsWith(".tsx") ? jsxLiterals(source) : stringLiterals(source)).filter(isText);
 }
 
+/** Like `findWords`, for all of a source file: its name (line 0), comments, identifiers and strings. */
+export function findWordsInCode(file: string, source: string): Finding[] {
+  const text = `${file}\n${source}`.replace(/(?<=[a-z])(?=[A-Z])|_/g, " ");
+  if (!glossary.some(([avoid]) => text.search(avoid) >= 0)) return [];
+  return text
+    .split("\n")
+    .flatMap((words, line) =>
+      words.includes("wording-ignore: ")
+        ? []
+        : glossary.flatMap(([avoid, write]) => (words.match(avoid) ?? []).map((found) => ({ line, found, write }))),
+    );
+}
+
 /**
- * The glossary's words in a Markdown file's prose, or in a TypeScript file's strings. Comments and
- * identifiers are not checked, nor is a line with the comment "wording-ignore: REASON".
+ * The glossary's words in a Markdown file's prose, or in a TypeScript file's strings. A line with the comment
+ * "wording-ignore: REASON" is not checked.
  */
 export function findWords(file: string, source: string): Finding[] {
   const present = glossary.filter(([avoid]) => source.search(avoid) >= 0);
