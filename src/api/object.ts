@@ -3,12 +3,14 @@
 // the apiserver, a cache or a codec are frozen; a change starts from a copy.
 import type * as metaV1 from "./gen/meta/v1.ts";
 
+/** An API object of any kind. */
 export interface KubeObject {
   apiVersion?: string;
   kind?: string;
   metadata: metaV1.ObjectMeta;
 }
 
+/** The response to a list request. */
 export interface KubeList<T = KubeObject> {
   apiVersion?: string;
   kind?: string;

@@ -24,12 +24,15 @@ export class StatusError extends Error {
 export function isReason(error: unknown, reason: string): boolean {
   return error instanceof StatusError && error.reason === reason;
 }
+/** Whether the object or its resource does not exist. */
 export const isNotFound = (e: unknown) => isReason(e, "NotFound");
+/** Whether authorization or admission denied a request. */
 export const isForbidden = (e: unknown) => isReason(e, "Forbidden");
 /** Whether the object was changed or recreated. A patch with the old UID fails as Invalid rather than Conflict. */
 export const isConflict = (e: unknown) =>
   isReason(e, "Conflict") ||
   (isReason(e, "Invalid") && ((e as StatusError).status.details?.causes ?? []).some((c) => c.field === "metadata.uid"));
+/** Whether a create failed because an object has that name. */
 export const isAlreadyExists = (e: unknown) => isReason(e, "AlreadyExists");
 /** Whether a create failed because the namespace is terminating. */
 export const isNamespaceTerminating = (e: unknown) =>

@@ -90,7 +90,7 @@ export async function install(api: ApiTransport, { podNetworks, reserved }: Inst
   }
 }
 
-/** On the default FelixConfiguration while `up --wireguard` has set its fields. */
+/** The annotation on the default FelixConfiguration while `up --wireguard` has set its fields. */
 const WIREGUARD_MARK = "kubun.dev/wireguard";
 
 /** Switches WireGuard on for all nodes, or off if this function switched it on. */

@@ -5,11 +5,13 @@ import { defaultConfig, type KubeconfigOptions } from "./kubeconfig.ts";
 import { type Collection, Resource } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 
+/** The options of `Client.connect`. */
 export interface ConnectOptions extends KubeconfigOptions {
   /** The path of a kubeconfig. Defaults to the first file of $KUBECONFIG, the pod's service account, or ~/.kube/config. */
   kubeconfig?: string;
 }
 
+/** The options of `Client.apply`. */
 export interface ApplyOptions {
   /** Becomes the object's controller, so that deleting it deletes the object. It must be in the same namespace or cluster-scoped. */
   owner?: KubeObject;

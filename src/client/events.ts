@@ -15,6 +15,7 @@ import { TokenBucket } from "../platform/time/token-bucket.ts";
 import { coreEvents, events } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 
+/** The type of an Event. */
 export type EventType = "Normal" | "Warning";
 
 export interface EventDetails {

@@ -74,7 +74,7 @@ async function rowsOf(components: readonly Component[], node: string): Promise<C
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
   const [machines, { nodes, problems }, ...rows] = await Promise.all([
     s.members(),
-    // With several control planes these are HTTPS requests, which fail for the very problems that have to be reported.
+    // With high availability, these are HTTPS requests, which fail for the very problems that have to be reported.
     examineNodes(s.api).catch((error: Error) => ({
       nodes: undefined,
       problems: [problem("ComponentUnhealthy", "kube-apiserver", `nodes and pods can't be listed: ${error.message}`)],

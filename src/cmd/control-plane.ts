@@ -1,4 +1,4 @@
-// `kubun control-plane`: one of several control planes of a cluster on this
+// `kubun control-plane`: one control plane of a highly available cluster on this
 // machine. `up --control-planes` runs it inside the plane's network namespace.
 import { readFileSync } from "node:fs";
 import { startPlane } from "../cluster/control-plane/replica.ts";

@@ -41,7 +41,7 @@ async function printVersions(): Promise<number> {
   return (await version.run({ output: "text" }, [], new Set())) ?? 0;
 }
 
-/** For shells, which ask what may come next (completion/scripts.ts). */
+/** The entry point for shell completion (completion/scripts.ts). */
 async function complete(words: readonly string[]): Promise<number> {
   const { candidates } = await import("./completion/candidates.ts");
   const { list, paths = "" } = await candidates(

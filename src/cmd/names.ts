@@ -45,7 +45,7 @@ function spelledOut([first, ...rest]: readonly string[]): string[] {
 
 /** The command that the program's own name stands for. */
 function calledAs(): string | undefined {
-  // bin/kubun says what it was called, for its name is lost when it becomes Bun. What this process starts is called otherwise.
+  // bin/kubun passes the name that it was called by, which is lost when it executes Bun. Child processes must not inherit it.
   const names = [process.env.KUBUN_CALLED, process.argv0, process.argv[1]];
   delete process.env.KUBUN_CALLED;
   return names.map((name) => links[basename(name ?? "")]).find((command) => command !== undefined);

@@ -1,4 +1,4 @@
-// What to suggest for a command that kubun does not have.
+// Suggestions for unknown commands.
 
 import { nearest } from "../api/options/nearest.ts";
 import { displayName } from "../cluster/model/component-names.ts";

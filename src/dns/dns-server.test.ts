@@ -120,7 +120,7 @@ describe("DnsServer", () => {
     expect(firsts.size).toBe(2);
   });
 
-  test("answers for pods by address, in namespaces that are there", async () => {
+  test("answers for pods by address, in existing namespaces", async () => {
     expect(data(await sendQuery(port, "10-244-0-5.default.pod.cluster.local", "A"))).toEqual(["10.244.0.5"]);
     expect((await sendQuery(port, "10-244-0-5.nowhere.pod.cluster.local", "A")).rcode).toBe("NXDOMAIN");
     expect((await sendQuery(port, "nonsense.default.pod.cluster.local", "A")).rcode).toBe("NXDOMAIN");
@@ -165,7 +165,7 @@ describe("DnsServer", () => {
     expect(data(await sendQuery(port, "near.default.svc.cluster.local", "A"))).toEqual(["web.default.svc.cluster.local", "10.96.0.10"]);
   });
 
-  test("sees services and endpoints come and go", async () => {
+  test("follows the creation and deletion of Services and endpoints", async () => {
     expect((await sendQuery(port, "new.default.svc.cluster.local", "A")).rcode).toBe("NXDOMAIN");
     await api.create({ ...services, ...inDefault }, service("new", { clusterIP: "10.96.0.99", ports: [http] }));
     await eventually(async () => data(await sendQuery(port, "new.default.svc.cluster.local", "A")), ["10.96.0.99"]);

@@ -60,7 +60,7 @@ test("a client that has its share of forwarded queries is not served until one i
   const forward = async (address: string, count: number) => {
     await using socket = createSocket("udp4");
     await once(socket.bind(0, address), "listening");
-    // One at a time, so that no queue drops any.
+    // Send one at a time, so that no queue drops any.
     for (let i = 0; i < count; i++) {
       const before = forwarded.length;
       socket.send(`a name outside, number ${i}`, listener.port, "127.0.0.1");

@@ -48,7 +48,7 @@ export class FakeUpstream {
     readonly tls: KeyPair | undefined,
   ) {}
 
-  /** With a certificate, its TCP is TLS. */
+  /** With a certificate, the server speaks TLS over TCP. */
   static async start(port = freePort(), host = "127.0.0.1", tls?: KeyPair): Promise<FakeUpstream> {
     const fake = new FakeUpstream(host, tls);
     await fake.#open(port);
@@ -75,7 +75,7 @@ export class FakeUpstream {
       ...(this.tls ? { tls: this.tls } : {}),
       socket: {
         data: (socket, data) => {
-          // Whole messages, of which several may come at once.
+          // Parse whole messages, of which several may arrive at once.
           for (let rest = data; rest.length > 2; rest = rest.subarray(2 + rest.readUInt16BE(0))) {
             const answer = this.#answer(rest.subarray(2, 2 + rest.readUInt16BE(0)), this.tls ? "tls" : "tcp");
             if (answer) socket.write(framed(answer));

@@ -101,7 +101,7 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     }
   }, 30_000);
 
-  test("a host whose address changes, or whose interface goes and comes back, keeps its subnet and is reached at the new address", async () => {
+  test("a host whose address changes, or whose interface is recreated, keeps its subnet and is reached at the new address", async () => {
     const store = await configured(vxlan);
     await using _ = await startAll(store);
     await connected();

@@ -23,7 +23,7 @@ describe.skipIf(lacks(...hosts))("host-gw", () => {
 
   const join = (some: readonly TestHost[]) => connect(some, (h) => new HostGateway({ config, external: h.external, ip: h.ip }));
 
-  test("pods of three hosts on one link reach each other, and what is removed comes back", async () => {
+  test("pods of three hosts on one link reach each other, and deleted routes are restored", async () => {
     const [a, b, c] = hosts as [TestHost, TestHost, TestHost];
     const { apply } = await join([a, b, c]);
     const reached = () => Promise.all([a.reaches(b), b.reaches(c, 6), c.reaches(a), a.reaches(c, 6)]);

@@ -27,7 +27,7 @@ export class Host {
     this.nft = new Nft(this.#prefix);
   }
 
-  /** Throws an Error that says what was looked for, and what there is. */
+  /** Throws an Error that names the requested interface and lists the existing ones. */
   async findInterface(choice: InterfaceChoice, families: readonly Family[]): Promise<ExternalInterface> {
     const commands = ["address show", "route show table all", ...(choice.canReach ? [`route get ${canonical(choice.canReach)}`] : [])];
     const [interfaces, routes, routeGet] = await this.ip.list("ip", commands);

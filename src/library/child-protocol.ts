@@ -43,7 +43,7 @@ export const decodeError = ({ name, message, status }: EncodedError): Error =>
 const MARK = "\0";
 
 function marked(this: Record<string, unknown>, key: string, value: unknown): unknown {
-  // Not `value`, which is the result of BigInt.prototype.toJSON where there is one.
+  // The field is not named `value`, which is the result of BigInt.prototype.toJSON where there is one.
   if (typeof this[key] === "bigint") return `${MARK}${this[key]}`;
   return typeof value === "string" && value.startsWith(MARK) ? MARK + value : value;
 }

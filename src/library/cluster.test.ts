@@ -25,7 +25,7 @@ test("componentstatuses report etcd, the controller manager and the scheduler", 
     expect((await cluster.in("v1/ComponentStatus").get(name)).conditions).toEqual([{ type: "Healthy", status: "True", message: "ok" }]);
 });
 
-test("a deployment runs on simulated nodes, and follows what is applied", async () => {
+test("a Deployment runs on simulated nodes, and follows applied changes", async () => {
   await using cluster = await Cluster.start({ nodes: 3, simulated: true });
   await cluster.apply(web(3));
   await cluster.waitFor("apps/v1/Deployment", "web", "Available");
@@ -92,7 +92,7 @@ describe("apply", () => {
     expect((await cluster.in("v1/ConfigMap", "team").get("b")).metadata.namespace).toBe("team");
   });
 
-  test("says what is wrong with a manifest", async () => {
+  test("reports why a manifest is invalid", async () => {
     await using cluster = await Cluster.start();
     const wrong: [string | object, string][] = [
       ["kind: Pod", "a manifest has no apiVersion"],

@@ -24,7 +24,7 @@ test("goes on", async () => {
 ${code}});`;
 
 test.skipIf(lacks("kubectl"))(
-  "every example does what it says",
+  "every documented example passes",
   async () => {
     // The import "kubun" resolves only within the package's directory.
     mkdirSync(join(root, ".cache"), { recursive: true });

@@ -160,7 +160,7 @@ describe("devices", () => {
   });
 });
 
-test("a bound PVC says whether a pod uses it", async () => {
+test("a bound PVC reports whether a pod uses it", async () => {
   const [accessModes, storage] = [["ReadWriteOnce"], { storage: "1Gi" }];
   await create("v1", "PersistentVolume", "data", { spec: { accessModes, capacity: storage, hostPath: { path: "/data" } } });
   await create("v1", "PersistentVolumeClaim", "data", { spec: { accessModes, resources: { requests: storage }, storageClassName: "" } });

@@ -74,7 +74,7 @@ function baseOf(t: string, { sets = {}, maps = {}, chains }: NftBase): string[] 
 /** Creates or replaces the table. */
 export function baseCommands(table: NftTableId, base: NftBase): string {
   const t = nameOf(table);
-  // "add" first: deleting what is not there is an error.
+  // "add" comes first, because deleting a missing object is an error.
   return textOf([`add table ${t}`, `delete table ${t}`, `add table ${t}`, ...baseOf(t, base)]);
 }
 

@@ -35,7 +35,7 @@ function parseErrors(stderr: string): Map<number, string> {
 
 export class IpRoute {
   readonly #prefix: readonly string[];
-  /** @param prefix what comes before the program itself, such as `nsenter --net=FILE` */
+  /** @param prefix a command prefix, such as `nsenter --net=FILE` */
   constructor(prefix: readonly string[] = []) {
     this.#prefix = prefix;
   }

@@ -25,7 +25,7 @@ const macOf = (nodeName: string): string => vtepMac("0E-4B", nodeName);
 /** The overlay address of a machine's VTEP. */
 const gatewayOf = ({ family, base }: Network): string => formatAddress({ family, value: base });
 
-/** What the kernel needs to reach these machines. */
+/** The kernel entries that are needed to reach these machines. */
 export function overlayEntries(dev: string, peers: readonly PeerMachine[]): { vteps: Vtep[]; routes: Route[] } {
   const ends = peers.flatMap((peer) => peer.podCidrs.map((cidr) => ({ peer, own: parseNetwork(cidr) })));
   return {

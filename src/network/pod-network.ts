@@ -49,7 +49,7 @@ export interface NetworkNode {
   transport(): ApiTransport;
 }
 
-/** What a network does on one node. */
+/** A pod network's implementation on one node. */
 export interface NodeNetwork {
   /** Creates the network's daemon, such as flanneld. Called again when the uplink changes. */
   daemon?(uplink: Uplink): Component;
@@ -57,7 +57,7 @@ export interface NodeNetwork {
   connect?(uplink: Uplink, peers: readonly PeerMachine[]): Promise<void>;
   /** The CNI plugin chain. Valid once the daemon has started. Called again when the uplink changes. */
   plugins(uplink?: Uplink): readonly CniPlugin[];
-  /** What `join` has added to the kernel, and the node has to restore. */
+  /** The kernel state that `join` has added, which the node must restore. */
   readonly wiring?: Wiring;
   /** The plugins that run in the runtime's process. */
   readonly programs?: CniPrograms;
@@ -90,7 +90,7 @@ export interface PeerMachine {
   behind: readonly string[];
 }
 
-/** What a network needs between machines. */
+/** The traffic that a pod network needs between machines. */
 export interface BetweenMachines {
   ports: readonly { protocol: "tcp" | "udp"; port: number }[];
   /** Whether pod traffic arrives on the uplink without encapsulation. */

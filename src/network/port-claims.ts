@@ -68,7 +68,7 @@ export class PortClaims {
     mkdirSync(this.#dirOf(this.#clusterId), { recursive: true });
     refuseTaken();
     write();
-    // In place of a lock: of two clusters that claim a port at the same moment, at least one sees the other now.
+    // This check replaces a lock: of two clusters that claim a port at the same moment, at least one now sees the other.
     const known = refused.size;
     refuseTaken();
     if (refused.size > known) write();

@@ -31,7 +31,7 @@ export interface NftScript {
   readonly stages: NftStages | undefined;
   /** The number of changed sets, chains and elements, plus one for the table. */
   readonly changes: number;
-  /** To be called when the kernel has accepted it. */
+  /** Call this when the kernel has accepted the script. */
   commit(): void;
 }
 

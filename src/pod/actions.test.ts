@@ -6,7 +6,7 @@ import type { RuntimePod } from "./runtime-pod.ts";
 import { container, exited, makePod, runtimePod, sandbox, verdicts } from "./testing.ts";
 import type { Verdicts } from "./verdicts.ts";
 
-/** One line for what is to be done, so that a table of cases can be read. */
+/** Summarizes the actions in one line, so that a table of cases is readable. */
 function summary(a: PodActions): string {
   const parts = [
     a.killPod ? "kill pod" : "",

@@ -40,7 +40,7 @@ export class ActuatedResources {
   /** By container ID. */
   readonly #actuated = new Map<string, Given>();
 
-  /** The spec whose totals the pod's cgroup has; undefined until its worker has looked at it once. */
+  /** The spec whose totals the pod's cgroup has. Undefined until the worker's first sync. */
   ofPod: coreV1.PodSpec | undefined;
 
   /** By name, the last container that was stopped for a resize. */

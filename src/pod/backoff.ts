@@ -33,7 +33,7 @@ export class Backoff {
     return Math.max(0, since + entry.delay - now);
   }
 
-  /** As remaining, counted from the last call of next. */
+  /** Like `remaining`, counted from the last call of `next`. */
   remainingSinceUpdate(key: string, now: number): number {
     return this.remaining(key, this.#entries.get(key)?.updated ?? 0, now);
   }

@@ -1,7 +1,7 @@
 // $(NAME) in a container's environment, command and subPathExpr. Each reference can double the result.
 import { ConfigError } from "./config-error.ts";
 
-/** What execve(2) takes of arguments and environment together, with the usual stack limit of 8 MiB. */
+/** The limit of execve(2) for arguments and environment together, with the usual stack limit of 8 MiB. */
 const MAX_LENGTH = 2 << 20;
 
 /** Counts the text that one container's variables and arguments expand to. */

@@ -25,7 +25,7 @@ export const hugePageLimits = (node: HugePages, asked: (resource: string) => num
     .filter((resource) => node[resource]! > 0)
     .map((resource) => [cgroupPageSize(resource), asked(resource)]);
 
-/** The resources of huge pages that any part of a pod asks for. */
+/** The huge page resources that any part of a pod requests. */
 export function hugePagesOf(spec: coreV1.PodSpec): string[] {
   const parts = [spec, ...spec.containers, ...(spec.initContainers ?? [])];
   return [...new Set(parts.flatMap(({ resources }) => Object.keys({ ...resources?.requests, ...resources?.limits })))].filter(isHugePages);

@@ -33,7 +33,7 @@ const SIDECAR_ANNOTATION = "kubun.dev/sidecar";
 /** The root directory of the kubelet that created a sandbox. Several kubelets may share one runtime. */
 export const OWNER_ANNOTATION = "kubun.dev/kubelet-root";
 
-/** Where a pod comes from: "api" unless a file says otherwise. */
+/** A pod's source: "api", unless it is a static pod. */
 export const CONFIG_SOURCE_ANNOTATION = "kubernetes.io/config.source";
 const CONFIG_SEEN_ANNOTATION = "kubernetes.io/config.seen";
 export const CONFIG_HASH_ANNOTATION = "kubernetes.io/config.hash";
@@ -146,7 +146,7 @@ export function containerInfo(annotations: Record<string, string>): ContainerInf
   };
 }
 
-/** As hexadecimal digits. */
+/** Returns the hash in hexadecimal. */
 const hashOf = (text: string) => fnv32a(text).toString(16);
 
 const identity = (c: { name: string; image?: string }) => `{"image":${JSON.stringify(c.image ?? "")},"name":${JSON.stringify(c.name)}}`;

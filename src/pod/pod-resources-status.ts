@@ -21,7 +21,10 @@ const totalsOf = (spec: coreV1.PodSpec, gates: FeatureGates): Resources => ({
   limits: listOf(reportedLimits(spec, gates)),
 });
 
-/** What the cgroup of a running pod has. From 1.38 on, the pod's totals stand in for all that a cgroup does not record. */
+/**
+ * The resources that a running pod's cgroup enforces. From 1.38 on, the pod's totals stand in for those that a cgroup
+ * does not record.
+ */
 function enforced(spec: coreV1.PodSpec, gates: FeatureGates): Resources {
   const declared = gates.has("PodStatusTotals") ? totalsOf(spec, gates) : spec.resources;
   const { cpuRequest, cpuLimit = 0, memoryLimit } = podTotals(spec);

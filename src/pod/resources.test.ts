@@ -79,7 +79,7 @@ describe("a pod with pod-level resources", () => {
 
   test("shares the unclaimed memory request among its containers' OOM scores", () => {
     const pod = whole({ requests: { memory: "2Gi" } }, { memory: "1Gi" }, {});
-    // 4 GiB: 1 GiB and half of what is left, and that half alone.
+    // Of 4 GiB, the first gets its 1 GiB plus half of the remainder, and the second only that half.
     expect(pod.spec.containers.map((c) => oomScoreAdj(pod, c, 4 * GI))).toEqual([625, 875]);
   });
 });

@@ -17,7 +17,7 @@ const watched = makePod({
 
 const inputs = { runtimeName: "r", reasons: new Map(), started: () => true, ready: () => true, now: 0, hostIPs: [], terminal: false };
 
-/** One sync: the pod with its new status, and what is to be done. */
+/** Runs one sync. Returns the pod with its new status, and the actions. */
 function sync(pod: coreV1.Pod, ...containers: RuntimeContainer[]) {
   const rt = runtimePod([sandbox()], containers);
   const status = podStatus(pod, rt, { ...inputs, verdicts: verdicts(), gates: new FeatureGates({}, "1.36") });

@@ -31,7 +31,7 @@ export function isRestartingAll(pod: coreV1.Pod, rt: RuntimePod): boolean {
   });
 }
 
-/** What remains to be removed. Those that caused the restart are last, so that the next kubelet can finish it. */
+/** The containers that remain to be removed. Those that caused the restart are last, so that the next kubelet can finish it. */
 export function containersToRemove(pod: coreV1.Pod, rt: RuntimePod): RuntimeContainer[] {
   if (!isRestartingAll(pod, rt)) return [];
   const runs = containersOf(pod).flatMap((c) =>

@@ -49,7 +49,7 @@ function restartsBefore(pod: coreV1.Pod, name: string): number {
   const all = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
   const old = all.find((s) => s.name === name);
   if (!old) return 0;
-  // Its removal has counted as the restart.
+  // The container's removal has already counted as the restart.
   if (old.state?.waiting && !old.containerID && old.lastState?.terminated?.reason === removedForRestart.reason) return old.restartCount;
   return old.containerID || old.lastState?.terminated ? old.restartCount + 1 : old.restartCount;
 }

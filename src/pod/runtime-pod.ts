@@ -47,7 +47,7 @@ export interface RuntimePod {
   uid: string;
   name: string;
   namespace: string;
-  /** The root directory of the kubelet that made it. */
+  /** The root directory of the kubelet that created the sandbox. */
   owner?: string;
   /** Newest first. */
   sandboxes: RuntimeSandbox[];

@@ -27,7 +27,7 @@ const after: coreV1.PodStatus = {
   containerStatuses: [{ name: "a", ready: true, restartCount: 0, image: "", imageID: "", state: { running: {} } }],
 };
 
-test("a patch holds what changed, and applied gives the new status beside what others wrote", () => {
+test("a patch holds only the changes, and preserves the fields of other writers", () => {
   const patch = statusPatch(before, after)!;
   expect(patch.conditions).toEqual([{ reason: null, message: null, type: "Ready", status: "True" }]);
   const live = { ...before, conditions: [...before.conditions!, { type: "example.com/gate", status: "True" }] };

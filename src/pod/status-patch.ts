@@ -25,7 +25,7 @@ export function statusPatch(
   const b = after as Record<string, unknown>;
   for (const key of new Set([...Object.keys(a), ...Object.keys(b)])) {
     if (key === "conditions" || deepEqual(a[key], b[key])) continue;
-    // Written by others, and not by every status that a kubelet makes.
+    // Other writers set these fields, and not every status of a kubelet has them.
     if (b[key] === undefined && !kubeletFields.has(key)) continue;
     if (key === "podIPs" || key === "hostIPs") patch[key] = addressPatch(a[key] as Addresses, b[key] as Addresses);
     else if (key === "resources" || key === "allocatedResources") patch[key] = { $patch: "replace", ...(b[key] as object) };
@@ -48,7 +48,10 @@ export function statusPatch(
   return Object.keys(patch).length > 0 ? patch : undefined;
 }
 
-/** A container that ended for good can run again, in a new sandbox or on a node that lost its containers. The apiserver would refuse the whole status. */
+/**
+ * A permanently terminated container can run again, in a new sandbox or on a node that lost its containers. The
+ * apiserver would refuse the whole status.
+ */
 export function withEndsKept(spec: coreV1.PodSpec, sent: coreV1.PodStatus, wanted: coreV1.PodStatus): coreV1.PodStatus {
   let status = wanted;
   for (const list of statusLists) {

@@ -122,7 +122,7 @@ describe("conditions", () => {
     expect(conditions(podStatus(passed, rt, input())).Ready).toBe("True");
   });
 
-  test("keep the time of their last change, and what others wrote", () => {
+  test("keep their transition times, and those of other writers", () => {
     const pod = makePod();
     const first = podStatus(pod, runtimePod(up, [container("a")]), input());
     const foreign = { type: "DisruptionTarget", status: "True" };
@@ -167,7 +167,7 @@ describe("container statuses", () => {
     expect(containerStatuses?.map((s) => s.state?.terminated?.message)).toEqual(Array(4).fill("é".repeat(1536)));
   });
 
-  test("in a crash loop wait, with the end as the last state", () => {
+  test("in a crash loop are waiting, with the exit as their last state", () => {
     const reasons = new Map([["a", { reason: "CrashLoopBackOff", message: "back-off 10s" }]]);
     const status = first(makePod(), runtimePod(up, [exited("a", 1)]), { reasons });
     expect(status.state).toEqual({ waiting: { reason: "CrashLoopBackOff", message: "back-off 10s" } });
@@ -184,14 +184,14 @@ describe("container statuses", () => {
     expect([newer.state, newer.lastState]).toEqual([state, state]);
   });
 
-  test("of an image that can't be pulled say why", () => {
+  test("whose image cannot be pulled report why", () => {
     const reasons = new Map([["a", { reason: "ImagePullBackOff", message: "Back-off pulling image" }]]);
     expect(first(makePod(), runtimePod(up, []), { reasons }).state).toEqual({
       waiting: { reason: "ImagePullBackOff", message: "Back-off pulling image" },
     });
   });
 
-  test("that ended well say Completed, others Error", () => {
+  test("report Completed after exit code 0, and Error otherwise", () => {
     expect(first(makePod(), runtimePod(up, [exited("a", 0)])).state?.terminated?.reason).toBe("Completed");
     expect(first(makePod(), runtimePod(up, [exited("a", 2)])).state?.terminated?.reason).toBe("Error");
   });
@@ -201,7 +201,7 @@ describe("container statuses", () => {
     expect([status.started, status.ready]).toEqual([false, false]);
   });
 
-  test("of a pod that ended say nothing of restarts", () => {
+  test("of a terminal pod do not wait for a restart", () => {
     const reasons = new Map([["a", { reason: "CrashLoopBackOff", message: "" }]]);
     expect(first(makePod(), runtimePod(up, [exited("a", 1)]), { reasons, terminal: true }).state?.terminated?.exitCode).toBe(1);
   });
@@ -229,7 +229,7 @@ test("a pod that the kubelet ends is Failed with the reason", () => {
   expect(status).toMatchObject({ phase: "Failed", reason: "DeadlineExceeded", message: "too long" });
 });
 
-test("a mount that is to be recursively read-only if possible says whether it is", () => {
+test("a mount with recursiveReadOnly: IfPossible reports whether it is", () => {
   const volumeMounts = ["/yes", "/no"].map((mountPath) => ({
     name: mountPath,
     mountPath,

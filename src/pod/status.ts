@@ -167,7 +167,7 @@ function sandboxCondition(problem: string | undefined, gates: FeatureGates): Dra
 const PENDING = "PodResizePending";
 const IN_PROGRESS = "PodResizeInProgress";
 
-/** The condition types that nobody but a kubelet writes. */
+/** The condition types that only a kubelet writes. */
 const ownedConditions: ReadonlySet<string> = new Set([
   "PodReadyToStartContainers",
   "Initialized",
@@ -222,7 +222,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   const initialized = hasInitialized(pod, rt, input.verdicts);
   let phase = podPhase(pod, statuses.init, statuses.regular, input.terminal, initialized);
   const isRestarting = !over && containersToRemove(pod, rt).length > 0;
-  // Containers that are killed in order to start again look as if they had ended for good.
+  // Containers that are killed for a restart look as if they had terminated permanently.
   if ((isRestarting || input.replacing?.length) && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
   // A pod that has ended stays ended.
   if (isTerminalPhase(old.phase)) phase = old.phase;

@@ -15,7 +15,7 @@ import type { LocalNode } from "./topology.ts";
 
 /** Above this many Services, the drift check skips set elements, because nft takes seconds to list 100,000. */
 const MAX_LISTED_SERVICES = 1000;
-/** The same for elements: a Maglev table has up to a thousand. */
+/** The corresponding limit for elements. A Maglev table has up to a thousand. */
 const MAX_LISTED_ELEMENTS = 30_000;
 
 /** The keys of the table's fragments that belong to no Service. No object key starts with a colon. */

@@ -8,7 +8,7 @@ const keywords = ["primary", "localhost", "all"];
 const everything: Record<Family, string> = { IPv4: "0.0.0.0/0", IPv6: "::/0" };
 export const localhost: Record<Family, string> = { IPv4: "127.0.0.1", IPv6: "::1" };
 
-/** Throws an Error for what is neither a CIDR nor a keyword. */
+/** Throws an Error for a value that is neither a CIDR nor a keyword. */
 export function parseNodePortAddresses(text: string): string[] {
   const list = text.split(",").filter(Boolean);
   for (const entry of list.filter((e) => !keywords.includes(e))) {

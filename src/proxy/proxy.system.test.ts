@@ -122,7 +122,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     const code = `
       const s = await Bun.udpSocket({ socket: { data(_, d) { console.log(d.toString()); process.exit(0); } } });
       s.send("?", 9999, "127.0.0.2"); setTimeout(() => { console.log("no answer"); process.exit(0); }, 500);`;
-    // What an attacker on the next machine would do to have loopback's addresses routed.
+    // An attacker on a neighboring machine would do this to route loopback addresses.
     const attack = [
       "echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet",
       "ip route del local 127.0.0.0/8 dev lo table local",
@@ -204,7 +204,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     expect(await node.queryUdp(3, "10.96.0.19", 53, { from: 5555 })).toStartWith("pod1");
   });
 
-  test("masquerades what pods send out of the pod network", async () => {
+  test("masquerades traffic that leaves the pod network", async () => {
     const code = `Bun.serve({ port: 7000, hostname: "0.0.0.0", fetch: (r, s) => new Response(s.requestIP(r).address) }); console.log("up")`;
     const server = Bun.spawn([...node.prefix("outside"), process.execPath, "-e", code], { stdout: "pipe" });
     try {

@@ -12,7 +12,7 @@ import { filterByHints, type LocalNode } from "./topology.ts";
 export interface Endpoint {
   ip: string;
   port: number;
-  /** On this node. */
+  /** Whether the endpoint is on this node. */
   local: boolean;
 }
 

@@ -1,4 +1,4 @@
-// What the registry needs to know of a manifest or an index.
+// The fields of a manifest or an index that the registry needs.
 import { RegistryError } from "./errors.ts";
 import { isDigest } from "./names.ts";
 

@@ -25,6 +25,7 @@ import { isWeb, serveWeb } from "./web/serve.ts";
 export { PreparedMessage, raw, rawUnary, service } from "./model/service.ts";
 export { writeOut } from "./transport/flush.ts";
 
+/** The options of `createRpcHandler`. */
 export interface RpcOptions {
   services: readonly Service[];
   /** The maximum size of a request. Default 4 MiB. */
@@ -43,6 +44,7 @@ export interface RpcOptions {
   timed?: boolean;
 }
 
+/** The options of `createRpcServer`. */
 export interface RpcServerOptions extends RpcOptions {
   tls?: TlsServerOptions;
   /** Ping idle clients. Default: never. */
@@ -56,6 +58,7 @@ export interface RpcServerOptions extends RpcOptions {
   handshakeFailed?(error: Error | undefined, address: string): void;
 }
 
+/** An address on which an `RpcServer` listens. */
 export interface RpcListener {
   /** The bound address, with the actual port if 0 was requested. */
   readonly address: Address;
@@ -65,6 +68,7 @@ export interface RpcListener {
   close(grace?: number): Promise<void>;
 }
 
+/** A gRPC server, which can listen on several addresses. */
 export interface RpcServer {
   /** The methods and their counters, by "/package.Service/Method". */
   readonly methods: ReadonlyMap<string, BoundMethod>;

@@ -120,7 +120,7 @@ export function insufficientResources(
 export const slotlessRequests = ({ usage, profile }: PodInfo) =>
   profile.on.filter.has("NodeResourcesFit") ? usage.others.filter(([name]) => !profile.ignores(name)) : [];
 
-/** What the node's pods request of a resource that has no column. */
+/** The amount that the node's pods request of a resource that has no column. */
 export function slotlessUsage(nodeInfo: NodeInfo, name: string): number {
   let used = 0;
   for (const pod of nodeInfo.pods.values()) for (const [other, amount] of pod.usage.others) if (other === name) used += amount;

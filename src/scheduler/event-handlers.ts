@@ -131,7 +131,7 @@ export class EventHandlers {
     const profile = profiles.get(pod.spec.schedulerName || "default-scheduler");
     if (!profile || !evaluatesResizes(profile)) return false;
     const info = resizeInfo(pod, cache.columns, profile);
-    // After a relist, the queue may still hold it from before its binding.
+    // After a relist, the queue may still hold the pod from before its binding.
     if (!queue.get(info.key)?.info.pod.spec.nodeName) queue.remove(info.key);
     queue.update(info, clock.elapsed());
     wake();

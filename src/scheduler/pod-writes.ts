@@ -1,4 +1,4 @@
-// What the scheduler writes about pods besides their binding.
+// The scheduler's writes to pods, other than bindings.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { evaluated, evaluationOf } from "../api/rules/deferred-resize.ts";
 import { disruptionTarget } from "../api/rules/pods.ts";

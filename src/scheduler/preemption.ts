@@ -19,7 +19,7 @@ function filterPodsWithPdbViolation(pods: readonly PodInfo[], budgets: readonly 
     const { namespace, name = "", labels } = info.pod.metadata;
     for (const [budget, allowed] of left) {
       if (budget.metadata.namespace !== namespace || !labelMatcher(budget.spec.selector)(labels)) continue;
-      // Its eviction is counted already.
+      // This pod's eviction is already counted.
       if (budget.status?.disruptedPods?.[name]) continue;
       left.set(budget, allowed - 1);
       if (allowed <= 0) found.add(info);

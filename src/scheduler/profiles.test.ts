@@ -21,7 +21,7 @@ const with1 = (profile: ProfileConfig) => ({ configuration: { profiles: [profile
 const custom = (name: string, plugin: SchedulerPlugin): PluginFactory => ({ name, create: () => plugin });
 
 describe("a configuration", () => {
-  test("is rejected with all errors at once, in upstream's words", () => {
+  test("is rejected with all errors at once, in upstream's wording", () => {
     const profile = (more: ProfileConfig) => errorOf({ profiles: [more] });
     expect(errorOf({ profiles: [{}, { schedulerName: "a" }, { schedulerName: "a" }], podInitialBackoffSeconds: 20 })).toBe(
       'profiles[0].schedulerName: Required value, profiles[2].schedulerName: Duplicate value: "profiles[1].schedulerName", ' +

@@ -10,7 +10,7 @@ const info = (name: string, priority = 0) => podInfo(pod(name, { requests: { cpu
 const rejectedBy = (...plugins: Plugin[]) => new Set(plugins);
 
 describe("SchedulingQueue", () => {
-  test("gives pods by priority, then by age", () => {
+  test("pops pods by priority, then by age", () => {
     const q = new SchedulingQueue({ maxUnschedulable: 300_000 });
     q.add(info("old"), 0);
     q.add(info("young"), 1);

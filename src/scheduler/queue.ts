@@ -8,7 +8,7 @@ import { isResize, type PodInfo } from "./pod-info.ts";
 export interface QueuedPodInfo {
   info: PodInfo;
   readonly key: string;
-  /** When it came into its queue. */
+  /** When the pod entered its queue. */
   since: number;
   readonly firstSeen: number;
   attempts: number;

@@ -120,7 +120,7 @@ export class ResultHandler {
     const { info } = queued;
     const isWritten = await podWrites.evaluated(info);
     if (this.#isReplaced(queued)) return;
-    // It may have been resized again meanwhile.
+    // The pod may have been resized again meanwhile.
     if (isWritten && queued.info.pod.metadata.generation === info.pod.metadata.generation) queue.done(info.key);
     else queue.fail(info.key, clock.elapsed());
     wake();

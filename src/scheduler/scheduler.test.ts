@@ -5,7 +5,7 @@ import { until } from "../testing/until.ts";
 import { cluster, clusterWith, node, pod } from "./testing.ts";
 
 describe("Scheduler", () => {
-  test("binds a pod and says so in an event", async () => {
+  test("binds a pod and records an event", async () => {
     await using c = await cluster(node("a"));
     await c.create(pod("web"));
     await c.bound("web");
@@ -85,7 +85,7 @@ describe("Scheduler", () => {
     expect((await c.refused("big")).message).toEndWith("preemption: 0/1 nodes are available: 1 Insufficient cpu.");
   });
 
-  test("says that there are no nodes, and binds when one comes", async () => {
+  test("reports that there are no nodes, and binds when one is added", async () => {
     await using c = await cluster();
     await c.create(pod("web"));
     expect((await c.refused("web")).message).toBe("no nodes available to schedule pods");
@@ -185,7 +185,7 @@ describe("Scheduler", () => {
     await until("a deletion", async () => (await c.get("lower")).metadata.deletionTimestamp);
     expect((await c.get("low")).metadata.deletionTimestamp).toBeUndefined();
     await until("the nomination", async () => (await c.get("important")).status?.nominatedNodeName === "b");
-    // What the kubelet does at the end of the grace period.
+    // Simulate what the kubelet does at the end of the grace period.
     const refused = (await c.get("important")).spec.nodeName;
     expect(refused).toBeUndefined();
   });

@@ -35,6 +35,7 @@ import { Topology } from "./topology.ts";
 import { VolumeBinding } from "./volume-binding.ts";
 import { Volumes } from "./volumes.ts";
 
+/** The options of a `Scheduler`. */
 export interface SchedulerOptions extends Partial<Settings<typeof schedulerOptions>> {
   transport: ApiTransport;
   /** Informers that other components share. Their owner starts and stops them. */
@@ -58,6 +59,7 @@ const MAX_BINDINGS = 128;
 /** Milliseconds that the loop runs before it yields to the event loop. */
 const TIME_SLICE = 5;
 
+/** kube-scheduler: binds pending pods to nodes, from `start` until `stop`. */
 export class Scheduler implements Component {
   readonly name = "kube-scheduler";
   readonly metrics: Metrics;

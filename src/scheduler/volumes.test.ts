@@ -106,7 +106,7 @@ test("a pod whose unbound PVCs fit on no node reports that", async () => {
   expect(await c.rejectionOf("db")).toStartWith("0/2 nodes are available: 2 node(s) didn't find available persistent volumes to bind.");
 });
 
-test("a provisioner learns the node, and the pod is bound once the volume is there", async () => {
+test("a provisioner learns the node, and the pod is bound once the volume exists", async () => {
   await using c = await cluster();
   const allowedTopologies = [{ matchLabelExpressions: [{ key: "kubernetes.io/hostname", values: ["b"] }] }];
   await c.storageClass("made", "example.com/disk", { allowedTopologies });

@@ -8,7 +8,7 @@ interface ResourceList {
   resources?: { name: string; kind: string; namespaced: boolean }[];
 }
 
-/** "apps/v1/Deployment"; undefined when the cluster does not have it. */
+/** Resolves a kind such as "apps/v1/Deployment". Undefined if the cluster does not serve it. */
 export async function collectionOf(api: ApiTransport, name: string): Promise<Collection<KubeObject> | undefined> {
   const cut = name.lastIndexOf("/");
   const [apiVersion, kind] = [name.slice(0, cut), name.slice(cut + 1)];

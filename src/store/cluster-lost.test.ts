@@ -43,7 +43,7 @@ for (const [what, lose] of Object.entries(losses)) {
     );
     expect(lost.member.failure).toBe(reported.message);
     const term = lost.member.consensus.term;
-    // It ignores all messages, and so does not vote.
+    // The member ignores all messages, and so does not vote.
     await put(leader, "meanwhile");
     expect(lost.member.consensus.term).toBe(term);
     await members.stop(name);

@@ -1,5 +1,5 @@
-// Several members: writes and reads through any of them, leaders that go and
-// come back, and members that are added, promoted, updated and removed.
+// Several members: writes and reads through any of them, leaders that stop and return, and members that are added,
+// promoted, updated and removed.
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import type { StoreClient, StoreMember } from "../client/etcd.ts";
@@ -99,7 +99,7 @@ test("without a quorum no write is acknowledged, while serializable reads and wa
   const written = put(follower.client(), "k", "2");
   expect((await follower.client().range(bytes("k"), { serializable: true })).kvs).toHaveLength(1);
   await members.start(others[0]!);
-  // It waited for a leader.
+  // The request waited for a leader.
   await written;
   await seen.until((s) => s.seen.length === 2);
   expect(seen.lines()).toEqual(["put k=1", "put k=2"]);
@@ -206,7 +206,7 @@ test("a corrupt member raises a cluster-wide alarm, and fails the initial check"
   members.stores.delete(name);
 }, 30_000);
 
-test("the cluster agrees on its version, and every member says it", async () => {
+test("the cluster agrees on its version, and every member reports it", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   for (const store of members.stores.values()) {
     await until("a version", () => store.member.state.membership.version === "3.6.0");
@@ -257,7 +257,7 @@ test("MoveLeader transfers leadership, and only works on the leader", async () =
   expect([status.leader, status.errors, status.raftTerm]).toEqual([targetID, [], BigInt(follower.member.consensus.term)]);
 }, 30_000);
 
-test("a lease is kept alive through any member, outlives its leader, and expires once nobody renews it", async () => {
+test("a lease is kept alive through any member, outlives its leader, and expires once it is not renewed", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   const follower = await members.follower();
   const { id } = await follower.client().leaseGrant(5);

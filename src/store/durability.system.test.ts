@@ -38,7 +38,7 @@ const errorOf = async (promise: Promise<unknown>) =>
     (e: unknown) => e,
   )) as StoreError;
 
-/** Writes with 16 clients until it is killed; says on stdout what was acknowledged. */
+/** Writes with 16 clients until it is killed, and prints each acknowledged write. */
 const WRITER = `
 const { Store } = await import(process.argv[1]);
 const store = new Store({ dataDir: process.argv[2], segmentBytes: 65536, snapshotCount: 200 });
@@ -191,7 +191,7 @@ test("a request larger than the limit is refused", async () => {
   expect((await errorOf(put(client, "a", new Uint8Array(1.5 * 1024 * 1024)))).message).toBe("etcdserver: request is too large");
 });
 
-test.skipIf(lacks("root", "mount"))("a full disk stops the writes, says so, and loses nothing", async () => {
+test.skipIf(lacks("root", "mount"))("a full disk stops the writes, is reported, and loses nothing", async () => {
   const dir = tempDirectory();
   const run = (...argv: string[]) => expect(Bun.spawnSync(argv).exitCode).toBe(0);
   run("mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", dir);
@@ -210,7 +210,7 @@ test.skipIf(lacks("root", "mount"))("a full disk stops the writes, says so, and 
   expect(acknowledged.length).toBeGreaterThan(100);
   expect(store.member.alarms).toEqual([{ memberId: store.member.identity.memberId, kind: "nospace" }]);
   expect(store.notReady()).toMatch(/no space left on device/);
-  // Still serves reads.
+  // The store still serves reads.
   expect((await readAll(client)).count).toBe(acknowledged.length);
 
   await store.stop();

@@ -1,4 +1,4 @@
-// What a user can do wrong, and what they are told.
+// Users' mistakes, and the errors that they get.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -94,7 +94,7 @@ describe("data directories", () => {
     }
   });
 
-  test("that is full: writes are refused, reads go on, and nothing acknowledged is lost", async () => {
+  test("that is full: writes are refused, reads continue, and nothing acknowledged is lost", async () => {
     const dir = fresh();
     await ok(["mount", "-t", "tmpfs", "-o", "size=96m", "tmpfs", dir]);
     const data = join(dir, "data");
@@ -234,7 +234,7 @@ describe("manifests and requests", () => {
     });
   });
 
-  test("a path, a method and a body that make no sense", async () => {
+  test("an invalid path, method and body", async () => {
     const raw = (...args: string[]) => cluster.tryKubectl(args);
     expect((await raw("get", "--raw", "/apis/nope/v1")).stderr).toContain("could not find the requested resource");
     expect((await raw("get", "--raw", "/api/v1/namespaces/default/pods?limit=x")).stderr).toContain('parsing "x": invalid syntax');

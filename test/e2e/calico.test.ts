@@ -50,7 +50,7 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     expect(new Set(items.map((p) => p.spec.nodeName)).size).toBe(3);
 
     const urls = items.flatMap((p) => p.status.podIPs.map(({ ip }) => `http://${ip.includes(":") ? `[${ip}]` : ip}:8080/`));
-    /** Has each pod ask all others, and the Service. */
+    /** Makes each pod call all others, and the Service. */
     const everybodyAnswers = async () => {
       const ask = `const signal = () => ({ signal: AbortSignal.timeout(3000) });
         for (const url of ${JSON.stringify([...urls, "http://hello/"])}) console.log((await (await fetch(url, signal())).text()).trim());`;
@@ -114,7 +114,7 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     });
     await everybodyAnswers();
 
-    // Automatic host endpoints cut nobody off, until a policy selects them. Tunnels and failsafe ports stay open even then.
+    // Automatic host endpoints block no traffic until a policy selects them. Tunnels and failsafe ports stay open even then.
     const controllers = { node: { hostEndpoint: { autoCreate: "Enabled" } } };
     await cluster.kubectl([
       "patch",

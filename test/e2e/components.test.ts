@@ -67,7 +67,7 @@ for (const { title, needs, ...options } of runs) {
       expect(await cluster.kubectl(["exec", pod!.name, "--", "bun", "-e", script])).toMatch(/^Hello from hello-/);
     });
 
-    test("every component tells its health and its metrics", async () => {
+    test("every component reports its health and its metrics", async () => {
       for (const { spec } of cluster.processes.values())
         for (const probe of spec.probes) expect(await answerOf(probe)).toContain(probe.holds as string);
     });
@@ -109,7 +109,7 @@ for (const { title, needs, ...options } of runs) {
       expect(await until("the page", page)).toMatch(/^Hello from hello-/);
     }, 120_000);
 
-    test("no component asked for what its role does not allow", nobodyRefused);
+    test("no component made a request that its role does not allow", nobodyRefused);
 
     test("every identity holds its role and no more", async () => {
       const may = async (as: string, ...what: string[]) => (await cluster.tryKubectl(["auth", "can-i", ...what], as)).stdout.trim();
@@ -150,7 +150,7 @@ for (const { title, needs, ...options } of runs) {
       await nobodyRefused();
     }, 90_000);
 
-    test("apiserver and kubelet believe an authority while --client-ca-file has it", async () => {
+    test("the API server and the kubelet trust a CA while --client-ca-file has it", async () => {
       const times = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + 3_600_000) };
       const authority = issue({ commonName: "another authority", authority: true, ...times });
       const client = issue({ commonName: "zoe", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, authority);

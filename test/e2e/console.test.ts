@@ -159,7 +159,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     expect(await page.evaluate<number>("document.querySelectorAll('main .good').length")).toBe(0);
   });
 
-  test("what kubectl changes is there at once", async () => {
+  test("kubectl's changes appear at once", async () => {
     await go("#/deployments.apps");
     await page.shows("2/2");
     await shop("scale", "deployment/web", "--replicas=3");
@@ -179,7 +179,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     ).toBe(true);
   });
 
-  test("a container's log is there, and its shell answers", async () => {
+  test("a container's log is shown, and its shell responds", async () => {
     await go("#/pods/shop/WEB/logs");
     await page.shows("INFO GET /cart 200");
     await go("#/pods/shop/WEB/terminal");

@@ -23,7 +23,7 @@ interface Row {
 const planes = ["control-plane-1", "control-plane-2", "control-plane-3"];
 const configMaps = { group: "", version: "v1", resource: "configmaps", namespace: "default" };
 
-/** Writes without a pause, and notes what was acknowledged. */
+/** Writes continuously, and records the acknowledged writes. */
 class Writer {
   readonly acknowledged: string[] = [];
   /** Why writes were not. */
@@ -46,7 +46,7 @@ class Writer {
         await this.#api.create(configMaps, { apiVersion: "v1", kind: "ConfigMap", metadata: { name, labels: { writer: this.#prefix } } });
         this.acknowledged.push(name);
       } catch (error) {
-        // Not acknowledged: whether it was stored is open.
+        // The write was not acknowledged, so it may or may not be stored.
         this.failures.push((error as Error).message);
         await Bun.sleep(20);
       }
@@ -59,7 +59,7 @@ class Writer {
     await until(`${count} writes after the ${from}th`, () => this.acknowledged.length >= from + count, 60_000);
   }
 
-  /** Ends it; every acknowledged write is there. */
+  /** Stops the writer, and checks that every acknowledged write is stored. */
   async check(): Promise<void> {
     this.#stopped = true;
     await this.#running;
@@ -74,7 +74,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
   let cluster: TestCluster;
   let api: HttpTransport;
 
-  /** What of the machine is this cluster's; other clusters may come and go beside it. */
+  /** This cluster's resources on the machine. Other clusters may start and stop beside it. */
   const left = (id: string) =>
     Object.values(machineState() as unknown as Record<string, string[]>)
       .flat()
@@ -244,7 +244,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     }
   }, 300_000);
 
-  test("controllers and the scheduler go on in another plane when theirs is killed", async () => {
+  test("the controllers and the scheduler fail over when their control plane is killed", async () => {
     const manager = await until("a leader", () => leads("kube-controller-manager"));
     const pid = await kill(manager.node);
     const scheduler = await until("a scheduler", () => leads("kube-scheduler"), 60_000);
@@ -286,7 +286,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     await well();
   }, 120_000);
 
-  test("kill -9 of the process of up is noticed by no client, and it is there again", async () => {
+  test("no client notices kill -9 of the main process, which is restarted", async () => {
     const { pid } = cluster.state;
     const before = (await status()).filter((r) => r.pid !== pid);
     const writer = new Writer(api, "headless");
@@ -338,7 +338,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
 });
 
 describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and then five", () => {
-  test("has what it had, in a store of three, of which any two go on, and of five, of which any three do", async () => {
+  test("keeps its data with three members, of which any two serve, and with five, of which any three do", async () => {
     await using cluster = await TestCluster.up();
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
@@ -368,7 +368,7 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
       ],
       { env: { ETCDCTL_API: "3" } },
     );
-    // Its name, where it is, and that it has a vote.
+    // Check each member's name and URL, and that it votes.
     for (const plane of planes) expect(list).toMatch(new RegExp(`started, ${plane}, https://\\S+:2380, https://\\S+:2379, false`));
     // The one that had it all alone.
     process.kill(members[0]!.pid, "SIGKILL");
@@ -381,7 +381,7 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
     await cluster.start();
     const five = await etcdRows(5);
     await until("all five to be well", async () => (await components()).every((r) => r.healthy), 60_000);
-    // Both that came first: the others have all that they had.
+    // Stop both of the oldest members. The others have all their data.
     for (const { pid } of five.slice(0, 2)) process.kill(pid, "SIGSTOP");
     try {
       const created = async () => (await cluster.tryKubectl(["create", "configmap", "without-two"], { timeout: 20_000 })).code === 0;

@@ -1,4 +1,4 @@
-// A database that keeps what it has acknowledged, whatever happens to it.
+// Tests that a database keeps its acknowledged writes through every failure.
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -87,7 +87,7 @@ const sql = (pod: string, text: string) => cluster.kubectl(["exec", pod, "--", "
 const acknowledged = () =>
   existsSync(join(acks, "numbers")) ? readFileSync(join(acks, "numbers"), "utf8").split("\n").filter(Boolean).map(Number) : [];
 
-/** All three answer, the writer goes on, and nothing is missing anywhere. */
+/** Checks that all three respond, the writer continues, and no write is missing. */
 async function expectAll(): Promise<void> {
   await cluster.kubectl(["rollout", "status", "statefulset/pg", "--timeout=60s"]);
   const before = acknowledged();

@@ -1,4 +1,4 @@
-// A control plane on Deno, as somebody starts it who has no Bun, and its data on both.
+// A control plane on Deno, as a user without Bun starts it, and its data on both runtimes.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -35,7 +35,7 @@ test("'deno task up' starts a control plane, and kubectl works with it", async (
   expect(await ok([...deno, "version"])).toMatch(/^Deno 2\./m);
 });
 
-test("what was written on Deno is there on Bun, and the other way round, also after kill -9", async () => {
+test("data written on Deno is read on Bun, and the other way round, also after kill -9", async () => {
   for (const [i, on] of [program, deno].entries()) {
     await kubectl("create", "configmap", `before-${i}`);
     // With its supervisor, which would start it again on the same runtime.
@@ -83,7 +83,7 @@ test("an edge function that may read no file serves a view of a cluster", async 
   }
 });
 
-test("what needs Bun is refused in words", async () => {
+test("a command that needs Bun is rejected with a message", async () => {
   const server = (await kubectl("config", "view", "-o", "jsonpath={.clusters[0].cluster.server}")).trim();
   const page = await fetch(`${server}/console/`, { tls: { rejectUnauthorized: false } });
   expect([page.status, await page.text()]).toEqual([501, expect.stringContaining("needs Bun")]);

@@ -1,6 +1,5 @@
-// Runs the commands of README.md and docs/ as a reader does: in a folder that looks
-// like a clone, in the order of the page, in one shell. scripts/doc-blocks.ts tells
-// what the comment before each block says.
+// Runs the commands of README.md and docs/ as a reader does: in a directory that looks like a clone, in the order of
+// the page, in one shell. scripts/doc-blocks.ts describes the comment before each block.
 import { expect, test } from "bun:test";
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -11,7 +10,7 @@ import { helm, root } from "./support/tools.ts";
 
 const blocks = pages.flatMap((page) => blocksOf(page));
 
-/** A folder with all that a clone has, in which commands may leave what they like. */
+/** A directory with the contents of a clone, which commands may change. */
 class Clone implements Disposable {
   // Pages have files in /tmp, which each machine gets one of its own for.
   readonly dir = mkdtempSync("/var/tmp/kubun-docs-");
@@ -27,7 +26,7 @@ class Clone implements Disposable {
   }
 }
 
-/** Seconds after which a command that should go on is seen to do so. */
+/** Seconds for which a long-running command must keep running. */
 const STAYS = 3;
 
 /** What a shell does for a block. */
@@ -79,7 +78,7 @@ async function follow(wanted: readonly Block[], clone: Clone, machine: OwnMachin
   return stdout;
 }
 
-test("who follows the README and the pages has a cluster that does what they say", async () => {
+test("the commands of the README and the manual give the cluster that they describe", async () => {
   using clone = new Clone();
   await using machine = await OwnMachine.boot();
   const wanted = blocks.filter(({ test }) => test === "cluster");

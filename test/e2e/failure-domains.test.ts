@@ -103,7 +103,7 @@ describe("with pods", () => {
     [hello, running] = [await resolve("hello"), await containers()];
   });
 
-  test("while the node hangs, the API, the controllers, DNS and Services go on, and status names its components", async () => {
+  test("while the node hangs, the API, the controllers, DNS and Services keep working, and status names its components", async () => {
     using _ = hang("node");
     await createService("during-node");
     await resolve("during-node");
@@ -115,7 +115,7 @@ describe("with pods", () => {
     expect(components.filter((c) => c.node === "" && !c.healthy)).toEqual([]);
   });
 
-  test("while DNS hangs, everything else goes on", async () => {
+  test("while DNS hangs, everything else keeps working", async () => {
     using _ = hang("dns");
     await createService("during-dns");
     expect(await page(await cluster.kubectl(["get", "service", "during-dns", "-o", "jsonpath={.spec.clusterIP}"]))).toStartWith(
@@ -125,13 +125,13 @@ describe("with pods", () => {
     expect((await status()).components.filter((c) => !c.healthy).map((c) => c.name)).toEqual(["kube-dns"]);
   });
 
-  test("while the API server hangs, pods, Services and DNS go on", async () => {
+  test("while the API server hangs, pods, Services and DNS keep working", async () => {
     using _ = hang("main");
     expect(await page(await resolve("during-node"))).toStartWith("Hello from");
     expect(codes(await status())).toContain("NotResponding");
   });
 
-  test("while the API server is down, pods, Services and DNS go on", async () => {
+  test("while the API server is down, pods, Services and DNS keep working", async () => {
     using _ = hang("supervisor");
     process.kill(pidOf("main"), "SIGKILL");
     await until("the restart to be reported", async () => codes(await status()).includes("Restarting"));
@@ -179,7 +179,7 @@ describe("with pods", () => {
     240_000,
   );
 
-  test("SIGTERM ends every process for good, and no container", async () => {
+  test("SIGTERM stops every process without a restart, and no container", async () => {
     process.kill(pidOf("main"), "SIGTERM");
     await until("no process", () => Bun.deepEquals(processes(), none));
     expect(await page(hello)).toStartWith("Hello from");

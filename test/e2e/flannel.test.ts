@@ -58,7 +58,7 @@ for (const { kind, title, needs = [] } of stores) {
         // Three pieces, which the other end puts together.
         expect(await a.pings(b.address!, 4000)).toBe(true);
         expect(await b.pings(c.address!, 4000)).toBe(true);
-        // Pods that know nothing of the network's MTU are told of it by ICMP.
+        // Pods that do not know the network's MTU learn it by ICMP.
         const [large, alsoLarge] = [await joined[0]!.host.pod(1500), await joined[1]!.host.pod(1500)];
         expect(await large.exchanges(alsoLarge.address!)).toEqual(right);
       });
@@ -136,7 +136,7 @@ test("a firewall that forwards nothing, as Docker sets it, lets pods through", a
     pods.push(await host.pod());
   }
   await allReach(pods, ["address", "addressV6"]);
-  // Docker may come later, or somebody empties the chain.
+  // Docker may start later, or another program may flush the chain.
   await net.lab.hosts[0]!.ok(["nft", "flush", "chain", "ip", "filter", "FORWARD"]);
   expect(await pods[0]!.pings(pods[1]!.address!)).toBe(false);
   await allReach(pods);

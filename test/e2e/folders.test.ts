@@ -1,5 +1,4 @@
-// A cluster whose data lies behind a link, in a folder with a name that nobody
-// would choose, and the user's own files beside it.
+// A cluster whose data is behind a symbolic link, in a directory with an awkward name, beside the user's own files.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -33,7 +32,7 @@ afterAll(async () => {
   rmSync(place, { recursive: true, force: true });
 });
 
-/** A pod with a folder of the host, a part of it, and a ConfigMap's file. */
+/** Creates a pod with a hostPath, a subPath of it, and a ConfigMap's file. */
 async function create(name: string, script: string): Promise<void> {
   const volumeMounts = [
     { name: "host", mountPath: "/host" },
@@ -55,7 +54,7 @@ async function create(name: string, script: string): Promise<void> {
 
 const files = () => (readdirSync(mine, { recursive: true }) as string[]).sort();
 
-test("a shell that is told what `up` says finds the cluster", async () => {
+test("the line that `up` prints points a shell at the cluster", async () => {
   const said = await cluster.start();
   const script = `${said.slice(said.indexOf("export KUBECONFIG="))}"$0" get nodes -o name`;
   expect(await ok(["sh", "-c", script, kubectlOnPath()])).toStartWith("node/");
@@ -81,7 +80,7 @@ test("after a crash, down --purge takes the cluster away and nothing else", asyn
   process.kill(cluster.state.pid, "SIGKILL");
   const { code, stdout, stderr } = await kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`]);
   expect([code, stderr]).toEqual([0, ""]);
-  // A busy machine may also be told what is waited for.
+  // On a busy machine, `up` may also print what it is waiting for.
   expect(stdout).toEndWith(`stopped, data deleted except for files that do not belong to the cluster: notes in ${join(disk, "data")}\n`);
   expect(readdirSync(cluster.dataDir)).toEqual(["notes"]);
   expect(mountsUnder(place)).toEqual([]);

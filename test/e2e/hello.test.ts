@@ -51,7 +51,7 @@ test("the page is served over a NodePort, at the node's address and on loopback"
   }
 });
 
-test("a pod is reached by its host port, until it goes", async () => {
+test("a pod is reached by its host port until it is deleted", async () => {
   const hostPort = freePort();
   const script = "mkdir /tmp/www; echo from a host port > /tmp/www/index.html; exec busybox httpd -f -p 8080 -h /tmp/www";
   const container = { name: "a", image: BOX, command: ["sh", "-c", script], ports: [{ containerPort: 8080, hostPort }] };

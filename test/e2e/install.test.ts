@@ -1,5 +1,4 @@
-// The package as a user gets it: installed into an empty folder, or as one
-// executable without the repository, packages and Bun.
+// The package as a user gets it: installed into an empty directory, or as one executable without the repository, packages and Bun.
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-// What keeps a machine from joining is named, and a machine behind NAT is of use all the same.
+// Tests that a failed join names its cause, and that a machine behind NAT is still usable.
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { fakeClocks } from "../../scripts/debian.ts";
@@ -26,7 +26,7 @@ beforeAll(async () => {
 
 afterAll(() => network?.[Symbol.asyncDispose]());
 
-/** What a join that has to fail says. It must leave nothing on its machine, and no Node. */
+/** Returns the error of a join that must fail. It must leave nothing on its machine, and no Node. */
 async function refusal(command: string): Promise<string> {
   const { code, stderr } = await remote.run(["sh", "-c", command]);
   expect(code, stderr).not.toBe(0);

@@ -142,7 +142,7 @@ function hostTests({ flags, third, setup }: Shape): void {
   });
 
   test(
-    "a NetworkPolicy tells pods of other hosts apart",
+    "a NetworkPolicy distinguishes pods of other hosts",
     async () => {
       const spec = {
         podSelector: { matchLabels: { app: "two" } },

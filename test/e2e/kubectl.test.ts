@@ -62,7 +62,7 @@ for (const [title, binary] of versions) {
       await k(["rollout", "status", "deployment/web", "--timeout=60s"]);
     });
 
-    test("apply says what it did, and unchanged when nothing did", async () => {
+    test("apply reports its changes, or that nothing changed", async () => {
       expect(await k(["apply", "-f", "-"], deployment("web", 2, "one"))).toBe("deployment.apps/web unchanged\n");
       expect(await k(["apply", "-f", "-", "--dry-run=server"], deployment("other", 1, "x"))).toBe(
         "deployment.apps/other created (server dry run)\n",
@@ -113,7 +113,7 @@ for (const [title, binary] of versions) {
       expect((await watching).stdout).toContain("ADDED");
     });
 
-    test("describe tells of containers, conditions and events", async () => {
+    test("describe shows containers, conditions and events", async () => {
       const pod = await k(["describe", "pod", await podName("web")]);
       expect(pod).toMatch(/Status:\s+Running/);
       expect(pod).toMatch(/Normal\s+Scheduled\s+.*Successfully assigned/);

@@ -8,7 +8,7 @@ import { BOX, buildBox } from "./support/images.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 
 describe("machines", () => {
-  test("what a test does to a machine of its own stays there, and ends with it", async () => {
+  test("a test's changes to its own machine stay there, and end with it", async () => {
     const here = await run(["ip", "-4", "addr"]);
     const sleep = `sleep 1000.${process.pid}`;
     const sleeping = async () => (await run(["pgrep", "-f", `^${sleep}$`])).stdout !== "";
@@ -89,7 +89,7 @@ describe("machines", () => {
     }
   });
 
-  test("a firewall that drops what is forwarded lets the cluster's traffic through, also when it is loaded anew", async () => {
+  test("a firewall that drops forwarded traffic lets the cluster's through, also after a reload", async () => {
     await using machine = await OwnMachine.boot();
     const rules = () => machine.ok(["sh", "-c", "nft list tables; iptables-nft -S; iptables-legacy -S"]);
     const closed =
@@ -141,7 +141,7 @@ describe("machines", () => {
     expect(await left()).toBe(before);
   });
 
-  test("a firewall that only its own program may change is told, with what to do", async () => {
+  test("a firewall that only its own program may change is reported, with a remedy", async () => {
     await using machine = await OwnMachine.boot();
     // The table is there for as long as the program that made it, which reads what it does from a file.
     const tell = (command: string) => machine.ok(["sh", "-c", 'echo "$1" >> /run/commands', "sh", command]);
@@ -163,7 +163,7 @@ describe("machines", () => {
     expect(await again()).not.toContain("firewall");
   });
 
-  test("doctor tells what a machine lacks, what up will do there, and whether it can", async () => {
+  test("doctor reports what a machine lacks, what up will do there, and whether it can", async () => {
     await using machine = await OwnMachine.boot();
     await machine.ok(["sh", "-c", "iptables -P FORWARD DROP; ip route add 10.96.7.0/24 dev eth0"]);
     const doctor = (...flags: string[]) => machine.run([executable, "doctor", "--data-dir=/run/none", ...flags]);
@@ -179,7 +179,7 @@ describe("machines", () => {
     expect(checks.filter((c) => c.state === "missing").map((c) => c.name)).toEqual(["disk"]);
   });
 
-  test("a cluster goes on when its machine gets another address and name, loses its network, and has one again", async () => {
+  test("a cluster keeps working when its machine changes its address and name, and loses and regains its network", async () => {
     await using machine = await OwnMachine.boot();
     await using cluster = await TestCluster.up([], { machine });
     await buildBox(cluster);
@@ -199,7 +199,7 @@ describe("machines", () => {
     await works();
     await machine.ok(["ip", "link", "del", "eth0"]);
     await works();
-    // As scripts of VPNs and managers of networks leave it.
+    // VPN scripts and network managers leave the machine in this state.
     const settings = "/proc/sys/net/ipv4/ip_forward /proc/sys/net/bridge/bridge-nf-call-iptables";
     await machine.ok(["sh", "-c", `echo 0 | tee ${settings}; ip addr flush dev kb-${cluster.state.id}`]);
     const ask = () => cluster.tryKubectl(["exec", "web", "--", "nc", "-w", "2", address, "80"]);

@@ -10,7 +10,7 @@ interface Pods {
   items: { metadata: { name: string }; spec: { nodeName: string }; status: { podIP: string } }[];
 }
 
-/** What up may change, and what belongs to the other flannel. */
+/** Snapshots the state that `up` may change, and that of the other flannel. */
 const look = (machine: OwnMachine) =>
   machine.ok([
     "sh",
@@ -18,7 +18,7 @@ const look = (machine: OwnMachine) =>
     "ip -o link | cut -d: -f2; ip -4 route; ip rule; ip netns; nft list tables; ls -R /run; cat /run/flannel/subnet.env",
   ]);
 
-test("hosts can't reach each other while they are parted, lose what they are told to, and are well after heal", async () => {
+test("partitioned hosts cannot reach each other, lose the requested packets, and recover after heal", async () => {
   await using machine = await OwnMachine.boot();
   await using cluster = await TestCluster.up(["--nodes=3"], { machine });
   const hosts = async (command: string, ...args: string[]) => {
@@ -38,7 +38,7 @@ test("hosts can't reach each other while they are parted, lose what they are tol
   await hosts("partition", second, third);
   expect(await Promise.all([answered(second, third), answered(third, second), answered(second, first)])).toEqual([0, 0, 20]);
   await hosts("heal");
-  // Both have found out that nobody answers for the other's address, and ask again a second later.
+  // Both have cached the other's address as unreachable, and resolve it again a second later.
   await until("the hosts to find each other again", async () => (await answered(second, third)) === 20);
 
   await hosts("partition", "--one-way", first, second);
@@ -84,7 +84,7 @@ describe.each(["vxlan", "host-gw", "udp"] as const)("flannel over %s", (backend)
       await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
       const { items } = await cluster.json<Pods>(["get", "pods", "-l", "app=hello"]);
       expect(new Set(items.map((p) => p.spec.nodeName)).size).toBe(3);
-      // As distributions of Red Hat have it: what comes by another way than the answer goes is dropped.
+      // Red Hat's distributions use strict reverse path filtering, which drops asymmetric traffic.
       const strict = "for f in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 1 > $f; done";
       for (const inside of [[], ...[2, 3].map((n) => ["ip", "netns", "exec", `kubun-${cluster.state.id}-node${n}`])])
         await machine.ok([...inside, "sh", "-c", strict]);

@@ -71,7 +71,7 @@ test("a hostPath of /var/log has the machine's logs and those of the node's cont
   }
 });
 
-test("a link goes with its container", async () => {
+test("a link is removed with its container", async () => {
   await start("brief", nodes[1]!);
   expect(await inPod("logs1", "ls /var/log/containers")).toContain("brief_default_c-");
   await cluster.kubectl(["delete", "pod", "brief"]);

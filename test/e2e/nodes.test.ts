@@ -167,7 +167,7 @@ describe("network", () => {
       for (const host of addresses) expect(await wget(client.name, ...times(8, `http://${host}:${port}/`))).toSatisfy(fromHello);
   });
 
-  test("externalTrafficPolicy Local leads to pods of the asked node, which see the client's address", async () => {
+  test("externalTrafficPolicy Local leads to pods of the receiving node, which see the client's address", async () => {
     const service = {
       apiVersion: "v1",
       kind: "Service",
@@ -214,7 +214,7 @@ test("logs, exec, cp and port-forward reach pods on every node", async () => {
   }
 });
 
-test("status tells the components of every node, with the process and memory of each", async () => {
+test("status shows the components of every node, with the process and memory of each", async () => {
   const s = await status();
   expect(s.ready).toBe(true);
   const names = (await nodes()).map((n) => n.name);
@@ -299,7 +299,7 @@ describe("crashes", () => {
     for (const client of await pods("app=client")) expect(await wget(client.name, "http://hello/")).toSatisfy(fromHello);
   });
 
-  test("a node that hangs is told by status", async () => {
+  test("status reports a node that hangs", async () => {
     const [, node] = await nodes();
     const pid = await processOf(node!.name);
     process.kill(pid, "SIGSTOP");
@@ -336,7 +336,7 @@ describe("another number of nodes", () => {
     expect(r.code).toBe(2);
   });
 
-  test("fewer: the last node goes with all that it had; the others' containers stay", async () => {
+  test("fewer: the last node is removed with its data, and the others' containers stay", async () => {
     const all = await nodes();
     const last = all.at(-1)!;
     const kept = (await containers()).filter((c) => !c.includes(` ${last.name} `));

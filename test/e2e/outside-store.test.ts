@@ -1,4 +1,4 @@
-// `up --etcd-servers`: a cluster whose objects lie in an etcd of somebody else.
+// `up --etcd-servers`: a cluster whose objects are in an external etcd.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { lacks } from "../../src/testing/needs.ts";
 import { kubun, ok, run, until } from "./support/cluster.ts";
 import { kubectlOnPath } from "./support/tools.ts";
 
-describe.skipIf(lacks("etcd"))("a cluster on somebody's etcd", () => {
+describe.skipIf(lacks("etcd"))("a cluster on an external etcd", () => {
   let etcd: RealEtcd;
   const dir = mkdtempSync(join(tmpdir(), "kubun-outside-"));
   const data = join(dir, "data");
@@ -29,7 +29,7 @@ describe.skipIf(lacks("etcd"))("a cluster on somebody's etcd", () => {
     rmSync(dir, { recursive: true, force: true });
   });
 
-  test("an etcd that is not there is told within seconds, and leaves no data directory behind", async () => {
+  test("an unreachable etcd is reported within seconds, and leaves no data directory behind", async () => {
     const started = performance.now();
     const r = await up(data, "--etcd-servers=http://127.0.0.1:1");
     expect(r.stderr).toMatch(
@@ -40,7 +40,7 @@ describe.skipIf(lacks("etcd"))("a cluster on somebody's etcd", () => {
     expect(existsSync(data)).toBe(false);
   }, 30_000);
 
-  test("flags that make no sense are refused by name", async () => {
+  test("invalid flags are rejected by name", async () => {
     for (const [flags, message] of [
       [["--etcd-servers=ftp://a:1"], 'invalid value "ftp://a:1" for flag --etcd-servers'],
       [[servers(), "--etcd-cafile=/none/ca.crt"], "--etcd-cafile /none/ca.crt: no such file"],
@@ -62,7 +62,7 @@ describe.skipIf(lacks("etcd"))("a cluster on somebody's etcd", () => {
     expect(existsSync(join(data, "etcd"))).toBe(false);
   }, 60_000);
 
-  test("status tells of it, also while it is away", async () => {
+  test("status shows it, also while it is down", async () => {
     const row = async () => {
       const { stdout } = await kubun(["status", `--data-dir=${data}`, "-o", "json"]);
       const components = (JSON.parse(stdout) as { components: { name: string; address: string; healthy: boolean; pid: number }[] })
@@ -79,7 +79,7 @@ describe.skipIf(lacks("etcd"))("a cluster on somebody's etcd", () => {
     await until("it to be well again", async () => (await row()).healthy);
   }, 60_000);
 
-  test("down leaves it alone, and up without flags goes on where it was", async () => {
+  test("down leaves it alone, and up without flags continues with its data", async () => {
     const down = await kubun(["down", `--data-dir=${data}`]);
     expect(down.stdout).toContain(`the objects stay in the etcd at http://${etcd.endpoint} below /clusters/one`);
     expect(await stored("/clusters/one/configmaps/default/kept")).not.toBe("");

@@ -392,7 +392,7 @@ describe("services", () => {
   });
 });
 
-test("a StatefulSet's data is there again for the next pod, and goes with its claim", async () => {
+test("a StatefulSet's data survives for the next pod, and is deleted with its PVC", async () => {
   const template = {
     metadata: { labels: { app: "db" } },
     spec: {

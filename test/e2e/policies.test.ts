@@ -201,7 +201,7 @@ test.each(rows)(
       for (const { at, object } of placed) await api.create(at, object);
       const expected = all.flatMap((from) => attemptsOf(from).map((a) => wordsOf(a, may(a))));
       let found: string[] = [];
-      // Policies take their moment, and a loaded machine answers late: each look has more patience.
+      // Policies take time to apply, and a loaded machine responds late, so each attempt has a longer timeout.
       let patience = 300;
       await until(
         "pods to get through where they may",

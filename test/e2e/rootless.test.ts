@@ -92,7 +92,7 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
   });
   afterAll(() => network?.[Symbol.asyncDispose]());
 
-  test("is told what the machine lacks, and that sudo works too", async () => {
+  test("learns what the machine lacks, and that sudo works too", async () => {
     const { code, stderr } = await host.run(command("KUBUN_CGROUP=/other kubun up --detach"));
     expect(code).toBe(2);
     expect(stderr).toMatch(

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { program, TestCluster, until } from "./support/cluster.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 
-/** Notes the first line of each request in /run/proxy.log, and lets nobody through. */
+/** Logs the first line of each request in /run/proxy.log, and refuses all of them. */
 const PROXY = `
 const { appendFileSync, writeFileSync } = require("node:fs");
 writeFileSync("/run/proxy.log", "");
@@ -51,7 +51,7 @@ const pod = (name: string, more: object = {}) =>
   });
 
 describe("surroundings", () => {
-  test("a proxy is asked for images of the outside, and for nothing within the cluster", async () => {
+  test("a proxy is used for external images, and for nothing within the cluster", async () => {
     await using machine = await OwnMachine.boot();
     await machine.serve([process.execPath, "-e", PROXY]);
     const names = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].flatMap((name) => [name, name.toLowerCase()]);
@@ -90,7 +90,7 @@ describe("surroundings", () => {
     const lookUp = "console.log(await require('node:dns').promises.resolve4('www.example.test').catch((e) => e.code))";
     const answer = () => cluster.kubectl(["exec", "client", "--", "bun", "-e", lookUp]);
     expect(await answer()).toContain("SERVFAIL");
-    // The first of the two is nobody's.
+    // No server listens on the first of the two.
     for (const [servers, address] of [
       ["198.51.100.9 ::1", "203.0.113.1"],
       [zoned, "203.0.113.2"],

@@ -97,7 +97,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     });
   };
 
-  /** Everything by which a pod that was restarted or made anew differs. */
+  /** Everything that would differ for a pod that was restarted or recreated. */
   const running = async () =>
     (await cluster.json<{ items: Pod[] }>(["get", "pods"])).items.map(({ metadata, status }) => ({
       name: metadata.name,
@@ -155,7 +155,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     for (const object of objects) expect(now.get(`${object.apiVersion} ${object.kind} ${object.metadata.name}`)).toMatchObject(object);
   }
 
-  test("every object is there with its content", expectEveryObject);
+  test("every object keeps its content", expectEveryObject);
 
   test("no container was restarted, and a Job that is done is not run again", async () => {
     await until("both nodes", async () => (await cluster.kubectl(["get", "nodes"])).match(/ Ready /g)?.length === 2);
@@ -189,7 +189,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     expect(await cluster.kubectl(["exec", "bare", "--", "wget", "-qO-", "http://hello"])).toMatch(/^Hello from hello-/);
   });
 
-  test("files, logs and images of before are there", async () => {
+  test("earlier files, logs and images are kept", async () => {
     expect(await cluster.kubectl(["exec", "bare", "--", "cat", "/scratch/word"])).toBe("kept\n");
     expect(await cluster.kubectl(["logs", "bare"])).toBe("started\n");
     expect(await cluster.kubectl(["logs", "job/done"])).toBe("result\n");
@@ -197,7 +197,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     await cluster.kubectl(["wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/new", "--timeout=30s"]);
   });
 
-  test("controllers go on with what they have", async () => {
+  test("controllers continue with the existing objects", async () => {
     await cluster.kubectl(["scale", "deployment/hello", "--replicas=4"]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
     const now = (await running()).filter(({ name }) => name.startsWith("hello-"));

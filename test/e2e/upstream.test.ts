@@ -1,5 +1,4 @@
-// Each component of upstream's in the place of ours, with the same flags, while all
-// others stay. The same work has to come of it.
+// Replaces each of kubun's components in turn with upstream's, with the same flags. The results must be the same.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { ComponentCluster } from "./support/components.ts";
@@ -35,7 +34,7 @@ describe.skipIf(lacks(["KUBUN_UPSTREAM, or npm run test:all", isExhaustive || Bo
     }, 120_000);
     afterAll(() => cluster?.[Symbol.asyncDispose](), 120_000);
 
-    test("ours do the work, each controller with no more rights than upstream's", async () => {
+    test("kubun's components do the work, each controller with no more permissions than upstream's", async () => {
       await runMix(cluster, "mix");
       expect(/^.*forbidden.*$/im.exec(cluster.process("kube-controller-manager").log())?.[0]).toBeUndefined();
     }, 120_000);

@@ -26,7 +26,8 @@ const announced = [
 
 function conditions(job: batch.Job, old: batch.Job, errors: Errors): void {
   for (const [one, other] of contradicting)
-    if (hasTrueCondition(job, one) && hasTrueCondition(job, other)) badConditions(errors, `cannot set ${one}=True and ${other}=true conditions`);
+    if (hasTrueCondition(job, one) && hasTrueCondition(job, other))
+      badConditions(errors, `cannot set ${one}=True and ${other}=true conditions`);
   for (const [end, before] of announced)
     if (hasTrueCondition(job, end) && !hasTrueCondition(job, before))
       badConditions(errors, `cannot set ${end}=True condition without the ${before}=true condition`);

@@ -91,9 +91,11 @@ function metricSpec(m: autoscaling.MetricSpec, field: string, errors: Errors): v
   const given = (Object.keys(sources) as Source[]).filter((s) => m[s] !== undefined);
   if (given[0]) sources[given[0]](m, `${field}.${given[0]}`, errors);
   const sourceField = kinds.includes(m.type) ? ((m.type[0]!.toLowerCase() + m.type.slice(1)) as Source) : undefined;
-  if (sourceField && m[sourceField] === undefined) errors.required(`${field}.${sourceField}`, "must populate information for the given metric source");
+  if (sourceField && m[sourceField] === undefined)
+    errors.required(`${field}.${sourceField}`, "must populate information for the given metric source");
   if (given.length !== 1)
-    for (const other of given) if (other !== sourceField) errors.forbidden(`${field}.${other}`, "must populate the given metric source only");
+    for (const other of given)
+      if (other !== sourceField) errors.forbidden(`${field}.${other}`, "must populate the given metric source only");
 }
 
 function scalingRules(rules: autoscaling.HPAScalingRules | undefined, field: string, errors: Errors): void {

@@ -63,8 +63,8 @@ test("from 1.36 the group * matches every API group", () => {
   const text = `${HEAD}rules:\n- { level: Request, resources: [{ group: "*", resources: [pods] }] }`;
   expect(() => parsePolicy(text, () => {})).toThrow("rules[0].resources.group");
   const policy = parsePolicy(text, () => {}, new FeatureGates({}, "1.36"));
-  expect([evaluatePolicy(policy, attributesOf("get pods"))?.level, evaluatePolicy(policy, attributesOf("get nodes"))?.level ?? "None"]).toEqual([
-    "Request",
-    "None",
-  ]);
+  expect([
+    evaluatePolicy(policy, attributesOf("get pods"))?.level,
+    evaluatePolicy(policy, attributesOf("get nodes"))?.level ?? "None",
+  ]).toEqual(["Request", "None"]);
 });

@@ -10,11 +10,14 @@ const rolesOf = (version: "1.35" | "1.36" | "1.37" | "1.38"): rbac.ClusterRole[]
 const ofControllers = (roles: rbac.ClusterRole[]): rbac.PolicyRule[] =>
   roles.flatMap(({ metadata, rules }) => (metadata.name!.startsWith(CONTROLLER) ? rules! : []));
 
-test.each(["1.36", "1.37", "1.38"] as const)("the controllers' shared identity has the permissions that %s adds to any of them", (version) => {
-  const roles = rolesOf(version);
-  const added = uncovered(ofControllers(rolesOf("1.35")), ofControllers(roles));
-  const shared = roles.find(({ metadata }) => metadata.name === "system:kube-controller-manager")!;
-  expect(uncovered(shared.rules!, added)).toEqual([]);
-  const publishes = { apiGroups: ["certificates.k8s.io"], resources: ["clustertrustbundles"], verbs: ["create"] };
-  expect(uncovered(shared.rules!, [publishes])).toHaveLength(version === "1.36" ? 1 : 0);
-});
+test.each(["1.36", "1.37", "1.38"] as const)(
+  "the controllers' shared identity has the permissions that %s adds to any of them",
+  (version) => {
+    const roles = rolesOf(version);
+    const added = uncovered(ofControllers(rolesOf("1.35")), ofControllers(roles));
+    const shared = roles.find(({ metadata }) => metadata.name === "system:kube-controller-manager")!;
+    expect(uncovered(shared.rules!, added)).toEqual([]);
+    const publishes = { apiGroups: ["certificates.k8s.io"], resources: ["clustertrustbundles"], verbs: ["create"] };
+    expect(uncovered(shared.rules!, [publishes])).toHaveLength(version === "1.36" ? 1 : 0);
+  },
+);

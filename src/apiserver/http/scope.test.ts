@@ -19,7 +19,11 @@ interface RawRequest {
 }
 
 /** Sends a request as a user, with the raw path and method. */
-function ask(user: string, path: string, { method = "GET", body, headers = {} }: RawRequest = {}): Promise<{ status: number; text: string }> {
+function ask(
+  user: string,
+  path: string,
+  { method = "GET", body, headers = {} }: RawRequest = {},
+): Promise<{ status: number; text: string }> {
   return new Promise((resolve, reject) => {
     const stream = sessions[user]!.request({ ":path": path, ":method": method, "content-type": "application/json", ...headers });
     const answer = { status: 0, text: "" };

@@ -218,7 +218,7 @@ export class Connect {
     }
   }
 
-  /** Where a proxy leads. The authority is the target's own, also through a tunnel. */
+  /** Where a proxy leads. The URL names the target itself, also through a tunnel. */
   async #destination({ incoming, target }: ConnectRequest): Promise<Omit<Relayed, "method"> & { authority: string }> {
     const path = `${target.rest ?? "/"}${splitTarget(incoming).query}`;
     const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;

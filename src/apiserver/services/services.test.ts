@@ -59,7 +59,8 @@ async function audit(admin: ApiTransport, store: StoreClient, prefix: string) {
 test("a service gets addresses of a range that was added, unless that is not ready", async () => {
   const admin = await apiServer(new MemoryStore(), "/more", { serviceCidr: "10.96.0.0/29" });
   const cidrs = { group: "networking.k8s.io", version: "v1", resource: "servicecidrs" };
-  const createWithIp = (name: string, clusterIP: string) => admin.create<core.Service>(services, service(name, { type: "ClusterIP", clusterIP }));
+  const createWithIp = (name: string, clusterIP: string) =>
+    admin.create<core.Service>(services, service(name, { type: "ClusterIP", clusterIP }));
   await expect(createWithIp("early", "10.200.0.5")).rejects.toThrow("not in the valid range");
   const added = await admin.create<networking.ServiceCIDR>(cidrs, { metadata: { name: "more" }, spec: { cidrs: ["10.200.0.0/24"] } });
   expect((await createWithIp("named", "10.200.0.5")).spec!.clusterIP).toBe("10.200.0.5");

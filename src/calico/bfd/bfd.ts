@@ -6,11 +6,12 @@ import type { BfdNeighbor } from "./sessions.ts";
 import type { Command, Report } from "./worker.ts";
 
 export interface BfdEvents {
-  /** A session came up. */
+  /** Called when a session comes up. */
   found(address: string): void;
   /**
-   * A session went down, other than by AdminDown.
-   * @param independent the peer's Control Plane Independent bit: if set, this is more than a restart of its routing daemon
+   * Called when a session goes down, other than by AdminDown.
+   * @param independent the peer's Control Plane Independent bit: if set, this is more than a restart of its routing
+   * daemon
    */
   lost(address: string, independent: boolean): void;
 }

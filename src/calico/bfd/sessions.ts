@@ -71,7 +71,7 @@ export class BfdSessions {
     this.#byDiscriminator.set(discriminator, entry);
   }
 
-  /** A datagram that has come from a host on the same link. */
+  /** Handles a datagram from a host on the same link. */
   received(address: string, bytes: Uint8Array, now: number): void {
     const packet = decodePacket(bytes);
     if (!packet) return;

@@ -53,7 +53,7 @@ class Plugins {
     }
   }
 
-  /** What the pod's and its namespace's annotations say. */
+  /** Reads the IPAM request from the annotations of the pod and its namespace. */
   async #request({ args, config }: CniCall): Promise<PodRequest> {
     const { K8S_POD_NAMESPACE: namespace, K8S_POD_NAME: name } = args;
     if (!namespace || !name) return podRequest({}, {}, config.ipam);

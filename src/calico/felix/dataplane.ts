@@ -74,7 +74,7 @@ export class Dataplane {
     return scripts.reduce((sum, { script }) => sum + script.changes, 0);
   }
 
-  /** In a transaction of its own: a kernel without nftables for IPv6 still enforces the IPv4 policies. */
+  /** Uses a separate transaction, so that a kernel without nftables for IPv6 still enforces the IPv4 policies. */
   async #blockUnusedIPv6(): Promise<void> {
     const table = this.#noIPv6;
     if (!table) return;

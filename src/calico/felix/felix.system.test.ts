@@ -110,7 +110,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     await api.update({ ...pods, ...inDefault, name: "pod3" }, pod(3, { app: "web" }, address(3)));
   });
 
-  test("connections that a policy forbids end", async () => {
+  test("connections that a policy forbids are closed", async () => {
     const code = `
       const s = await Bun.connect({ hostname: "${node.podIP(0)}", port: 8080, socket: { data() {}, close() { console.log("closed"); process.exit(0); }, error() { console.log("error"); process.exit(0); } } });
       console.log("open");

@@ -128,7 +128,7 @@ export class Felix implements Component {
     this.#reconcile();
     const enforced = this.#enforcement?.ready;
     this.#listed.resolve();
-    // An earlier run may have left tables that nobody needs any more.
+    // An earlier run may have left tables that are no longer needed.
     await (enforced ?? cleanup(this.#options.tableName, this.#options.commandPrefix));
   }
 

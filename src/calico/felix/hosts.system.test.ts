@@ -65,7 +65,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
     await node?.[Symbol.asyncDispose]();
   });
 
-  test("an interface lets in what its policies allow, and failsafe ports always", async () => {
+  test("an interface accepts the traffic that its policies allow, and always the failsafe ports", async () => {
     expect(await reaches("outside", node.ip)).toBe(true);
     await api.create(endpoints, { metadata: { name: "up", labels: { role: "edge" } }, spec: { node: "n1", interfaceName: "up0" } });
     await becomes(false, "outside", node.ip);

@@ -69,7 +69,7 @@ export class PolicySources {
 
   /** Logs an object's unsupported fields once. */
   async #warnUnsupported(object: KubeObject): Promise<void> {
-    // It loads all of Calico's schemas, which clusters without such objects do not need.
+    // This import loads all of Calico's schemas, which clusters without such objects do not need.
     const { unsupportedFields } = await import("../resources/unsupported-fields.ts");
     const fields = unsupportedFields(object).join(", ");
     const key = `${object.kind} ${keyOf(object)}`;

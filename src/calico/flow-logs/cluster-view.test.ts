@@ -53,7 +53,7 @@ test.each<[Collection, object, string]>([
   [stagedKubernetes, denyAll, "no ingress rule of StagedKubernetesNetworkPolicy shop/p matches"],
   [stagedCalico, { selector: "app == 'web'", egress: [{ action: "Deny" }] }, "StagedNetworkPolicy shop/p spec.egress[0]"],
   [stagedGlobal, { selector: "app == 'db'", ingress: [{ action: "Deny" }] }, "StagedGlobalNetworkPolicy p spec.ingress[0]"],
-])("a staged policy leaves the verdict, and shows what it would do (%#)", async (of, spec, reason) => {
+])("a staged policy does not change the verdict, and reports its own (%#)", async (of, spec, reason) => {
   const { api, create, flow, targetOf } = await start();
   await create(of, spec);
   await untilTrue(() => flow()!.staged !== undefined);

@@ -66,7 +66,7 @@ export class ClusterView {
     this.#endpoints = this.#graphs.map((graph) => new Endpoints(informers, graph, undefined, () => graph.takeChanges()));
   }
 
-  /** Starts the informers, and resolves when all that exists is known. */
+  /** Starts the informers, and resolves when they have synced. */
   async start(): Promise<void> {
     const setMember = (key: string, member: Member | undefined) => {
       for (const graph of this.#graphs) graph.setMember(key, member);

@@ -1,4 +1,4 @@
-// A node's flows: connections counted by their ends and verdicts, in bounded memory. A core.
+// A node's flow log: connections counted by their endpoints and verdicts, in bounded memory. It does no I/O.
 import {
   ListFlowsRequest_Filter as Filter,
   type Flow,

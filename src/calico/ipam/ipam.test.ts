@@ -46,7 +46,7 @@ test("a node allocates sequentially from its own block, and reuses a released ad
   const block = (await api.list<{ metadata: { name: string }; spec: object }>(ipamBlocks)).items.find(({ metadata }) =>
     metadata.name.startsWith(first.replaceAll(".", "-")),
   );
-  // As upstream's calico-node reads it.
+  // This is the form that upstream's calico-node reads.
   expect(block).toMatchObject({
     metadata: { name: `${first.replaceAll(".", "-")}-26` },
     spec: { cidr: `${first}/26`, affinity: "host:n1", strictAffinity: false, allocations: { length: 64 }, unallocated: { length: 61 } },

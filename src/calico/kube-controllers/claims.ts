@@ -28,7 +28,7 @@ export class LoadBalancerClaims {
     this.#informers = new InformerFactory(transport, { clock });
   }
 
-  /** Resolves once `has` can be asked. `changed` is called when its answers may have changed. */
+  /** Resolves once `has` can be called. `changed` is called when its results may have changed. */
   async start(changed: () => void): Promise<void> {
     const informers = this.#informers;
     const handler = { add: changed, update: changed, delete: changed };

@@ -61,7 +61,7 @@ export interface LoadBalancerPlan {
   /** The addresses that it has and keeps. The others are released. */
   keep: Address[];
   assign: AddressRequest[];
-  /** What the Service asks for and cannot get. */
+  /** Why the Service cannot get the address that it requests. */
   problem?: string;
 }
 

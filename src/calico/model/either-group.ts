@@ -14,7 +14,7 @@ export interface ObjectHandler {
 export const collectionsOf = <T>(kind: Collection<T>): Collection<T>[] =>
   kind.group === V3_GROUP ? [kind, { ...kind, group: V1_GROUP, version: "v1", resource: nameIn(V1_GROUP, kind.resource) }] : [kind];
 
-/** With the labels that upstream's clients pack into an annotation of v1 objects. */
+/** Restores the labels that upstream's clients pack into an annotation of v1 objects. */
 export const unpacked = <T extends KubeObject>(object: T): T => {
   const metadata = unpackMetadata(object.metadata);
   return metadata === object.metadata ? object : { ...object, metadata };

@@ -9,7 +9,7 @@ export interface WireGuardHost {
   name: string;
   /** Where the other hosts reach it. */
   address: Address;
-  /** As its Node publishes it. */
+  /** The key that the peer's Node publishes. */
   publicKey: string | undefined;
 }
 

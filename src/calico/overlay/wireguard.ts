@@ -61,7 +61,7 @@ const hostNetwork = ({ family, value }: Address): Network => ({ family, base: va
 /** Bytes of the IP, UDP and WireGuard headers. */
 const overhead = { IPv4: 60, IPv6: 80 } as const;
 
-/** With Felix's defaults. Undefined where WireGuard is off for the family. */
+/** Returns the settings with Felix's defaults, or undefined if WireGuard is off for the IP family. */
 export function wireguardSettings(spec: FelixSpec, family: Family, uplinkMtu: number): WireGuardSettings | undefined {
   const [isEnabled, port, mtu] =
     family === "IPv4"
@@ -77,7 +77,7 @@ const ipOf = (family: Family): string[] => ["ip", family === "IPv4" ? "-4" : "-6
 
 /** The priorities of the rules that look up the table. */
 async function rulesFor(family: Family, table: number): Promise<number[]> {
-  // It fails on a kernel without the family.
+  // The command fails on a kernel without this IP family.
   const { stdout } = await run([...ipOf(family), "-json", "rule", "show", "table", String(table)]);
   return (JSON.parse(stdout || "[]") as { priority?: number }[]).flatMap((rule) => rule.priority ?? []);
 }
@@ -106,7 +106,7 @@ async function syncTable(
 export async function removeWireGuard(family: Family, names: Omit<WireGuardNames, "keyFile">): Promise<void> {
   await syncTable(family, names, new Map(), []);
   await new IpRoute().apply("ip", [`link delete ${names.links[family]}`]);
-  // Last, so that a start after a crash sees that there is something to remove.
+  // This comes last, so that a start after a crash sees that there is something to remove.
   await syncRule(family, names.table, undefined);
 }
 

@@ -41,7 +41,7 @@ const flowLogs = {
   ...ignored(flag, "flowLogsCollectorDebugTrace"),
 };
 
-/** They decide what traffic passes or where it goes, so ignoring them would be unsafe. */
+/** These fields decide which traffic passes or where it goes, so ignoring them would be unsafe. */
 const rejected = {
   awsSrcDstCheck: unsupported("changing the source/destination check of AWS instances", text(), "DoNothing"),
   bpfEnabled: unsupported("the eBPF data plane", flag, false),

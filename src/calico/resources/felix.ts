@@ -62,7 +62,7 @@ function isNetwork(text: string): boolean {
 const arePorts = (ports: readonly ProtoPort[]): boolean =>
   ports.every(({ protocol = "TCP", port, net }) => /^(tcp|udp)$/i.test(protocol) && isPort(port) && (!net || isNetwork(net)));
 
-/** For values that reach nft or ip: upstream's CRDs accept any text, and an MTU of 0 stands for the default. */
+/** Checks values that reach nft or ip. Upstream's CRDs accept any text, and an MTU of 0 stands for the default. */
 const usable: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[K]>) => boolean } = {
   defaultEndpointToHostAction: (action) => /^(drop|accept|return)$/i.test(action),
   ...{ failsafeInboundHostPorts: arePorts, failsafeOutboundHostPorts: arePorts },

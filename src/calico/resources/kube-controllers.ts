@@ -51,7 +51,7 @@ const spec = object({
       ...ignored(text(), "reconcilerPeriod", "syncLabels"),
     }),
     loadBalancer: object({ assignIPs: text({ enum: ["AllServices", "RequestedServicesOnly"], default: "AllServices" }) }),
-    // They copy Kubernetes objects to an etcd datastore.
+    // These controllers copy Kubernetes objects to an etcd datastore.
     ...ignored(object({ reconcilerPeriod: text() }), "namespace", "policy", "serviceAccount", "workloadEndpoint"),
     ...ignored(object({ enabled: onOrOff }), "policyMigration"),
   }),

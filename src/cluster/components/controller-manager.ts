@@ -9,7 +9,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
 import { enabledControllers, unimplementedWarnings } from "../../controllers/table.ts";
 import { portOptions } from "../model/port-settings.ts";
-import { type ComponentFlags, managed, withFieldInErrors, resolveArguments, type Warn } from "./model/arguments.ts";
+import { type ComponentFlags, managed, resolveArguments, type Warn, withFieldInErrors } from "./model/arguments.ts";
 import { ofOwnProcess } from "./model/shared-process.ts";
 import { each } from "./model/unused-flags.ts";
 import { unusedManagerFlags } from "./upstream/controller-manager.ts";

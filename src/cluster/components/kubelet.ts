@@ -8,7 +8,7 @@ import { CredentialProviders } from "../../kubelet/images/providers.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
 import { SysctlAllowlist } from "../../pod/sysctls.ts";
 import { checkNodeLabel } from "../model/node-spec.ts";
-import { type ComponentFlags, managed, withFieldInErrors, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
+import { type ComponentFlags, managed, resolveArguments, verbosityIsShared, type Warn, withFieldInErrors } from "./model/arguments.ts";
 import { each } from "./model/unused-flags.ts";
 import { kubeletConfig, unusedKubeletFlags } from "./upstream/kubelet.ts";
 

@@ -2,7 +2,7 @@
 import type { Features } from "../../api/features/gates.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { configureKubelet, kubeletFlags } from "./kubelet.ts";
-import { type ComponentFlags, expandConfig, withFieldInErrors, type Warn } from "./model/arguments.ts";
+import { type ComponentFlags, expandConfig, type Warn, withFieldInErrors } from "./model/arguments.ts";
 import { locatePaths } from "./model/paths.ts";
 import { configureProxy, proxyFlags } from "./proxy.ts";
 

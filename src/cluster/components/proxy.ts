@@ -4,7 +4,7 @@ import { bool, choice, lenient, type Option, text } from "../../api/options/opti
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
-import { type ComponentFlags, managed, withFieldInErrors, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
+import { type ComponentFlags, managed, resolveArguments, verbosityIsShared, type Warn, withFieldInErrors } from "./model/arguments.ts";
 import { each } from "./model/unused-flags.ts";
 import { proxyConfig, unusedProxyFlags } from "./upstream/proxy.ts";
 

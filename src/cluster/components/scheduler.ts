@@ -7,7 +7,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { Scheduler, SchedulerOptions } from "../../scheduler/mod.ts";
 import { schedulerOptions } from "../../scheduler/settings.ts";
 import { portOptions } from "../model/port-settings.ts";
-import { type ComponentFlags, expandConfig, withFieldInErrors, resolveArguments, splitArgument, type Warn } from "./model/arguments.ts";
+import { type ComponentFlags, expandConfig, resolveArguments, splitArgument, type Warn, withFieldInErrors } from "./model/arguments.ts";
 import { parseConfig } from "./model/component-config.ts";
 import { ofOwnProcess } from "./model/shared-process.ts";
 import { loadPlugins, pluginFlag } from "./scheduler-plugins.ts";

@@ -1,4 +1,4 @@
-// What a node does for `kubun image` on another machine: the other end of remote.ts.
+// A node's handlers for `kubun image` on another machine. remote.ts is the client.
 import { appendFile, mkdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { namesIn } from "../../platform/files.ts";
@@ -12,7 +12,7 @@ export interface ImageCalls extends Omit<NodeImages, "import" | typeof Symbol.as
   import(upload: string, names: readonly string[]): Promise<string[]>;
 }
 
-/** Milliseconds after which an upload that nobody has continued is deleted. */
+/** Milliseconds after which an abandoned upload is deleted. */
 const UPLOAD_AGE = 3_600_000;
 
 async function removeAbandoned(dir: string): Promise<void> {

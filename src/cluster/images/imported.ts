@@ -1,4 +1,4 @@
-// The images that came to the first node by `kubun image`, and that every pod may use. Those that its kubelet pulled may be private.
+// The images that `kubun image` imported on the first node, which every pod may use. Images that its kubelet pulled may be private.
 import { join } from "node:path";
 import { parseReference, repository } from "../../api/rules/image-reference.ts";
 import { IMAGE_MANAGER_DIR, PullRecords } from "../../kubelet/images/pull-records.ts";

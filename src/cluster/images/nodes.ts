@@ -52,11 +52,11 @@ export function onEvery(first: ImageTarget, others: readonly NodeImages[]): Node
 }
 
 export interface PlacedImage extends ListedImage {
-  /** Names of the nodes that have it. */
+  /** The names of the nodes that have the image. */
   nodes: string[];
 }
 
-/** What the nodes have; images of the same id and names stand together. */
+/** Lists the images of all nodes. Images with the same ID and names are merged. */
 export async function listEvery(targets: ReadonlyMap<string, NodeImages>): Promise<PlacedImage[]> {
   const found = new Map<string, PlacedImage>();
   for (const [node, target] of targets) {

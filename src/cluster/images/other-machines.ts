@@ -15,7 +15,7 @@ const CALL_TIMEOUT = 3_600_000;
 export interface OtherMachines extends Disposable {
   byName: Map<string, NodeImages>;
   notReady: string[];
-  /** What could not be reached, and why. */
+  /** The machines that could not be reached, with the reasons. */
   problems: string[];
 }
 
@@ -32,7 +32,7 @@ export async function otherMachines(admin: () => Promise<RestConfig>, local: Rea
         await remoteImages(probe, name).transfers();
         found.byName.set(name, remoteImages(api, name));
       } catch (error) {
-        // A kubelet that runs by itself has no such endpoint.
+        // A standalone kubelet has no such endpoint.
         if (!isNotFound(error)) found.problems.push(`node ${name} is left out: ${(error as Error).message}`);
       }
     };

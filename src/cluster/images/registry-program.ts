@@ -1,4 +1,4 @@
-// What the registry's process runs.
+// The entry point of the registry's process.
 import { readFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { parseReference } from "../../api/rules/image-reference.ts";
@@ -14,7 +14,7 @@ import { type ImportedImage, importedImages } from "./imported.ts";
 export interface RegistryProgramSettings {
   dir: string;
   port: number;
-  /** The first node, whose imported images are served too. Absent with an external runtime, whose images may be anybody's. */
+  /** The first node, whose imported images are served too. Absent with an external runtime, whose images may be unrelated. */
   node?: { dir: string; runtimeSocket: string } | undefined;
   /** Where nodes of other machines connect, and paths of PEM files. */
   nodeIp: string;

@@ -66,7 +66,7 @@ export class ImageSync implements Component {
       this.#isDue = false;
       clearTimeout(this.#retry);
       try {
-        // In a process of its own, because it packs and reads whole images.
+        // This runs in a separate process, because it packs and reads whole images.
         const stdout = await mustRun(selfCommand("image", "sync", `--data-dir=${this.#dataDir}`), { signal });
         for (const line of stdout.split("\n").filter(Boolean)) log.info("Copied an image", { copy: line });
         this.#backoff.reset();

@@ -73,7 +73,7 @@ function allocatePort(
   reserved: readonly Neighbour[],
 ): { port: number; notes: string[] } {
   if (stored && spec.port === portOf(stored)) {
-    // The load balancer in front of several control planes outlives the main process, and keeps its port.
+    // The load balancer of a highly available cluster outlives the main process, and keeps its port.
     if ((stored.controlPlanes ?? 1) > 1) return { port: request.port ?? spec.port, notes: [] };
     if (stored.pid !== undefined && (isSupervised(stored) || isRunning(stored))) return { port: spec.port, notes: [] };
   }

@@ -6,7 +6,7 @@ import { scripts } from "./scripts.ts";
 
 const path = `${join(import.meta.dirname, "../../../bin")}:${process.env.PATH}`;
 
-/** What a shell proposes for a line, by its own means. */
+/** Returns a shell's own completions for a line. */
 const shells: Record<string, (line: string) => [program: string, script: string]> = {
   bash: (line) => [
     "bash",
@@ -43,7 +43,7 @@ for (const [shell, ask] of Object.entries(shells)) {
   );
 }
 
-test("bash gets what stands behind a flag's =", () => {
+test("bash completes the value after a flag's =", () => {
   const [program, script] = shells.bash!("kubun up --runtime=em");
   expect(spawnSync(program, ["-c", script], { encoding: "utf8", env: { ...process.env, PATH: path } }).stdout).toBe("embedded\n");
 });

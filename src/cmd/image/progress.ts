@@ -1,4 +1,4 @@
-// The line on a terminal that shows how far a pull or an import has come.
+// The progress line of a pull or an import on a terminal.
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { singleLine, withControls } from "../../platform/output.ts";
@@ -48,7 +48,7 @@ export async function withProgress<T>(
   }
 }
 
-/** The same for what the nodes pull or unpack. */
+/** Like `withProgress`, for the images that the nodes pull or unpack. */
 export const withTransfers = <T>(what: string, nodes: ImageTarget, work: Promise<T>): Promise<T> =>
   withProgress(what, () => nodes.transfers().then(describeTransfers, () => ""), work);
 

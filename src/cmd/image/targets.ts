@@ -25,7 +25,7 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
     try {
       return await remoteTarget(endpoint);
     } catch (error) {
-      // The socket of an embedded runtime that was killed is still there, and nobody behind it.
+      // A killed embedded runtime leaves its socket behind, with no listener.
       if (cluster.runtime !== "embedded" || cluster.pid === undefined) throw error;
     }
   }

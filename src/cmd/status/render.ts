@@ -59,7 +59,7 @@ const memberTable = (members: readonly MemberStatus[]): string =>
     ...members.map((m) => [m.name, m.healthy ? "ok" : "unreachable", m.server || "-", m.etcd, m.etcdUrl || "-"]),
   ]);
 
-/** Of a long list, it shows the nodes that are not ready, and those that run containers. The others are summed up. */
+/** In a long list, shows only the nodes that are not ready or that run containers, and summarizes the others. */
 function nodeTable(nodes: readonly NodeStatus[]): string {
   const rank = ({ ready, name }: NodeStatus) => (!ready ? 0 : /^simulated-\d+$/.test(name) ? 2 : 1);
   const sorted = nodes.toSorted((a, b) => rank(a) - rank(b));

@@ -39,7 +39,7 @@ function openSocket(path: string, protocol: string, token: string, origin = loca
   return { socket, opened, has: (text: string) => until(text, () => received.join("").includes(text)) };
 }
 
-test("a link works once, for five minutes, and is no token itself", async () => {
+test("a link works once, for five minutes, and is not itself a token", async () => {
   const url = local.signInUrl();
   expect((await send("/api", url.split("#code=")[1]!)).status).toBe(401);
   expect([(await redeem(url)).status, (await redeem(url)).status]).toEqual([200, 401]);
@@ -103,7 +103,7 @@ test("a server with another CA is not trusted with the credentials", async () =>
   expect([response.status, await response.json()]).toMatchObject([502, { message: expect.stringContaining("certificate") }]);
 });
 
-test("what the API server proxies to is sandboxed on its origin too", async () => {
+test("a page that the API server proxies is sandboxed on its origin too", async () => {
   const response = await fetch(`${s.server}/api/v1/nodes/n/proxy/`, { tls: { ca: s.ca, ...s.admin } });
   expect(await response.text()).toContain("first");
   expect(response.headers.get("content-security-policy")).toStartWith("sandbox ");

@@ -107,7 +107,7 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
   );
   const enqueue = (...versions: coreV1.Service[]) => {
     queue.add(keyOf(versions[0]!));
-    // It may have taken or freed a port of the node.
+    // The Service may have taken or freed a port of the node.
     if (nodeIp && versions.some((service) => hasAddress(service, nodeIp))) for (const other of loadBalancers()) queue.add(keyOf(other));
   };
   all.on({ add: (s) => enqueue(s), update: enqueue, delete: (s) => enqueue(s) });

@@ -109,7 +109,7 @@ async function deleteAllContent(ctx: ControllerContext, namespace: string, delet
     fail(pods, error);
     return { sweep, wait };
   }
-  // The same events are in two groups; once is enough.
+  // The same events are served in two API groups, so deleting them once is enough.
   const todo = resources.filter(
     (r) =>
       r.namespaced && r.verbs.includes("list") && r.verbs.includes("delete") && !(r.group === "events.k8s.io" && r.resource === "events"),

@@ -10,7 +10,7 @@ import { podsToDelete } from "../framework/ranking.ts";
 /** The maximum number of pods that one sync creates or deletes. */
 export const BURST_REPLICAS = 500;
 
-/** What both kinds have in common. */
+/** The spec fields that ReplicaSets and ReplicationControllers share. */
 export interface ReplicaSpec {
   replicas: number;
   minReadySeconds: number;

@@ -43,7 +43,7 @@ async function limited(name: string, spec: core.ResourceQuotaSpec) {
   return { at, status, uses };
 }
 
-test("a new quota counts what is there, and follows a change of its limits", async () => {
+test("a new quota counts the existing objects, and follows a change of its limits", async () => {
   const at = "/api/v1/namespaces/before";
   await call("POST", "/api/v1/namespaces", { metadata: { name: "before" } });
   for (const name of ["a", "b"]) await call("POST", `${at}/configmaps`, { metadata: { name } });

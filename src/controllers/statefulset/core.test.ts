@@ -139,7 +139,7 @@ describe("a StatefulSet", () => {
   });
 });
 
-test("a parallel StatefulSet makes no more pods at once than other controllers do", () => {
+test("a parallel StatefulSet creates no more pods at once than other controllers do", () => {
   const { todo } = sync(set({ replicas: 2 ** 31 - 1, podManagementPolicy: "Parallel" }), "1:v2");
   const creations = todo.split(" ");
   expect([creations.length, creations[0], creations[1], creations.at(-1)]).toEqual([500, "+0:v2", "+2:v2", "+500:v2"]);

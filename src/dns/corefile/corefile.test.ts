@@ -19,7 +19,7 @@ const context: CorefileContext = {
 };
 const read = (text: string) => readCorefile(text, context);
 
-/** As kubeadm writes it. */
+/** The Corefile that kubeadm writes. */
 const KUBEADM = `.:53 {
     errors
     health {

@@ -84,7 +84,7 @@ function kubernetes(
     fallthrough: (option) => {
       config = { ...config, fallthrough: zonesOr(option.args, [""], option) };
     },
-    // Without an effect since CoreDNS 1.7.
+    // This option has had no effect since CoreDNS 1.7.
     upstream: notes,
     resyncperiod: notes,
   });

@@ -3,7 +3,7 @@ import { ConfigError } from "../model/config.ts";
 
 export interface Token {
   text: string;
-  /** From 1. */
+  /** The line number, starting at 1. */
   line: number;
   /** Set for tokens of an imported file. */
   file?: string;

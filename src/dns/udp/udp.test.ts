@@ -1,4 +1,4 @@
-// Both ways of answering over UDP, on loopback.
+// Tests both UDP implementations on loopback.
 
 import { expect, test } from "bun:test";
 import { logger } from "../../platform/log.ts";

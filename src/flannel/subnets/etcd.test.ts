@@ -71,7 +71,7 @@ async function run(n: number, options: Partial<EtcdSubnetManagerOptions> = {}): 
   return { manager, own, subnet: formatNetwork(own.ipv4!), updates, stop: () => stopping.abort(), ended };
 }
 
-test("hosts take a subnet each, and learn of each other as they come and go", async () => {
+test("each host leases a subnet, and learns when others join and leave", async () => {
   const [a, b] = [await run(1), await run(2)];
   expect(await subnets(store)).toEqual({ "10.5.1.0-24": leaseOfHost(1), "10.5.2.0-24": leaseOfHost(2) });
   await remove(store, `${PREFIX}/subnets/10.5.9.0-24`);

@@ -85,7 +85,7 @@ async function run(transport: ApiTransport, name: string, n: number) {
   return { manager, own, updates, ended, stop: () => stopping.abort() };
 }
 
-test("nodes learn of each other as they come, change and go", async () => {
+test("nodes learn when others join, change and leave", async () => {
   const api = new MemoryApi();
   await createNode(api, "a", "10.244.0.0/24");
   await createNode(api, "b", "10.244.1.0/24");

@@ -96,7 +96,7 @@ export class NodeSubnetManager implements SubnetManager {
   /** Waits until this host's Node exists and has its podCIDRs. */
   async #waitForPodCidr(config: NetworkConfig, signal: AbortSignal): Promise<{ node: coreV1.Node; subnets: NodeSubnets }> {
     const { transport, nodeName } = this.#options;
-    /** What the node lacks, as far as it is known. */
+    /** What is known to be missing from the Node. */
     let missing: string | undefined;
     const reportMissing = (what: string) => {
       missing = what;

@@ -57,7 +57,7 @@ test("a node without a podCIDR is waited for, and one with a wrong podCIDR refus
   expect(() => ownSubnets(node(["10.244.3.0/24", "fd00::/64", "10.244.4.0/24"]), dual)).toThrow("should be IPv4/IPv6 only or dualstack");
 });
 
-test("what one node writes of itself, another reads", () => {
+test("one node reads the lease that another has written", () => {
   const cases: [podCIDRs: string[], attributes: LeaseAttributes, annotations: Record<string, string>][] = [
     [
       ["10.244.3.0/24"],

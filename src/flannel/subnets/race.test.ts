@@ -22,7 +22,7 @@ const networks = {
 };
 
 for (const [name, { config, hosts }] of Object.entries(networks)) {
-  test(`hosts of ${name} that ask at once never share a subnet`, async () => {
+  test(`hosts of ${name} that request a lease at once never share a subnet`, async () => {
     const quiet = setLogWriter(() => {});
     try {
       for (let seed = 1; seed <= 8; seed++) {

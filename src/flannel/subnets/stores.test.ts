@@ -102,7 +102,7 @@ for (const [name, start] of Object.entries(stores)) {
   const skip = name !== "our store" && lacks("etcd");
 
   test.skipIf(skip)(
-    `on ${name} leases outlive its restart, and what changes then is seen`,
+    `on ${name} leases survive its restart, and later changes are seen`,
     async () => {
       const served = await start();
       await put(served.client, `${PREFIX}/config`, CONFIG);

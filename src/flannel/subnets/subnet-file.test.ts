@@ -36,7 +36,7 @@ test("subnet.env has upstream's lines, and is written atomically", () => {
   expect(statSync(path).mode & 0o777).toBe(0o644);
 });
 
-test("what was written is read back", () => {
+test("the subnet file round-trips", () => {
   const path = join(dir, "subnet.env");
   const lease: Lease = { ipv4: parseNetwork("10.42.3.0/24"), ipv6: parseNetwork("2001:cafe:42:3::/64"), attributes };
   writeSubnetFile(path, dual, lease, 1430, false);

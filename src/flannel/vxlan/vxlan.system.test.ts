@@ -121,7 +121,7 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
     expect(await hosts[0]!.reaches(hosts[1]!)).toBe(true);
   });
 
-  test("a host that left takes its routes with it", async () => {
+  test("the routes to a host that left are removed", async () => {
     const { apply, leases } = await vxlan();
     await apply();
     const { ip, external } = hosts[0]!;

@@ -17,7 +17,7 @@ interface Entry {
   namespace: string;
   name: string;
   spec: coreV1.PodSpec;
-  /** What the apiserver has, as far as is known. */
+  /** The status that the API server is known to have. */
   sent: coreV1.PodStatus;
   wanted?: coreV1.PodStatus;
   /** The next patch removes the scheduler's evaluation of a deferred resize. */
@@ -65,7 +65,7 @@ export class StatusManager {
     return { uid, namespace: pod.metadata.namespace!, name: pod.metadata.name!, spec: pod.spec, sent: pod.status ?? {}, gone: false };
   }
 
-  /** What the apiserver now shows for a pod; a status that someone else overwrote is written again. */
+  /** Records the status that the API server now has for a pod. One that another client overwrote is written again. */
   observed(pod: coreV1.Pod): void {
     const entry = this.#entries.get(pod.metadata.uid!);
     if (!entry || entry.writing) return;

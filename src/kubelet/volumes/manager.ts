@@ -70,10 +70,10 @@ export function podDir(rootDir: string, uid: string): string {
 
 /** Throws if a container's use of a volume does not match its volumeMode. */
 function checkMode({ spec }: coreV1.Pod, name: string, mode: string): void {
-  const [asFolder, asDevice] = (["volumeMounts", "volumeDevices"] as const).map((field) =>
+  const [asDirectory, asDevice] = (["volumeMounts", "volumeDevices"] as const).map((field) =>
     allContainers(spec).some((c) => c[field]?.some((use) => use.name === name)),
   );
-  const wrong = mode === "Block" ? asFolder && "volumeMounts" : asDevice && "volumeDevices";
+  const wrong = mode === "Block" ? asDirectory && "volumeMounts" : asDevice && "volumeDevices";
   if (wrong) throw new VolumeError(`volume ${name} has volumeMode ${mode}, but is specified in ${wrong}`);
 }
 

@@ -54,7 +54,7 @@ export class Firewall {
     return found;
   }
 
-  /** Removes every rule of ours, and nothing else. */
+  /** Removes all of kubun's rules, and nothing else. */
   close(): Promise<string[]> {
     return this.#change(({ rules }) => {
       const remove = rules.filter((r) => r.ours !== undefined);

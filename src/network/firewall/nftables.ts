@@ -125,7 +125,7 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
 
 const withText = (ours: string | undefined) => (ours === undefined ? {} : { ours });
 
-/** The text of the match that a rule of ours was made from. */
+/** Returns the match text from which one of kubun's rules was built. */
 function oursOf({ expr }: ListedRule): string {
   for (const { match } of expr as { match?: ListedMatch }[]) {
     const key = match?.left?.meta?.key ?? match?.left?.payload?.field;

@@ -6,7 +6,7 @@ const scope = { protocol: "107", networks: [parseNetwork("10.244.0.0/16"), parse
 const over = (subnet: string, via: string): Route => ({ subnet: parseNetwork(subnet), via, dev: "flannel.1", onlink: true });
 const direct = (subnet: string, via: string): Route => ({ subnet: parseNetwork(subnet), via, dev: "eth0", onlink: false });
 
-/** As `ip -json -details route show table all` has it. */
+/** The routes as `ip -json -details route show table all` prints them. */
 const listed = (dst: string, gateway?: string, overrides: Partial<ListedRoute> = {}): ListedRoute => ({
   ...{ type: "unicast", dst, dev: "flannel.1", table: "main", protocol: "107", flags: gateway === undefined ? [] : ["onlink"] },
   ...(gateway === undefined ? {} : { gateway }),

@@ -27,7 +27,7 @@ describe("Maglev", () => {
     }
   });
 
-  test("moves few slots of the others when a backend goes", () => {
+  test("moves few slots of the other backends when one is removed", () => {
     const before = backends(20);
     const gone = 7;
     const after = before.filter((_, i) => i !== gone);

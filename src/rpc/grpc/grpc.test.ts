@@ -158,7 +158,7 @@ for (const { name, start } of transports) {
       expect(count).toBe(10_000n);
     });
 
-    test("a stream's error comes after its messages", async () => {
+    test("a stream's error follows its messages", async () => {
       const got: bigint[] = [];
       const error = await failure(
         (async () => {

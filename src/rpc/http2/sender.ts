@@ -44,7 +44,7 @@ export class Sender {
     this.#onEnd = onEnd;
   }
 
-  /** To be called after anything was put into output. */
+  /** Call this after writing to the output buffer. */
   wake(): void {
     if (this.#awake) return;
     this.#awake = true;

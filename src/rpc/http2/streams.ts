@@ -66,7 +66,7 @@ export class StreamTable {
     return [...this.#open.values()];
   }
 
-  /** Empties the table and returns what was in it. */
+  /** Empties the table and returns its streams. */
   clear(): Stream[] {
     const all = this.values();
     this.#open.clear();

@@ -339,7 +339,7 @@ export class Call implements HandlerContext, RawCall {
     return this.#peer;
   }
 
-  /** What the handler has set, if anything. */
+  /** The headers that the handler has set, if any. */
   get headersSet(): Headers | undefined {
     return this.#responseHeaders;
   }

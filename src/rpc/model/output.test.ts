@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { Output } from "./output.ts";
 
-test("what is appended comes out in order, whatever the sizes", () => {
+test("appended data is read in order, whatever the sizes", () => {
   const step = fc.oneof(
     fc.record({ add: fc.integer({ min: 0, max: 5000 }) }),
     fc.record({ add: fc.integer({ min: 0, max: 600_000 }) }),

@@ -38,7 +38,7 @@ export class PreparedMessage {
   }
 }
 
-/** What a raw method sends: protobuf's binary form, which must not change afterwards. */
+/** A raw method's message in protobuf's binary form. It must not be changed afterwards. */
 export type RawMessage = Uint8Array | PreparedMessage;
 
 /** The server side of a call to a raw method. */

@@ -46,6 +46,7 @@ export class RpcError extends Error {
   }
 }
 
+/** The options of one gRPC call. */
 export interface CallOptions {
   /** Ends the call with Canceled. */
   signal?: AbortSignal;

@@ -3,7 +3,7 @@ import { HOST, INVALID_VALUE, NAME, TARGET } from "../http1/syntax.ts";
 
 export interface ProxyRequest {
   method: string;
-  /** With the query. */
+  /** The path, including the query. */
   path: string;
   authority: string;
   /** Alternating lower-case names and values. */

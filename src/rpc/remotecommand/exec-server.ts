@@ -86,7 +86,7 @@ function overWebSocket(upgrade: Upgrade, wanted: ExecStreams): ExecConnection | 
   // Input that nobody reads would fill the buffer and stall the other channels.
   for (const [number, type] of channelTypes.entries())
     if (!streams[type] || (type !== "stdin" && type !== "resize")) channels.ignoreInput(number);
-  // An empty message tells the client that it is connected before there is output.
+  // An empty message confirms the connection to the client before there is output.
   (streams.stdout ?? streams.stderr ?? streams.error!).write(new Uint8Array(0));
   return { protocol, streams, closed, close: () => channels.close() };
 }

@@ -1,5 +1,4 @@
-// What both sides of exec, attach and port-forward agree on
-// (k8s.io/apimachinery/pkg/util/remotecommand, KEP-4006).
+// The protocol of exec, attach and port-forward (k8s.io/apimachinery/pkg/util/remotecommand, KEP-4006).
 
 import { decodeParameters } from "../../api/codec/query.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
@@ -27,6 +26,7 @@ export const portForwardChannels = ["v4.channel.k8s.io", "v4.base64.channel.k8s.
 /** Milliseconds that a client has to open its streams. */
 export const STREAM_TIMEOUT = 30_000;
 
+/** The size of a terminal, in characters. */
 export interface TerminalSize {
   width: number;
   height: number;

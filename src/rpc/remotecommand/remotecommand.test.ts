@@ -162,7 +162,7 @@ for (const transport of ["WebSocket", "SPDY"]) {
         expect((await run(null, "attach", "p")).out).toBe("to stdout\n");
       });
 
-      test("a command that can't be run says why", async () => {
+      test("a command that cannot be run reports why", async () => {
         const { err, code } = await run(null, "exec", "p", "--", "broken");
         expect([err, code]).toEqual([expect.stringContaining("the runtime is on fire"), 1]);
       });

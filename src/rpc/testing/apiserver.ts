@@ -8,7 +8,7 @@ import { selfSigned } from "./certificate.ts";
 export interface TestApiserver {
   url: string;
   cert: string;
-  /** What the upgrades asked for: "websocket" or "SPDY/3.1". */
+  /** The protocol of each upgrade request: "websocket" or "SPDY/3.1". */
   upgrades: string[];
   close(): Promise<void>;
 }

@@ -6,7 +6,7 @@ import { KV, Maintenance } from "../gen/etcd/rpc_pb.ts";
 declare const location: { search: string };
 declare const performance: { getEntriesByType(type: string): { name: string; nextHopProtocol: string }[] };
 
-/** How the calls over one protocol went. */
+/** The results of the calls over one protocol. */
 export interface PageReport {
   key: string;
   tail: string | null;

@@ -58,7 +58,7 @@ export class Cors {
   }
 }
 
-/** The same exchange, with more headers in the head of its response. */
+/** Wraps an exchange so that its response has more headers. */
 export const addingHeaders = (exchange: Exchange, more: (head: readonly string[]) => readonly string[]): Exchange => ({
   sendHeaders: (fields, end) => exchange.sendHeaders(fields[0] === ":status" ? [...fields, ...more(fields)] : fields, end),
   sendData: (data, end, prefix) => exchange.sendData(data, end, prefix),

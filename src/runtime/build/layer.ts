@@ -47,7 +47,7 @@ export function fileAt(source: string): MadeFile | undefined {
 /** Names in a directory of this machine, in order. */
 export const namesIn = (folder: string): string[] => readdirSync(bytesOf(folder), { encoding: "latin1" as BufferEncoding }).sort();
 
-/** Everything in a directory, as an image with that root has it. */
+/** Yields every entry of a directory, as it appears in an image with that root. */
 export function* filesOf(folder: string, under = ""): Generator<[path: string, file: MadeFile]> {
   for (const name of namesIn(folder + under)) {
     const path = `${under}/${name}`;

@@ -1,6 +1,5 @@
-// The image kubun.dev/bun: a root with nothing but the Bun that runs kubun and
-// what it loads. The big files are links to those of the host, so it costs no
-// space, and pods share the program's memory.
+// The image kubun.dev/bun: a root with nothing but the Bun that runs kubun and its libraries. The big files are links
+// to those of the host, so it costs no space, and pods share the program's memory.
 import {
   chmodSync,
   constants,

@@ -53,7 +53,7 @@ class PartialBlob implements Disposable {
     this.#received?.(chunk.length);
   }
 
-  /** Of the bytes so far. */
+  /** The digest of the bytes so far. */
   digest(): string {
     return `${algorithmOf(this.#blob.digest)}:${this.#hash.copy().digest("hex")}`;
   }

@@ -1,4 +1,4 @@
-// Pull failures in containerd's words, which kubectl's users know.
+// Pull errors with containerd's messages, which kubectl's users know.
 
 import { normalise } from "../../api/rules/image-reference.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
@@ -44,7 +44,7 @@ function explanationIn(body: string): string {
 /** A response whose status is not 2xx. */
 export class UnexpectedStatus extends Error {
   override name = "UnexpectedStatus";
-  /** After redirects. */
+  /** The URL after redirects. */
   readonly url: URL;
   readonly status: number;
   readonly headers: Headers;
@@ -63,7 +63,7 @@ export class UnexpectedStatus extends Error {
 
 const NOT_VERIFIED = "tls: failed to verify certificate: x509:";
 
-/** Why a connection failed, as Go's net package says it. */
+/** Describes a failed connection with the messages of Go's net package. */
 function connectionFailure(code: string, { host, hostname }: URL): string | undefined {
   if (/^UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED/.test(code)) return `${NOT_VERIFIED} certificate signed by unknown authority`;
   const failures: Readonly<Record<string, string>> = {
@@ -118,7 +118,7 @@ export function wrapPullError(name: string, error: unknown): RpcError {
   return new RpcError(code, `failed to pull and unpack image ${JSON.stringify(reference)}: ${message(error)}`, { cause: error });
 }
 
-/** An image that a command needs. `error` says why it can't be pulled either. */
+/** The error for a missing image that a command needs. `error` says why it cannot be pulled either. */
 export const notThere = (name: string, error?: unknown) =>
   new Error(
     `image ${JSON.stringify(normalise(name))} is not present${error === undefined ? "" : ` and cannot be pulled: ${message(error)}`}; 'kubun image list' shows the available images`,

@@ -21,7 +21,7 @@ export interface HttpRequest {
 }
 
 export interface Reply {
-  /** After redirects. */
+  /** The URL after redirects. */
   readonly url: URL;
   readonly status: number;
   readonly headers: Headers;

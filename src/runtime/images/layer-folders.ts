@@ -65,7 +65,7 @@ export class LayerFolders {
     return found;
   }
 
-  /** The same path with all links followed. */
+  /** Returns the path with all symbolic links resolved. */
   resolve(path: string): string {
     return follow(path, (at) => {
       const found = this.find(at);

@@ -70,7 +70,7 @@ class LayerWriter {
     else await this.#make(`${this.#root}${folder}/${base}`, entry);
   }
 
-  /** Directory times are set last, since making what is inside changes them. */
+  /** Directory times are set last, because creating their contents changes them. */
   finish(): void {
     for (const [path, time] of this.#dirTimes) if (statOf(path)?.isDirectory()) setTime(bytesOf(path), time);
   }
@@ -206,9 +206,8 @@ class LayerWriter {
 }
 
 /**
- * Unpacks an uncompressed tar stream. Directories that it has no entries for are made
- * as they are in the layers below. Returns the bytes of content. Rejects at the
- * first entry that can't be made.
+ * Unpacks an uncompressed tar stream, and returns the size of its content. Implicit directories get their metadata from
+ * the lower layers. Rejects at the first entry that cannot be created.
  */
 export async function unpackLayer(tar: AsyncIterable<Uint8Array>, root: string, below?: LayerFolders): Promise<number> {
   const writer = new LayerWriter(root, below);

@@ -21,7 +21,7 @@ export function formatPlatform({ os, architecture = "", variant }: Platform): st
   return `${String(os || "linux").toLowerCase()}/${alias ? name.replace(...alias) : name}`;
 }
 
-/** What each architecture runs, best first. */
+/** The architectures that each one can run, best first. */
 const compatible: Readonly<Record<string, readonly string[]>> = {
   amd64: ["amd64", "386"],
   arm64: ["arm64", "arm/v8", "arm/v7", "arm/v6", "arm/v5"],

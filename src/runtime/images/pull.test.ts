@@ -136,7 +136,7 @@ describe("a manifest", () => {
     expect(elsewhere.requests.map(({ headers }) => headers.get("authorization"))).toEqual([null, null]);
   });
 
-  test("that cannot be run says why", async () => {
+  test("that cannot be run reports why", async () => {
     const chart = { config: { ...registry.put({ name: "chart" }), mediaType: "application/vnd.cncf.helm.config.v1+json" }, layers: [] };
     const rows: [Buffer | object, string][] = [
       [{ schemaVersion: 1, fsLayers: [] }, "schema 1 are not supported"],
@@ -282,7 +282,7 @@ describe("a failed request", () => {
     registry.intercept = ({ method, name }) => (seen.size < seen.add(method + name).size ? response() : undefined);
   }
 
-  test.each([408, 429, 500, 502, 503, 504])("is retried after status %i, whatever it asked for", async (code) => {
+  test.each([408, 429, 500, 502, 503, 504])("is retried after status %i, for any request", async (code) => {
     failOnce(() => status(code));
     expect(await pull()).toBe("app");
     expect(delays).toEqual([100, 100, 100, 100]);

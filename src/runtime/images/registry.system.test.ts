@@ -161,7 +161,7 @@ describe.skipIf(lacks("root"))("a registry", () => {
     const pull = p.pull(`127.0.0.1:${server.port}/a:1`);
     const { diff_ids } = (JSON.parse(parts.config.toString()) as ImageConfig).rootfs;
     const deadline = Date.now() + 60_000;
-    // Until nothing but the second layer is on its way.
+    // Wait until only the second layer is still downloading.
     while (!store.hasLayer(diff_ids[0]!) || readdirSync(join(store.root, "tmp")).length !== 1) {
       expect(Date.now()).toBeLessThan(deadline);
       await Bun.sleep(2);

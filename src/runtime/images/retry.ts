@@ -35,7 +35,7 @@ function minimumDelay(error: unknown, isLastHost: boolean, now: number): number 
 
 export interface RetryOptions {
   readonly clock: Clock;
-  /** A mirror that is down is not waited for: the next host is asked instead. */
+  /** An unavailable mirror is not retried. The next host is tried instead. */
   readonly isLastHost: boolean;
   readonly signal?: AbortSignal | undefined;
   /** Bytes received so far. An attempt that adds some before its connection breaks does not count. */

@@ -27,7 +27,7 @@ const unpack = async (entries: Entry[], into = fresh()) => {
 };
 
 describe.skipIf(lacks("root"))("layers", () => {
-  test("files keep mode, owner and time; links are what they were", async () => {
+  test("files keep their mode, owner and time, and links their targets", async () => {
     const mtime = new Date(1_600_000_000_000);
     const { into, size } = await unpack([
       { name: "bin/", mode: 0o711, mtime },
@@ -193,7 +193,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     expect(await store.remove("a:1")).toBe(false);
   });
 
-  test("an image that comes while another is removed keeps its layers and its config", async () => {
+  test("an image that is added while another is removed keeps its layers and its config", async () => {
     const at = fresh();
     const store = new ImageStore(at);
     const tars = [...(await layers()), await tarOf([{ name: "etc/three", content: "3" }])];

@@ -42,7 +42,7 @@ export interface ImageRecord {
   size: number;
   /** Names of its layers, lowest first. */
   layers: string[];
-  /** Not removed, and made again if it is missing. */
+  /** A pinned image is never removed, and is recreated if it is missing. */
   pinned?: boolean;
 }
 
@@ -73,7 +73,7 @@ export type OpenLayer = () => Readable | Promise<Readable>;
 export interface Hold extends Disposable {
   /** Names of the layers; more may be added. */
   readonly layers: string[];
-  /** Those that were unpacked under this hold. */
+  /** The layers that were unpacked under this hold. */
   readonly made: string[];
 }
 
@@ -94,7 +94,7 @@ export class ImageStore {
   readonly #configs = new Map<string, ImageConfig>();
   readonly #unsynced: Unsynced;
 
-  /** Opens or makes a store. Only one process may have it open. */
+  /** Opens or creates a store. Only one process may have it open. */
   constructor(root: string) {
     this.root = root;
     for (const folder of ["blobs/sha256", "layers"]) mkdirSync(join(root, folder), { recursive: true, mode: 0o711 });
@@ -236,7 +236,7 @@ export class ImageStore {
   }
 
   /**
-   * Unpacks a layer, plain or compressed, onto those below it, unless it is there already. Returns its name.
+   * Unpacks a layer, plain or compressed, onto those below it, unless it is already stored. Returns its name.
    * @throws if the content is not what `diffId` promises.
    */
   addLayer(diffId: string, open: OpenLayer, below: readonly string[] = []): Promise<string> {
@@ -274,7 +274,7 @@ export class ImageStore {
     await this.#make(fill, () => ({ fits: "any", names: [layer] }));
   }
 
-  /** Makes a layer and moves it to the first name of `place` that is free. Returns the name. */
+  /** Creates a layer, moves it to the first free name of `place`, and returns that name. */
   async #make(fill: (diff: string) => Promise<number> | number, place: () => { fits: string; names: string[] }): Promise<string> {
     const work = this.temporary();
     try {
@@ -302,7 +302,7 @@ export class ImageStore {
     for (const layer of hold.made) await this.#removeLayer(hex(layer), new Set());
   }
 
-  /** Adds or renames an image whose layers are there already. */
+  /** Adds or renames an image whose layers are already stored. */
   add(image: NewImage): ImageRecord {
     const configBytes = image.configBytes ?? Buffer.from(JSON.stringify(image.config));
     const layers = [...(image.layers ?? image.config.rootfs.diff_ids)];

@@ -135,7 +135,7 @@ function checkSum(block: Buffer): void {
   let sum = 0;
   let signed = 0;
   for (let i = 0; i < BLOCK; i++) {
-    // The sum is made as if its own field were spaces.
+    // The checksum is computed as if its own field were spaces.
     const byte = i >= 148 && i < 156 ? 32 : block[i]!;
     sum += byte;
     // Some old writers summed signed bytes.
@@ -297,7 +297,7 @@ class Reader {
     }
   }
 
-  /** A sparse file's size and where its data lies, in each of the four ways that GNU tar has had. */
+  /** Reads a sparse file's size and data extents, in each of GNU tar's four formats. */
   async #sparse(
     block: Buffer,
     flag: string,

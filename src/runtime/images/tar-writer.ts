@@ -16,7 +16,7 @@ const SECOND = 1_000_000_000n;
 
 export type TarHeader = Pick<TarEntry, "name" | "type"> & Partial<Omit<TarEntry, "content">>;
 
-/** What has to follow an entry's content. */
+/** The padding that must follow an entry's content. */
 export const paddingOf = (size: number): Buffer => Buffer.alloc((BLOCK - (size % BLOCK)) % BLOCK);
 
 /** Ends an archive. */

@@ -9,8 +9,8 @@ import { type SecurityProfile, SecurityProfile_ProfileType as Type } from "../..
 const APPARMOR_FS = "/sys/kernel/security/apparmor";
 
 /** Patterns that match everything in a directory except a prefix. AppArmor has no negation. */
-export const allBut = (folder: string, text: string): string[] =>
-  [...text].map((letter, i) => `${folder}${text.slice(0, i)}[^${letter}]**`);
+export const allBut = (directory: string, text: string): string[] =>
+  [...text].map((letter, i) => `${directory}${text.slice(0, i)}[^${letter}]**`);
 
 /**
  * Returns the default profile in apparmor_parser's syntax.

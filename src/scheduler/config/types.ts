@@ -63,6 +63,7 @@ export interface ExtenderConfig {
   ignorable?: boolean;
 }
 
+/** The fields of a KubeSchedulerConfiguration. */
 export interface SchedulerConfiguration {
   percentageOfNodesToScore?: number;
   podInitialBackoffSeconds?: number;

@@ -2,7 +2,7 @@
 import { parseQuantity } from "../../api/quantity.ts";
 import { type AllocatedState, type Candidate, deviceId, type Pool } from "./model.ts";
 
-/** What is left of a pool's counters, in billionths, by "set/counter". */
+/** The remainder of a pool's counters, in billionths, by "set/counter". */
 type AvailableCounters = Map<string, bigint>;
 
 export class Counters {

@@ -99,7 +99,7 @@ test("a pod waits for its claim, for the class, and for a device that is free", 
     return undefined;
   });
   const [other] = names.filter((name) => name !== winner);
-  // What the controller does when the pod has ended.
+  // Simulate what the controller does when the pod has ended.
   const [held, free] = winner === "first" ? ["one", "two"] : ["two", "one"];
   expect((await c.claims.get(free!)).status?.allocation).toBeUndefined();
   const { status: _, ...rest } = await c.claims.get(held!);

@@ -47,7 +47,7 @@ export interface DynamicResourcesOptions {
   warn(message: string, error: unknown): void;
 }
 
-/** What has to be allocated on a node. */
+/** The claims that must be allocated on a node. */
 interface ClaimsToAllocate {
   /** The pod's unallocated claims, followed by the claim for its extended resources. */
   readonly claims: readonly Claim[];

@@ -1,4 +1,4 @@
-// What the scheduler writes to ResourceClaims.
+// The scheduler's writes to ResourceClaims.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";

@@ -101,7 +101,7 @@ export class Extender {
     };
   }
 
-  /** What is added to the nodes' scores, by name. */
+  /** Returns the amounts to add to the nodes' scores, by node name. */
   async prioritize(pod: core.Pod, nodes: readonly core.Node[]): Promise<ReadonlyMap<string, number>> {
     const { prioritizeVerb, weight = 1 } = this.#config;
     if (!prioritizeVerb) return new Map();

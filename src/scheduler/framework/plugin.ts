@@ -22,7 +22,7 @@ export interface Refused {
   resolvable?: boolean;
 }
 
-/** What changed in the cluster. */
+/** A cluster event that may make pods schedulable. */
 export interface Change {
   resource: "node" | "pod" | "claim" | "volume" | "namespace" | "resourceclaim" | "deviceclass" | "resourceslice" | "*";
 }

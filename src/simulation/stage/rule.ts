@@ -8,7 +8,7 @@ export type Step =
   /** `next` maps the current finalizers to the new ones. */
   | { type: "finalizers"; next: (present: readonly string[]) => readonly string[] }
   | { type: "patch"; patchType: PatchType; body: unknown; subresource?: string }
-  /** Makes or changes another object. */
+  /** Creates or changes another object. */
   | { type: "apply"; patchType: "apply" | "merge" | "strategic"; object: KubeObject; subresource?: string }
   | { type: "delete" };
 

@@ -1,4 +1,4 @@
-// KWOK's Stage, kwok.x-k8s.io/v1alpha1: how an object goes from one state to the next.
+// KWOK's Stage, kwok.x-k8s.io/v1alpha1: a transition of an object from one state to the next.
 
 import type { Fields, Shape } from "../../api/config/shape.ts";
 import type { KubeObject } from "../../api/object.ts";

@@ -12,7 +12,7 @@ interface UserPermissions {
   write: KeyRanges;
 }
 
-/** Has a token if the change was an authentication. */
+/** The result of an auth change. It has a token if the change was an authentication. */
 export type AuthResult = { token?: string };
 
 /** Go orders strings by their bytes. */

@@ -68,7 +68,7 @@ describe.skipIf(lacks("etcd"))("compared with Debian's etcd", () => {
         for (let r = 0; r <= now + 1; r++) await hashes(r);
         const compacted = Math.round(share * now);
         if (compacted > 0) for (const c of clients) await c.compact(compacted, { physical: true });
-        // At the compacted revision itself this etcd answers only since 3.5.5.
+        // etcd serves a hash at the compacted revision only since 3.5.5.
         for (let r = 0; r <= now + 1; r++) if (r !== compacted || compacted === 0) await hashes(r);
         for (const o of ops.slice(0, 5)) for (const c of clients) now = (await c.txn([], [opOf(o)])).revision;
         await hashes(0);

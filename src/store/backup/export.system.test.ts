@@ -31,7 +31,7 @@ async function etcdctl(...args: string[]): Promise<string> {
 
 const hashOf = async (endpoint: string) => JSON.parse(await etcdctl("--endpoints", endpoint, "endpoint", "hashkv", "-w", "json"))[0].HashKV;
 
-describe.skipIf(lacks("etcd", "etcdctl"))("a snapshot of ours in Debian's etcd", () => {
+describe.skipIf(lacks("etcd", "etcdctl"))("kubun's snapshot in Debian's etcd", () => {
   test("has every key, revision and lease, and the same hash", async () => {
     const store = new Store({ dataDir: join(dir, "ours"), listen: [{ host: "127.0.0.1", port: 0 }] });
     await store.start();

@@ -49,7 +49,7 @@ export function* versionsOf(db: BoltReader): Generator<Version> {
 }
 
 function loadVersions(db: BoltReader, state: StateMachine, scheduled: number, bump: number): void {
-  // A gap between revisions comes from a restore that bumped them; nobody can have watched across it.
+  // A gap between revisions comes from a restore that bumped them, so no client can have watched across it.
   let compacted = scheduled;
   let before = 0;
   for (const { modRevision } of versionsOf(db)) {

@@ -25,7 +25,7 @@ export class Proposals {
   /** Distinguishes this process's proposals from all others. */
   readonly #origin = crypto.getRandomValues(new Uint8Array(8));
   #last = 0;
-  /** Not given to Raft yet, or refused for now. */
+  /** Proposals that have not been given to Raft yet, or that it has refused for now. */
   #waiting: Proposal[] = [];
   /** Indexed and ordered by number. */
   readonly #inflight = new Map<number, Proposal>();
@@ -96,7 +96,7 @@ export class Proposals {
     return found;
   }
 
-  /** Rejects what was proposed before a time, oldest first. */
+  /** Rejects the proposals from before a time, oldest first. */
   expire(before: number, reason: (p: Proposal) => Refused): void {
     for (const p of this.#inflight.values()) {
       if (p.since > before) break;

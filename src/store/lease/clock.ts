@@ -12,7 +12,7 @@ const MAX_TIMER_DELAY = 2 ** 31 - 1;
 
 export type LeaseTime = Pick<Clock, "elapsed" | "after">;
 
-/** Its timers do not keep the process running. */
+/** A clock whose timers do not keep the process running. */
 export const backgroundTime: LeaseTime = {
   elapsed: () => performance.now(),
   after(ms, fn) {

@@ -80,7 +80,7 @@ export class Member implements Host {
     this.#options = options;
     this.metrics = new MemberMetrics(options.slowApply);
     const { heartbeatInterval, electionTimeout } = options;
-    // As etcd counts: one and a half election timeouts, in ticks.
+    // As in etcd, this is one and a half election timeouts, in ticks.
     this.#minLeaseTtl = Math.ceil((Math.floor((3 * Math.floor(electionTimeout / heartbeatInterval)) / 2) * heartbeatInterval) / 1000);
     this.snapshotTrigger = new SnapshotTrigger(options.snapshotCount);
     this.#quota = new Quota(this, options);
@@ -379,7 +379,7 @@ export class Member implements Host {
     this.#removal.end();
   }
 
-  /** Another member says that this one was removed. */
+  /** Called when another member reports that this one was removed. */
   refused(by: bigint): void {
     this.#removal.confirm(by);
   }

@@ -10,5 +10,5 @@ export interface MemberOptions extends ClusterOptions {
   segmentBytes?: number;
 }
 
-/** With every default filled in. */
+/** The options with every default filled in. */
 export type FullOptions = MemberOptions & StoreSettings;

@@ -27,7 +27,7 @@ export function parseInitialCluster(text: string): InitialCluster {
 
 const normalizeUrl = (url: string) => new URL(url).href.replace(/\/$/, "");
 
-/** @throws BootstrapError in etcd's words */
+/** @throws BootstrapError with etcd's message */
 export function checkInitialCluster(name: string, advertised: readonly string[], cluster: InitialCluster): void {
   const text = [...cluster].flatMap(([n, urls]) => urls.map((u) => `${n}=${u}`)).join(",");
   const localUrls = cluster.get(name);
@@ -47,7 +47,7 @@ export function checkInitialCluster(name: string, advertised: readonly string[],
 /** The longest election timeout, in milliseconds. */
 const MAX_ELECTION = 50_000;
 
-/** @throws BootstrapError in etcd's words */
+/** @throws BootstrapError with etcd's message */
 export function checkTimeouts(heartbeat: number, election: number): void {
   if (heartbeat <= 0) throw new BootstrapError(`--heartbeat-interval must be >0 (set to ${heartbeat}ms)`);
   if (election <= 0) throw new BootstrapError(`--election-timeout must be >0 (set to ${election}ms)`);

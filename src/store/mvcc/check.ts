@@ -23,7 +23,7 @@ export function checkDelete(r: DeleteRequest): void {
 /** @param maxOps the limit on comparisons, and on operations per branch */
 export function checkTxn(txn: TxnRequest, maxOps = MAX_TXN_OPS): void {
   checkShape(txn, maxOps);
-  // One operation alone can't collide.
+  // A single operation cannot collide with another.
   for (const ops of [txn.success, txn.failure]) if (ops.length > 1 || ops[0]?.type === "txn") checkBranch(ops);
 }
 

@@ -50,7 +50,7 @@ export class Intervals<T> {
     return undefined;
   }
 
-  /** Adds a span that is not there yet. */
+  /** Adds a span that is not in the tree yet. */
   add(span: Span, value: T): void {
     // xorshift32
     this.#seed ^= this.#seed << 13;

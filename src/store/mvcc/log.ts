@@ -11,7 +11,7 @@ export class EventLog {
     this.#first = first;
   }
 
-  /** The oldest revision that is there, or would be next. */
+  /** The oldest revision in the log, or the next one if it is empty. */
   get first(): number {
     return this.#first;
   }

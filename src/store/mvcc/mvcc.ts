@@ -81,7 +81,7 @@ export class Mvcc {
     return latest && latest.version !== 0 ? latest : undefined;
   }
 
-  /** Runs writes as one revision. A run that writes nothing makes none. */
+  /** Runs writes as one revision. If nothing is written, the revision does not increase. */
   write<T>(run: () => T): T {
     this.#begin();
     try {
@@ -121,7 +121,7 @@ export class Mvcc {
     const before = latest && latest.version !== 0 ? latest : undefined;
     const revision = this.#revision + 1;
     const version = new Version(
-      // One string for all versions of a key.
+      // All versions of a key share one string.
       latest ? latest.text : key,
       bytes,
       before ? before.createRevision : revision,

@@ -34,7 +34,7 @@ export function rangeOver(keys: Keyspace, request: RangeRequest, now: number): M
   const sort = request.sort && !(request.sort.target === "key" && !request.sort.descending) ? request.sort : undefined;
   if (request.countOnly && current) return { revision: now, kvs: [], count: keys.count(span), more: false };
 
-  // One past the limit tells whether there are more.
+  // One key past the limit shows whether there are more.
   const scanLimit = request.limit && request.limit > 0 && (!sort || sort.ofPage) && !filter ? request.limit + 1 : Number.POSITIVE_INFINITY;
   const found: Version[] = [];
   let count = 0;

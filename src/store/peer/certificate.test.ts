@@ -16,7 +16,7 @@ test("a member's certificate has to have one of the names that are allowed", asy
   const names = { commonNames: ["a", "c"], hosts: [] };
   checkCertificate(none, undefined);
   checkCertificate(none, { commonNames: [], hosts: [] });
-  // Asked again, the answer is the same.
+  // A repeated check gives the same result.
   for (let i = 0; i < 2; i++) {
     checkCertificate(a!, names);
     expect(() => checkCertificate(b!, names)).toThrow("client certificate authentication failed");

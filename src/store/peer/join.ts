@@ -45,8 +45,7 @@ export interface Joined {
 
 /**
  * The ids of a member that has been added to a running cluster.
- *
- * @throws BootstrapError in etcd's words
+ * @throws BootstrapError with etcd's message
  */
 export async function joinCluster(name: string, cluster: InitialCluster, tls: TlsClientOptions | undefined): Promise<Joined> {
   const responses = await describePeers(name, cluster, tls, (url, error) => {

@@ -73,7 +73,7 @@ export class PeerLink {
     return createClient(Peer, this.#channel);
   }
 
-  /** Resolves when the other member has it on its disk. Rejects with RpcError. */
+  /** Resolves when the other member has stored the snapshot. Rejects with RpcError. */
   sendSnapshot(source: SnapshotSource, target: Identity & { to: bigint; term: number }): Promise<void> {
     return sendSnapshot(createClient(Raft, this.#channel), source, target);
   }

@@ -21,7 +21,7 @@ export interface SnapshotSource {
   snapshotFailed(to: bigint, error: unknown): void;
 }
 
-/** Resolves when the other member has it on its disk. Rejects with RpcError. */
+/** Resolves when the other member has stored the snapshot. Rejects with RpcError. */
 export async function sendSnapshot(
   raft: Client<typeof Raft>,
   source: SnapshotSource,

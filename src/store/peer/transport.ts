@@ -142,7 +142,7 @@ export class Transport implements Network {
     return this.#links.get(id)?.stopping === true;
   }
 
-  /** A member has said that it is about to stop. */
+  /** Called when a member announces that it is about to stop. */
   stoppingAt(id: bigint): void {
     const link = this.#links.get(id);
     if (link) link.stopping = true;

@@ -30,7 +30,7 @@ export class Candidate extends MemberRole {
   step(m: Message): void {
     const { node } = this;
     if (m.type === "append" || m.type === "heartbeat" || m.type === "snapshot") {
-      // Somebody else won.
+      // Another member won the election.
       node.becomeFollower(node.term, m.from);
       node.role.step(m);
     } else if ((m.type === "voteResponse" && this.#voteType === "vote") || (m.type === "preVoteResponse" && this.#voteType === "preVote")) {

@@ -52,5 +52,5 @@ export type Refusal =
   | "too-much-uncommitted"
   /** A change of the configuration is under way, or the leader has not committed an entry of its term yet. */
   | "change-pending"
-  /** The change makes no sense here, such as removing the last voter. */
+  /** The change is invalid for this configuration, such as removing the last voter. */
   | "invalid-change";

@@ -9,7 +9,7 @@ export type ProgressState = "probe" | "replicate" | "snapshot";
 
 export class Progress {
   readonly id: bigint;
-  /** Its log is known to agree with ours, and to be durable, up to here. */
+  /** The highest index up to which the follower's log is known to match the leader's, and to be durable. */
   match = 0;
   /** The next index to send. */
   next: number;
@@ -28,7 +28,7 @@ export class Progress {
   needsResend = false;
   /** Newest round of reads that it confirmed. */
   round = 0;
-  /** Until this time on the leader's clock, the follower votes for nobody else. It counts from when the heartbeat was sent. */
+  /** Until this time on the leader's clock, the follower votes for no other member. It counts from when the heartbeat was sent. */
   promisedUntil = Number.NEGATIVE_INFINITY;
 
   constructor(id: bigint, next: number, maxInflight: number, maxInflightBytes: number) {

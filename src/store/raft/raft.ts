@@ -231,7 +231,7 @@ export class Raft implements RaftCore {
     this.#node.send({ type: "heartbeatResponse", from: id, to: m.from, term, round: 0, sentAt: 0, promise: 0 });
   }
 
-  /** Drops applied entries that nobody is likely to ask for. */
+  /** Drops applied entries that no follower is likely to need. */
   #trim(): void {
     const { log, applied, options, configuration } = this.#node;
     const leader = this.#leader;

@@ -111,7 +111,7 @@ export interface Ready {
   readonly reads: readonly Read[];
   readonly refused: readonly RefusedProposal[];
   readonly status: Status | undefined;
-  /** In effect from now on. */
+  /** The configuration that is in effect from now on. */
   readonly configuration: Configuration | undefined;
 }
 
@@ -164,7 +164,7 @@ export interface FollowerStatus {
   /** The highest index known to be durably replicated on it. */
   readonly match: number;
   readonly next: number;
-  /** Heard from within the last election timeout, or the one before. */
+  /** Whether the member has responded within the last two election timeouts. */
   readonly active: boolean;
 }
 

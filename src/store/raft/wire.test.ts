@@ -58,7 +58,7 @@ const message = fc.tuple(fc.record({ from: id, to: id, term: index }), body).map
 
 const big = BigInt;
 
-/** The same message as the generated code has it. */
+/** Builds the same message with the generated code. */
 function generated(m: Message): MessageInitShape<typeof MessageSchema> {
   const head = { from: m.from, to: m.to, term: big(m.term) };
   const bodyOf = (): MessageInitShape<typeof MessageSchema>["body"] => {

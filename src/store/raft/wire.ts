@@ -1,6 +1,5 @@
-// Messages between members as bytes: kubun.store.MessageBatch of
-// proto/kubun/store/raft.proto. What comes in is checked here, once: the core
-// trusts its peers' messages to be well-formed.
+// Encodes the messages between members (kubun.store.MessageBatch of proto/kubun/store/raft.proto). Incoming ones are
+// validated here, once, because the core trusts them to be well-formed.
 
 import { Reader, WireError } from "../../api/codec/wire.ts";
 import { type Configuration, type Entry, EntryType, type Refusal, type SnapshotMeta } from "./entry.ts";

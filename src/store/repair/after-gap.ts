@@ -1,8 +1,8 @@
-// Decides the transactions that follow lost log entries. A core.
+// Decides the transactions that follow lost log entries.
 //
-// After a gap, revisions differ from those that clients saw, so a comparison with a key's mod revision would
-// always fail. But each successful write of a key compared with a higher revision than the one before it, and
-// each that failed did not. That tells them apart without knowing what the lost entries were.
+// After a gap, revisions differ from those that clients saw, so a comparison with a key's mod revision would always
+// fail. But each successful write of a key compared with a higher revision than the one before it, and each that failed
+// did not. That distinguishes them without knowing what the lost entries were.
 import { keyText } from "../mvcc/key.ts";
 import type { Compare, Op, TxnRequest } from "../mvcc/types.ts";
 

@@ -1,4 +1,4 @@
-// Replaces a member's damaged files by what was salvaged.
+// Replaces a member's damaged files with the salvaged data.
 import { closeSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, openSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fsyncSync } from "../../platform/durable.ts";
@@ -32,8 +32,8 @@ export function keepOriginal(dataDir: string, walDir: string = join(dataDir, "wa
 }
 
 /**
- * Makes the directory that of a new cluster with one member. The caller holds its lock, and has kept the original.
- * If this is interrupted, the new snapshot is there before the old log goes, so a second repair finds the same data.
+ * Rebuilds the directory as a new single-member cluster. The caller holds its lock, and has kept the original. The new
+ * snapshot is written before the old log is deleted, so a repair after an interruption finds the same data.
  */
 export async function rebuild(
   dataDir: string,

@@ -16,7 +16,7 @@ import { AfterGap } from "./after-gap.ts";
 import { type Damage, type ScannedSnapshot, scanLog, scanSnapshot } from "./scan.ts";
 
 export interface Salvaged {
-  /** With every entry applied, also those that were not known to be committed. */
+  /** The state with every entry applied, including those that were not known to be committed. */
   state: StateMachine;
   /** Undefined without a readable log. */
   identity: Identity | undefined;

@@ -18,7 +18,7 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd for every user and
       const steps = new AuthSteps(new Random(seed));
       const tokens = new Map<string, [string, string]>([["bad", ["bad.1", "bad.1"]]]);
       const good = (user: string) => auth.tokens.use(tokens.get(user)?.[1] ?? "", performance.now()) !== undefined;
-      // So that auth can be enabled at all.
+      // Auth cannot be enabled without this.
       await sides.both(async (channel) => {
         await createClient(Auth, channel).userAdd({ name: "root", password: "pw-root" });
         await createClient(Auth, channel).userGrantRole({ user: "root", role: "root" });

@@ -12,7 +12,7 @@ function minorOf(version: string): { major: number; minor: number } {
   return { major: Number(found[1]), minor: Number(found[2]) };
 }
 
-/** @throws Refused in etcd's words */
+/** @throws Refused with etcd's message */
 export async function downgrade(context: ServerContext, { action, version }: DowngradeRequest) {
   const { member } = context;
   const answer = () => {

@@ -1,4 +1,4 @@
-// The same JSON to our gateway and to that of Debian's etcd: status and body have to agree.
+// Sends the same JSON to kubun's gateway and to that of Debian's etcd, and compares the status and body.
 import { expect, test } from "bun:test";
 import { connect as connectHttp2 } from "node:http2";
 import { startEtcd } from "../../testing/etcd.ts";

@@ -108,7 +108,7 @@ test.skipIf(lacks("etcd"))(
         same.push(["grpc_server_handled_total", `grpc_server_handled_total{grpc_code="${code}",${labels}}`]);
     }
     const scrape = () => Promise.all(endpoints.map(metrics));
-    /** By how much each has grown. */
+    /** Returns how much each metric has grown. */
     const grown = (i: number, now: Map<string, Family>) =>
       same.map(
         ([family, sample]) =>

@@ -22,7 +22,7 @@ const file = (content: string | Buffer) => {
   return path;
 };
 
-test("users, roles and tokens are there again after a restart, from the log and from a snapshot", async () => {
+test("users, roles and tokens survive a restart, from the log and from a snapshot", async () => {
   const dataDir = join(dir, "restarted");
   for (const round of ["log", "snapshot"]) {
     let token: CallOptions;
@@ -117,7 +117,7 @@ describe("JWT", () => {
     expect(await call(await sign(now + 600, { username: "bob" }))).toBe(DENIED);
   });
 
-  test("options are refused in etcd's words", async () => {
+  test("invalid options are rejected with etcd's messages", async () => {
     const refused = (text: string) => {
       try {
         parseTokenOptions(text);

@@ -1,4 +1,4 @@
-// /metrics: etcd's names and types, collected when it is asked for.
+// /metrics, with etcd's names and types, collected at scrape time.
 
 import { family, type Labels, MetricSet, type Sample } from "../../platform/metrics.ts";
 import { openFiles, processMetrics, softLimit } from "../../platform/process-metrics.ts";

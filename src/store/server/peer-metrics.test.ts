@@ -72,7 +72,7 @@ const mixin = [
   "process_resident_memory_bytes",
 ];
 
-test("the series of etcd-mixin's alerts and dashboard are there", async () => {
+test("the series of etcd-mixin's alerts and dashboard exist", async () => {
   await using members = await Members.start(["a"], { timeCalls: true });
   const families = await scrape(await members.leader());
   const series = new Set([...families.values()].flatMap((f) => [...f.samples.keys()].map((s) => s.replace(/\{.*/, ""))));

@@ -118,7 +118,7 @@ for (const [who, start, skip] of [
       expect(await failure(lock().lock({ name: bytes("x"), lease: 12345n }))).toEqual(["Unknown", "etcdserver: requested lease not found"]);
     });
 
-    test("an election has one leader at a time, who proclaims, resigns, or runs out", async () => {
+    test("an election has one leader at a time, which proclaims, resigns, or expires", async () => {
       const name = bytes("e");
       expect(await failure(election().leader({ name }))).toEqual(["Unknown", "election: no leader"]);
       const [a, b] = [await lease(), await lease()];

@@ -122,7 +122,7 @@ describe.skipIf(lacks("etcdctl"))("etcdctl", () => {
     expect(await out("lease", "timetolive", id)).toBe(`lease ${id} already expired\n`);
   });
 
-  test("asks for status, health, hash, members and alarms", async () => {
+  test("serves status, health, hash, members and alarms", async () => {
     const [status] = JSON.parse(await out("endpoint", "status", "-w", "json"));
     expect(status.Status).toMatchObject({ version: "3.6.0", leader: status.Status.header.member_id });
     expect((await etcdctl(["endpoint", "health"])).code).toBe(0);

@@ -9,7 +9,7 @@ import type { SnapshotId } from "./file.ts";
 import { visitFlat } from "./flat.ts";
 import { type Packed, Packer, unpack } from "./packed.ts";
 
-/** Keys that are looked at for one chunk, whether or not they have a version in it. */
+/** How many keys are scanned for one chunk, whether or not they have a version in it. */
 const CHUNK_KEYS = 2048;
 
 interface Head {

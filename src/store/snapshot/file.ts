@@ -1,6 +1,5 @@
-// A snapshot's file: "kubunsnp" | version u32 | crc32c u32 of these, and then
-// chunks of { bytes u32 | crc32c u32 | CBOR }. The last chunk says how many
-// there were, so that a file cut short is known.
+// A snapshot's file: "kubunsnp" | version u32 | crc32c u32 of these, and then chunks of { bytes u32 | crc32c u32 | CBOR
+// }. The last chunk holds their count, so that truncation is detected.
 import { closeSync, fstatSync, openSync, readdirSync, renameSync, rmSync, writeSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";

@@ -58,7 +58,7 @@ export class Packer {
     this.#end = end;
   }
 
-  /** What was added since the last call. */
+  /** Returns the data added since the last call. */
   take(): Packed {
     const packed = { rows: this.#rows.slice(0, this.#count * ROW), bytes: this.#bytes.slice(0, this.#end) };
     this.#count = this.#end = 0;

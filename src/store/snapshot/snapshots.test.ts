@@ -47,7 +47,7 @@ test("a watch gets events that are compacted in the same batch", async () => {
   store.client.watch(bytes("k"), {}, seen);
   await store.put("0");
   await seen.until((s) => s.seen.length === 1);
-  // In one turn of the event loop, so that they go through the log together.
+  // Write in one turn of the event loop, so that the entries go through the log together.
   const puts = [1, 2, 3, 4].map((n) => store.put(String(n)));
   const compacted = store.member.compact(mvcc.revision + 4, true);
   await Promise.all(puts);

@@ -9,7 +9,7 @@ const accepts = (...operations: Operation[]) => expect(checkLinearizable(operati
 const expectViolation = (...operations: Operation[]) => expect(checkLinearizable(operations).linearizable).toBe(false);
 
 describe("a history is refused in which", () => {
-  test("a get finds what nobody wrote", () => {
+  test("a get returns a value that was never written", () => {
     expectViolation({ ...at(1, 2), type: "put", value: "a" }, { ...at(3, 4), type: "get", value: "b" });
   });
 
@@ -17,7 +17,7 @@ describe("a history is refused in which", () => {
     expectViolation({ ...at(1, 2), type: "put", value: "a" }, { ...at(3, 4), type: "get", value: null });
   });
 
-  test("a get finds what was overwritten before it began", () => {
+  test("a get returns a value that was overwritten before it began", () => {
     expectViolation(
       { ...at(1, 2), type: "put", value: "a" },
       { ...at(3, 4), type: "put", value: "b" },
@@ -189,7 +189,7 @@ function randomFrom(seed: number): () => number {
   };
 }
 
-test("accepts what clients of a sequential store see, and refuses it when one answer is changed", () => {
+test("accepts the history of a sequential store, and rejects it when one response is changed", () => {
   fc.assert(
     fc.property(fc.nat(), (seed) => {
       const random = randomFrom(seed);

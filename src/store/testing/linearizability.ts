@@ -6,7 +6,7 @@ interface Span {
   key: string;
   /** When it was called; any clock that all clients share. */
   call: number;
-  /** When its answer came. Infinity: no answer came, so it may take effect at any time after its call, or never. */
+  /** When the response arrived. Infinity means never, so the operation may take effect at any time after its call, or not at all. */
   return: number;
 }
 
@@ -16,7 +16,7 @@ export type Value = string | null;
 export type Operation = Span &
   (
     | { type: "get"; value: Value }
-    /** `previous` is what the put says it replaced, if it was asked. */
+    /** `previous` is the value that the put reports as replaced, if that was requested. */
     | { type: "put"; value: string; previous?: Value }
     /** `deleted` is whether there was something; absent without an answer. */
     | { type: "delete"; deleted?: boolean }
@@ -34,7 +34,7 @@ export type Verdict =
       stuck: Operation[];
     };
 
-/** What the key holds after the operation, or undefined if its answer can't come from a key that holds `value`. */
+/** Returns the key's value after the operation, or undefined if its response is impossible for a key that holds `value`. */
 function step(value: Value, o: Operation): { value: Value } | undefined {
   switch (o.type) {
     case "get":
@@ -56,7 +56,7 @@ function step(value: Value, o: Operation): { value: Value } | undefined {
 export function checkLinearizable(operations: Iterable<Operation>): Verdict {
   const keys = new Map<string, Operation[]>();
   for (const o of operations) {
-    // A get without an answer says nothing.
+    // A get without a response constrains nothing.
     if (o.type === "get" && o.return === Number.POSITIVE_INFINITY) continue;
     const list = keys.get(o.key);
     if (list) list.push(o);
@@ -233,7 +233,7 @@ class Search {
   }
 }
 
-/** Values that the answer says the key had. */
+/** The values that the response shows the key to have had. */
 function found(o: Operation): Value[] {
   if (o.type === "get") return [o.value];
   if (o.type === "put") return o.previous === undefined ? [] : [o.previous];
@@ -244,7 +244,7 @@ function found(o: Operation): Value[] {
 /** Whether an operation neither depends on nor reveals the previous value. */
 const isBlind = (o: Operation) => (o.type === "put" && o.previous === undefined) || (o.type === "delete" && o.deleted === undefined);
 
-/** Whether its answer says what it did. */
+/** Whether the operation's response determines its effect. */
 const isDetermined = (o: Operation) => !isBlind(o) && (o.type !== "cas" || o.succeeded !== undefined);
 
 function insert(sorted: readonly number[], n: number): number[] {

@@ -2,7 +2,7 @@
 // reference is the store's complete history, for example from a watch at revision 1.
 import type { Value } from "./linearizability.ts";
 
-/** One key as one revision left it. */
+/** The state of one key after one revision. */
 export interface Change {
   key: string;
   /** null: deleted. */
@@ -12,15 +12,15 @@ export interface Change {
 
 interface Call {
   client: number;
-  /** By a clock that all clients share. */
+  /** When the call began, on a clock that all clients share. */
   call: number;
-  /** Infinity: no answer came. */
+  /** When the response arrived, or Infinity if none did. */
   return: number;
 }
 
 /** A put, a delete or a transaction. Values must be unique among all writes. */
 export interface Write extends Call {
-  /** What it does to keys, in the order of its operations. An answered write that changed nothing has none. */
+  /** The write's effects on keys, in the order of its operations. An acknowledged write that changed nothing has none. */
   changes: { key: string; value: Value }[];
   /** The header's revision of the answer. */
   revision?: number;
@@ -176,7 +176,7 @@ export interface WatchSpan {
   includes: (key: string) => boolean;
   /** The responses in order, across reconnects. */
   deliveries: readonly Delivery[];
-  /** All up to this revision must have come. */
+  /** All events up to this revision must have been delivered. */
   through: number;
   /** Whether a revision may be split across responses. */
   fragments?: boolean;

@@ -32,7 +32,7 @@ export async function outcome(call: Promise<unknown>): Promise<unknown> {
   }
 }
 
-/** 0 is etcd's, 1 is ours. */
+/** Makes a call to one of the stores: 0 is etcd, and 1 is kubun's. */
 export type Call = (channel: Channel, side: 0 | 1) => Promise<unknown>;
 
 export class StorePair implements AsyncDisposable {

@@ -1,5 +1,4 @@
-// Reads a segment back, and tells a torn tail (the write that a crash cut
-// short, never acknowledged) from damage to what was acknowledged.
+// Reads a segment, and distinguishes a torn tail (an unacknowledged write that a crash cut short) from damage to acknowledged data.
 import { crc32c } from "./crc32c.ts";
 import {
   CorruptFile,

@@ -130,7 +130,7 @@ test("a write of which some sectors never reached the disk is cut off", async ()
   wal.close();
 });
 
-test("a flipped bit anywhere in what was acknowledged is refused, naming file and offset", async () => {
+test("a flipped bit anywhere in acknowledged data is rejected, with the file and offset", async () => {
   const dir = await written([1, 2, 1]);
   const path = join(dir, files(dir)[0]!);
   const contents = readFileSync(path);

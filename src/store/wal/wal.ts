@@ -188,8 +188,7 @@ export class Wal {
   }
 
   /**
-   * Opens the log in a directory, or makes one.
-   *
+   * Opens the log in a directory, or creates one.
    * @throws CorruptFile naming file and offset, for all but a torn tail
    */
   static open(dir: string, options: WalOptions): Wal {
@@ -231,8 +230,8 @@ export class Wal {
   }
 
   /**
-   * Appends entries as one frame; resolves once they are durable. One call at
-   * a time. Rejects with WalError, and then none of the entries is there.
+   * Appends entries as one frame; resolves once they are durable. One call at a time. Rejects with WalError, and then
+   * none of the entries is stored.
    */
   async append(entries: readonly Entry[], hardState?: HardState): Promise<void> {
     if (this.#broken) throw this.#broken;

@@ -202,7 +202,7 @@ test("typical client requests take the fast path", () => {
   expect(readTxnRequest(of(TxnRequestSchema, update))).toBeDefined();
 });
 
-test("a log entry that is the request itself reads back as what was proposed", () => {
+test("a log entry that is the request itself decodes to the proposed operation", () => {
   fc.assert(
     fc.property(txn, put, fc.constantFrom(0, 8), (t, p, headroom) => {
       const request = toBinary(TxnRequestSchema, create(TxnRequestSchema, t));

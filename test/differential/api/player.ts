@@ -96,7 +96,7 @@ export interface Finding {
   difference: Difference;
 }
 
-/** The same for the findings of one cause. Where a status has no causes, the start of its message tells them apart. */
+/** A key that is equal for findings with one cause. If a status has no causes, the start of its message distinguishes them. */
 export function signatureOf({ script, difference: { aspect, field, ours, upstream } }: Finding): string {
   const words = field === "" ? [ours, upstream].map((message) => message.replace(/"[^"]*"|\d+/g, "").slice(0, 60)) : [];
   return [script.kind, aspect, field, ...words].join(" ");

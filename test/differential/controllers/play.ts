@@ -12,8 +12,8 @@ import { differences } from "./snapshot.ts";
 import { workloadScenarios } from "./workloads.ts";
 
 /**
- * Milliseconds without a change after which equal clusters have settled. Upstream's Job controller batches for
- * a second, and a DaemonSet tells its pods apart by their creation times, which are in seconds.
+ * Milliseconds without a change after which equal clusters have settled. Upstream's Job controller batches for a
+ * second, and a DaemonSet orders its pods by their creation times, which are in seconds.
  */
 const settledAfter = ({ family }: Scenario): number => ({ Job: 1500, DaemonSet: 1000 })[family] ?? 400;
 /** Milliseconds without a change after which a difference stays. Upstream's volume binder retries every 15 s. */

@@ -1,4 +1,4 @@
-// Makes a call as a client would, and describes all that the client can tell of it.
+// Makes a call as a client would, and describes everything that the client can observe.
 import type { Endpoint } from "../../../src/apiserver/testing/contract.ts";
 import { send } from "../../../src/apiserver/testing/raw-requests.ts";
 import { type DialTarget, dialUpgrade, UpgradeRefused } from "../../../src/rpc/remotecommand/dial.ts";

@@ -93,7 +93,7 @@ const networks = (n: number) => ({ pods: `10.${40 + n}.`, services: `172.${16 + 
 const taken = (prefix: string) => [` ${prefix}`, `\n${prefix}`].some((start) => `\n${routes}`.includes(start));
 for (let i = 0; i < 200 && Object.values(networks(slot)).some(taken); i++) slot = (slot + 1) % 200;
 
-/** Clusters that are up, to tell of when a wait was in vain. */
+/** The running clusters, whose state is printed when a wait times out. */
 const clusters = new Set<TestCluster>();
 
 const diagnoses = async () => (await Promise.all([...clusters].map((c) => c.diagnosis()))).join("\n");
@@ -102,9 +102,9 @@ const diagnoses = async () => (await Promise.all([...clusters].map((c) => c.diag
 const waits = new Set(["rollout", "wait", "run"]);
 
 export interface TestClusterOptions {
-  /** Deleted with the cluster, whose data is in the folder `data` below; by default a new one. */
+  /** Deleted with the cluster, whose data is in its subdirectory `data`; by default a new one. */
   dir?: string;
-  /** Where it runs; its networks, port and data folder are then `up`'s own choice, unless flags say more. */
+  /** Where it runs; its networks, port and data directory are then `up`'s own choice, unless flags say more. */
   machine?: OwnMachine;
   /** The command that is `kubun`, where it is not this checkout's. */
   program?: readonly string[];

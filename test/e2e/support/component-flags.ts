@@ -32,7 +32,7 @@ export interface Layout {
   kubeletCertificate: boolean;
   /** A client of the group system:monitoring. */
   monitoring: { cert: string; key: string };
-  /** Path of a file of the certificate authority. */
+  /** The path of a file in the PKI directory. */
   pki(file: string): string;
   kubeconfig(name: string): string;
 }

@@ -1,5 +1,4 @@
-// One component of a cluster as a process of its own: started, asked how it
-// is, ended or killed, and started again with the same flags.
+// One component of a cluster as a separate process, which can be started, probed, stopped or killed, and restarted with the same flags.
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { until } from "./cluster.ts";
 
@@ -7,14 +6,14 @@ export interface Probe {
   url: string;
   /** What the answer has to hold. */
   holds: string | RegExp;
-  /** PEM of a client's certificate, where nobody else gets an answer. */
+  /** A client certificate in PEM, for endpoints that require one. */
   client?: { cert: string; key: string };
 }
 
 export interface ComponentSpec {
   name: string;
   command: string[];
-  /** Answered once it works; the first tells whether it does. */
+  /** The endpoints that respond once it works. The first is its readiness probe. */
   probes: Probe[];
   /** Instead of the first probe, for one that serves no HTTP. */
   ready?(): Promise<boolean>;

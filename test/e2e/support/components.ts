@@ -118,7 +118,7 @@ export class ComponentCluster implements AsyncDisposable {
     this.#add(spec);
     this.process(spec.name).start();
     await this.process(spec.name).ready();
-    // Who leads ends when the apiserver is away for longer than the lease, as upstream's does.
+    // As upstream, a leader exits when the API server is down for longer than its lease.
     const ended = [...this.processes.values()].filter((p) => !p.running);
     for (const p of ended) p.start();
     await Promise.all(ended.map((p) => p.ready()));
@@ -186,7 +186,7 @@ export class ComponentCluster implements AsyncDisposable {
     return addressIn(this.serviceCidr, 10);
   }
 
-  /** What an administrator applies: the name server's Service, the runtime's class, and the right to use kubelets' APIs. */
+  /** What an administrator applies: the DNS server's Service, the RuntimeClass, and the permission to use kubelets' APIs. */
   async #addons(): Promise<void> {
     const inSystem = { name: "kube-dns", namespace: "kube-system" };
     const protocols = ["UDP", "TCP"].map((protocol) => ({ name: `dns-${protocol.toLowerCase()}`, protocol }));
@@ -236,7 +236,7 @@ export class ComponentCluster implements AsyncDisposable {
     ];
   }
 
-  /** Each step is tried, whatever became of those before it, and all that failed is told. */
+  /** Every step is tried even if earlier ones fail, and all failures are reported. */
   async [Symbol.asyncDispose](): Promise<void> {
     const failures: unknown[] = [];
     const step = async (run: () => unknown) => {
@@ -252,12 +252,12 @@ export class ComponentCluster implements AsyncDisposable {
       await step(() => ok(kubun("cri", { ...criFlags(this.#layout()), cleanup: true })));
       await step(() => ok(kubun("proxy", { "nftables-table": this.table, cleanup: true })));
       await step(() => removeAllPods({ rootDir: join(this.dir, "kubelet") }));
-      // Upstream's kubelet mounts its folder onto itself.
+      // Upstream's kubelet bind-mounts its directory onto itself.
       await step(() => run(["umount", "--recursive", "--quiet", join(this.dir, "kubelet")]));
     }
     await step(() => removeBridge(this.id));
     await step(() => bridge.remove({ clusterId: this.id, clusterPodCidr: this.podCidr }));
-    // Whoever was killed leaves its group late on a busy machine.
+    // On a busy machine, a killed process is slow to leave its cgroup.
     await step(() => removeCgroup(this.cgroup, 20_000));
     for (const dir of [this.runDir, this.dir]) await step(() => rmSync(dir, { recursive: true, force: true }));
     await step(restoreMachine);

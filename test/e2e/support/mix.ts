@@ -1,5 +1,4 @@
-// A namespace with a bit of everything that controllers, a scheduler and a kubelet
-// do, and what has to come of it, whoever does it.
+// A namespace with a sample of what controllers, the scheduler and the kubelet do, and its expected result with any implementation.
 import { expect } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { writeFileSync } from "node:fs";

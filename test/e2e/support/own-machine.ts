@@ -1,12 +1,10 @@
-// A machine of its own for a test, made of namespaces: a network whose eth0 has
-// an address of documentation (RFC 5737), its own processes, mounts and /run. A
-// test may change routes, firewalls, resolvers and addresses there, and start
-// several clusters; all of it ends with the machine, and that with the test's
-// process, however it ends. The kernel, cgroups and other folders are shared.
+// A machine of its own for a test, made of namespaces: a network whose eth0 has an address of documentation (RFC 5737),
+// its own processes, mounts and /run. A test may change routes, firewalls, resolvers and addresses there, and start
+// several clusters; all of it ends with the machine, and that with the test's process, however it ends. The kernel,
+// cgroups and other directories are shared.
 //
-//   await using machine = await OwnMachine.boot();
-//   await machine.ok(["iptables", "-P", "FORWARD", "DROP"]);
-//   await using cluster = await TestCluster.up([], { machine });
+// await using machine = await OwnMachine.boot(); await machine.ok(["iptables", "-P", "FORWARD", "DROP"]); await using
+// cluster = await TestCluster.up([], { machine });
 import { type Result, type RunOptions, run } from "./cluster.ts";
 
 /** Shell commands that give a new network namespace its eth0 and default route. */

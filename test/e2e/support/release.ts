@@ -47,7 +47,7 @@ export async function fetchReleasePackages(commit: string): Promise<string> {
 async function linkPackages(commit: string, dir: string): Promise<void> {
   const here = join(root, "node_modules");
   const own = await fetchReleasePackages(commit);
-  // A scope is a folder of packages.
+  // A scope is a directory of packages.
   const packages = (folder: string) =>
     readdirSync(folder).flatMap((name) =>
       name.startsWith("@") ? readdirSync(join(folder, name)).map((part) => join(name, part)) : [name],

@@ -1,6 +1,5 @@
-// Runs in the pods of policies.test.ts: it answers on ports of TCP, UDP and SCTP,
-// and tries others for whoever asks on a socket in a folder of the host, which no
-// policy can cut off.
+// Runs in the pods of policies.test.ts. It serves TCP, UDP and SCTP ports, and probes other pods on request. Requests
+// come on a socket in a host directory, which no policy can block.
 import { CString, dlopen, FFIType, ptr } from "bun:ffi";
 import { read, rmSync } from "node:fs";
 
@@ -12,7 +11,7 @@ export interface Target {
 
 const PORTS = [80, 81];
 
-/** What is asked for on the socket. */
+/** A request on the socket. */
 export interface Asked {
   targets: readonly Target[];
   /** Milliseconds after which there is no answer. */
@@ -64,7 +63,7 @@ function sendChunk(ip: string, from: number, to: number, tag: number, chunk: num
   libc.sendto(raw, ptr(packet), packet.length, 0, ptr(address), address.length);
 }
 
-/** Who waits for an answer, by the port that it sent from. */
+/** The pending probes, by source port. */
 const waiting = new Map<number, () => void>();
 const received = Buffer.alloc(2048);
 function listen(): void {

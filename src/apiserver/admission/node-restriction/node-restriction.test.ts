@@ -144,8 +144,12 @@ test("a kubelet cannot attract pods to its node, or change another node", async 
     "is not allowed to modify labels: node-role.kubernetes.io/control-plane",
   );
   expect(await label("node-restriction.kubernetes.io/secret")).toContain("is not allowed to modify labels");
-  expect(await messageOf(one.patch(node("one"), "merge", { spec: { taints: [] } }))).toContain('node "one" is not allowed to modify taints');
-  expect(await messageOf(one.create(of("nodes"), { metadata: { name: "two" } }))).toContain('node "one" is not allowed to modify node "two"');
+  expect(await messageOf(one.patch(node("one"), "merge", { spec: { taints: [] } }))).toContain(
+    'node "one" is not allowed to modify taints',
+  );
+  expect(await messageOf(one.create(of("nodes"), { metadata: { name: "two" } }))).toContain(
+    'node "one" is not allowed to modify node "two"',
+  );
   expect(
     await messageOf(one.create({ ...of("leases", "coordination.k8s.io"), namespace: "kube-node-lease" }, { metadata: { name: "two" } })),
   ).toContain("can only access node lease with the same name as the requesting node");

@@ -140,12 +140,16 @@ test("transition rules apply to updates, and other rules ratchet", () => {
     warnings: ["spec: Invalid value: failed rule: self.size > 1"],
   });
   const optional = [{ rule: "oldSelf.hasValue() || self.size == 1", optionalOldSelf: true }];
-  expect([evaluateRules(optional, { size: 2 }).errors.length, evaluateRules(optional, { size: 2 }, { size: 2 }).errors.length]).toEqual([1, 0]);
+  expect([evaluateRules(optional, { size: 2 }).errors.length, evaluateRules(optional, { size: 2 }, { size: 2 }).errors.length]).toEqual([
+    1, 0,
+  ]);
 });
 
 test("an object cannot exceed its cost budget", () => {
   const expensive = { rule: "lists.range(3000).all(x, lists.range(100).all(y, x + y >= 0))" };
-  expect(evaluateRules([expensive, { rule: "false" }], {}).errors).toEqual([expect.stringContaining("no further validation rules will be run")]);
+  expect(evaluateRules([expensive, { rule: "false" }], {}).errors).toEqual([
+    expect.stringContaining("no further validation rules will be run"),
+  ]);
 });
 
 test.each<[JSONSchemaProps, string[]]>([

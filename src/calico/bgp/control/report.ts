@@ -47,7 +47,7 @@ export function nodeReport(context: ControlContext, classes: readonly ReportClas
   const { speaker, epoch } = context;
   const [peersV4, peersV6] = [peersOf(context, 4), peersOf(context, 16)];
   const established = (peers: readonly PeerStatus[]) => peers.filter(({ state }) => state === "Established").length;
-  // One speaker has the routes of both families.
+  // One speaker holds the routes of both IP families.
   const agent: AgentStatus = {
     state: speaker.isRestarting ? "NotReady" : "Ready",
     ...{ version: `kubun ${VERSION}`, routerID: identifierText(speaker.identifier), lastBootTime: timeOf(epoch) },

@@ -9,7 +9,7 @@ import { Code, CommandError, type ControlContext, findNeighbors, tables } from "
 import { addressText, attributeLines, type Line, originText, timeText } from "./format.ts";
 
 interface Query {
-  /** With all attributes. */
+  /** Includes all attributes. */
   all: boolean;
   /** Show only the best paths. */
   primary: boolean;

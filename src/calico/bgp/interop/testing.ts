@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { mustRun, run } from "../../../platform/process.ts";
 import { executable } from "../../../testing/executable.ts";
 
-/** Waits for a condition; the error has what was seen last. */
+/** Waits for a condition. The timeout error includes the last value seen. */
 export async function until<T>(what: string, poll: () => Promise<T>, matches: (found: T) => boolean, seconds = 50): Promise<T> {
   const deadline = performance.now() + seconds * 1000;
   for (;;) {

@@ -1,9 +1,9 @@
 // Best path selection (RFC 4271 section 9.1.2.2, and RFC 4456 section 9 for reflection).
 import { type Attributes, neighborAs, pathLength } from "../model/attributes.ts";
 
-/** Who a route came from. */
+/** The origin of a route. */
 export interface Source {
-  /** From this host itself, from another AS, or from this one. */
+  /** Whether the route is local, external (eBGP) or internal (iBGP). */
   readonly kind: "local" | "external" | "internal";
   /** The peer's BGP Identifier. */
   readonly identifier: number;

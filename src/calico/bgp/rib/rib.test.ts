@@ -67,7 +67,7 @@ describe("the decision process", () => {
   });
   const path = (...ases: number[]) => [{ type: 2, ases }];
 
-  test("takes what RFC 4271 section 9.1.2.2 ranks first, step by step", () => {
+  test("selects the best path by each step of RFC 4271 section 9.1.2.2", () => {
     const better: [string, Candidate][] = [
       ["this host's own", other({ localPref: 1 }, { kind: "local" })],
       ["higher local preference", other({ localPref: 101, asPath: path(1, 2, 3) })],

@@ -15,7 +15,7 @@ export interface Contender {
 
 export type Verdict =
   | "goes on"
-  /** It is paused until the other connection has ended. */
+  /** The connection is paused until the other one has ended. */
   | "waits"
   /** The other one ends. */
   | "replaces"

@@ -32,7 +32,7 @@ const expired = (timer: TimerName): Event => ({ type: "expired", timer });
 const stop: Event = { type: "stop", reason: notification(Code.cease, Cease.administrativeShutdown) };
 const up = [start, connected, open, keepalive];
 
-test("a session comes up, lives and is ended", () => {
+test("a session is established, kept alive and closed", () => {
   expect(run([...up, expired("keepalive"), update, stop])).toEqual([
     "connect → Connect",
     "OPEN → OpenSent",

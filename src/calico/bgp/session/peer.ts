@@ -131,7 +131,7 @@ export class Peer {
   /** An outgoing connection was established. */
   connected(id: number, now: number): void {
     this.#with(id, now, (connection) => {
-      // It is needed only if the other one fails.
+      // This connection is needed only if the other one fails.
       if (this.#rivalOf(connection)?.fsm.state === "OpenConfirm") connection.held = [];
       else connection.fsm.handle({ type: "connected" }, now);
     });

@@ -26,7 +26,7 @@ const samples = [
   }),
 ];
 
-test("whatever a peer sends is read, or ends the session with a notification", () => {
+test("any input from a peer is parsed, or ends the session with a NOTIFICATION", () => {
   const random = seeded();
   const below = (n: number) => Math.floor(random() * n);
   const sessions = [

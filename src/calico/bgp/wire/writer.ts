@@ -5,7 +5,7 @@ import { frame, HEADER, MAX_MESSAGE_LENGTH, MessageType } from "./frame.ts";
 import { MAX_PREFIX_BYTES } from "./nlri.ts";
 import { AS_TRANS } from "./open.ts";
 
-/** What the encoding depends on. */
+/** The session parameters that the encoding depends on. */
 export interface Encoding {
   fourOctetAs: boolean;
   sendsPaths: ReadonlySet<Family>;

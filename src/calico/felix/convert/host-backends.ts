@@ -14,7 +14,7 @@ export interface HostBackend {
   readonly port: number;
   /** The port on which the process listens. */
   readonly targetPort: number;
-  /** The pod that it stands in for. */
+  /** The pod that this backend stands in for. */
   readonly member: Member;
 }
 

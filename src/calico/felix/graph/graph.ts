@@ -223,7 +223,7 @@ export class Graph {
       if (policy.tier === name) for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
   }
 
-  /** What has changed since the last call. */
+  /** Returns the changes since the last call. */
   takeChanges(): Changes {
     for (const name of this.#stale) this.#updateActive(name);
     this.#stale.clear();

@@ -8,7 +8,7 @@ export class SelectorSyntaxError extends Error {
 export interface ParseOptions {
   /** Put before each label: "pcns." where the expression is about namespaces. */
   prefix?: string;
-  /** What all() and global() mean; global() is refused where this is absent. */
+  /** The meaning of all() and global(). If this is absent, global() is rejected. */
   all?: Selector;
   global?: Selector;
 }

@@ -53,7 +53,7 @@ export interface Policy {
   readonly tier: string;
   /** Entries without an order come last. Ties are broken by `sortKey`, or else by name. */
   readonly order?: number;
-  /** As upstream breaks ties: "NAME/NAMESPACE/KIND". */
+  /** The tie-breaker, as upstream's: "NAME/NAMESPACE/KIND". */
   readonly sortKey?: string;
   /** Only for host endpoints. It is absent for normal policies. */
   readonly stage?: "preDnat" | "untracked";

@@ -1,4 +1,4 @@
-// What a FelixConfiguration forbids to all pods, whatever their policies allow.
+// The rules by which a FelixConfiguration forbids traffic for all pods, whatever their policies allow.
 import type { Family } from "../../../api/rules/ip.ts";
 import type { NftBase } from "../../../network/table.ts";
 

@@ -82,7 +82,7 @@ const attempts: Attempt[] = [...pods, OUTSIDE].flatMap((from) =>
 );
 const ipOf = (end: ModelPod | string) => (typeof end === "string" ? end : end.ip);
 
-test("packets pass both nodes' rules exactly where the specification allows the connection, and so says the graph", () => {
+test("packets pass both nodes' rules exactly where the specification allows the connection, and the graph agrees", () => {
   fc.assert(
     fc.property(policies, (wanted) => {
       const world: World = { namespaces, policies: wanted };

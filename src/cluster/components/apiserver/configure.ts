@@ -2,7 +2,7 @@
 import { gatesOf } from "../../../api/features/gates.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { ApiServerOptions } from "../../../apiserver/mod.ts";
-import { withFieldInErrors, resolveArguments, type Warn } from "../model/arguments.ts";
+import { resolveArguments, type Warn, withFieldInErrors } from "../model/arguments.ts";
 import { apiServerFlags, openAccessControl, readFlagFile } from "./flags.ts";
 
 /** The options that the cluster sets. Arguments can extend or override them. */

@@ -7,7 +7,7 @@ export interface Failure {
   container: string;
   /** Follows the container's name: "exited with code 1". */
   what: string;
-  /** What the kubelet or the container says about it. */
+  /** The messages of the kubelet or the container about the failure. */
   messages: readonly string[];
   /** Which instance of the container has the log that explains it; undefined where none has run. */
   log: "current" | "previous" | undefined;

@@ -1,7 +1,7 @@
 // A resource of the API, and the paths of its objects.
 
 export interface Kind {
-  /** As kubectl names it: "pods", "deployments.apps". */
+  /** The kind's name in kubectl: "pods", "deployments.apps". */
   id: string;
   group: string;
   version: string;

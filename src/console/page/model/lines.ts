@@ -2,7 +2,7 @@
 import type { Span } from "./ansi.ts";
 
 export interface Line {
-  /** As the kubelet writes it: "2026-01-02T03:04:05.678901234Z". */
+  /** The timestamp as the kubelet writes it: "2026-01-02T03:04:05.678901234Z". */
   time: string;
   /** The container's name, with the pod's name if there are several pods. */
   source: string;

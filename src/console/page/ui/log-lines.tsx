@@ -5,7 +5,7 @@ import { useMemo } from "preact/hooks";
 import { palette } from "../model/ansi.ts";
 import type { Line } from "../model/lines.ts";
 
-/** Without gray, white and red, which would look like an error. */
+/** The colors exclude gray, white and red, which would look like an error. */
 const sourceColors = [4, 5, 6, 3, 2, 12, 13, 14].map((n) => palette[n]!);
 
 export function LogLines({ lines, withSource, withTime }: { lines: readonly Line[]; withSource?: boolean; withTime?: boolean }) {

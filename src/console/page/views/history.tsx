@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// What changed in the cluster, and in one object.
+// The history of changes, for the cluster and for one object.
 import type { Kind } from "../model/kind.ts";
 import { lazy } from "../ui/lazy.tsx";
 import { useNamespace } from "../ui/route.ts";

@@ -314,7 +314,7 @@ export const received: fc.Arbitrary<Received[]> = fc.array(
   { minLength: 1, maxLength: L.IN_GRO_MESSAGES_MAX },
 );
 
-/** What a kernel writes to the device when these datagrams come in one call. */
+/** Returns what a kernel writes to the device when these datagrams arrive in one call. */
 export function writtenBy(memory: WebAssembly.Memory, kernel: KernelTwin, datagrams: readonly Received[]): Buffer[] {
   const view = new DataView(memory.buffer);
   for (const [i, { host, size, truncated, bytes }] of datagrams.entries()) {

@@ -44,7 +44,7 @@ export class Observer {
     this.#leaders.set(term, id);
     for (let index = this.#committed.length - 1; index > 0; index--) {
       const committed = this.#committed[index];
-      // A leader of an older term that has only now counted its votes need not have it.
+      // A leader of an older term that has only now counted its votes need not have the entry.
       if (!committed || committed.by >= term) continue;
       const leaderEntryTerm = termAt(index);
       if (leaderEntryTerm === Infinity) return;

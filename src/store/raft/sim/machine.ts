@@ -32,13 +32,13 @@ export class Machine {
   /** Inputs that arrived while the process was stopped. */
   #backlog: (() => void)[] = [];
   readonly #requests: Requests;
-  /** The terms of its log, by index; below the base, a snapshot has it all. */
+  /** The terms of the machine's log, by index. A snapshot covers everything below the base. */
   #terms: number[] = [];
   #base = 0;
   #commit = 0;
   /** The applied configuration. */
   #configuration: Configuration;
-  /** Snapshots received, by index, until Raft says what to do with them. */
+  /** Received snapshots by index, until Raft decides whether to install them. */
   #received = new Map<number, SavedState>();
   /** Snapshots being installed, by write. */
   readonly #installs = new Map<number, SavedState>();

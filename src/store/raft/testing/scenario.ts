@@ -19,7 +19,7 @@ export class Member {
   raft: Raft | undefined;
   hardState: HardState;
   base: SnapshotMeta;
-  /** What is on the disk. */
+  /** The entries on disk. */
   entries: Entry[];
   /** Written and not synced. */
   pending: Written[] = [];
@@ -99,7 +99,7 @@ export class Scenario {
     this.#drainReady(member);
   }
 
-  /** What was not synced is lost. */
+  /** Simulates a crash, which loses all unsynced writes. */
   crash(member: Member): void {
     member.raft = undefined;
     member.pending = [];

@@ -34,7 +34,7 @@ export function hardStateText({ term, vote, commit }: HardState): string {
   return `term ${term}${vote === 0n ? "" : ` vote ${vote}`} commit ${commit}`;
 }
 
-/** What a message says, without sender and receiver. */
+/** Formats a message without its sender and receiver. */
 export function messageText(m: Message): string {
   const term = m.term === 0 ? "" : ` t${m.term}`;
   return `${m.type}${term}${bodyText(m)}`;

@@ -1,5 +1,4 @@
-// What a pod of the lab runs: gives a file to those who ask, and tells the
-// SHA-256 of what it is given, or, at /client, who asks.
+// The program of the lab's pods. It serves a file, returns the SHA-256 of an upload, and at /client returns the caller's address.
 const page = Bun.file(process.argv[2]!);
 Bun.serve({
   hostname: "::",

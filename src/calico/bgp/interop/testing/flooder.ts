@@ -103,7 +103,7 @@ const modes: Record<string, (target: string, from: string, count: number) => Pro
   flap: async (target, from) => {
     for (let i = 0; i < 2000; i++) {
       const socket = createConnection({ host: target, port: 179, localAddress: from });
-      // It may be refused after a while.
+      // The connection may be refused after a while.
       await once(socket, "connect").then(
         () => socket.write(keepalive.subarray(0, 1 + (i % 18))),
         () => undefined,
