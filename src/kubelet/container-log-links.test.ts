@@ -10,7 +10,7 @@ import { NodePaths } from "./model/node-paths.ts";
 const dir = mkdtempSync(join(tmpdir(), "kubun-links-"));
 afterAll(() => rmSync(dir, { recursive: true }));
 
-/** @param ids of its containers, the newest first */
+/** @param ids the IDs of the pod's containers, newest first */
 const pod = (name: string, ...ids: string[]) => ({
   ...emptyRuntimePod("u1", name, "ns"),
   containers: ids.map((id) => ({ id, name: "c", state: "exited", logPath: `/var/log/pods/p/c/${id}.log` }) as RuntimeContainer),

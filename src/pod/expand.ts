@@ -1,4 +1,4 @@
-// $(NAME) in a container's environment, command and subPathExpr. Each reference can double the result.
+// Expands $(NAME) in a container's environment, command and subPathExpr, with a limit on the result's size.
 import { ConfigError } from "./config-error.ts";
 
 /** The limit of execve(2) for arguments and environment together, with the usual stack limit of 8 MiB. */
@@ -16,12 +16,12 @@ export class TextBudget {
 }
 
 /**
- * Replaces $(NAME) by what `lookup` gives; $$ stands for one dollar, and a name
+ * Replaces $(NAME) with the result of `lookup`; $$ stands for one dollar, and a name
  * without a value stays as written (Kubernetes API, Container.command).
  * @throws ConfigError before it builds more than the budget has left
  */
 export function expand(text: string, lookup: (name: string) => string | undefined, budget = new TextBudget()): string {
-  // Past the last ")" no reference can end, and looking for that at each "$(" would be quadratic.
+  // No reference can end after the last ")". Searching for a ")" at each "$(" would take quadratic time.
   const end = text.lastIndexOf(")") + 1;
   budget.spend(text.length);
   const head = text.slice(0, end).replace(/\$(?:\$|\(([^)]*)\))/g, (whole, name?: string) => {

@@ -56,7 +56,7 @@ test("the least important pod makes room for a deferred resize, which is then ma
   expect(evaluationOf(await c.get("p"))?.observedGeneration).toBe(2);
 });
 
-test("the deferred resizes of others do not count, nor do taints or the pod's own place", async () => {
+test("other pods' deferred resizes, taints and the pod's own usage are ignored", async () => {
   const full = node("n", { pods: "2", taints: [{ key: "k", effect: "NoSchedule" }] });
   await using c = await clusterOf("1.38", full, deferred("low", "4", 1, { schedulerName: "another" }), deferred("p", "3", 9));
   await evaluation(c, "p");

@@ -29,7 +29,7 @@ interface Pod {
   /** Fit, balance, taints, affinity. */
   weights: number[];
   topology: Topology | undefined;
-  /** Counts from the end where there are fewer rows. */
+  /** The only row that the pod may use, counted from the end if there are fewer rows. */
   only?: number | undefined;
 }
 interface Topology {

@@ -66,7 +66,7 @@ describe("SchedulingQueue", () => {
     expect(q.pop(300_000)?.key).toBe("default/p");
   });
 
-  test("forgets a pod wherever it is", () => {
+  test("deletes a pod from whichever queue holds it", () => {
     const q = new SchedulingQueue({ maxUnschedulable: 300_000 });
     for (const name of ["a", "b", "c", "d"]) q.add(info(name), 0);
     q.fail(q.pop(0)!.key, 0);

@@ -237,7 +237,7 @@ describe("PodTopologySpread", () => {
       await c.create({ ...bound, metadata: { ...bound.metadata, ...metadata } });
       return c.bound(name);
     };
-    // The larger node is the better one for pods that have nothing to do with each other.
+    // Without spreading, the larger node would score higher.
     expect([await placed("p0", {}), await placed("p1", {})]).toEqual(["a", "a"]);
     await c.api.create({ ...services, namespace: "default" }, { metadata: { name: "web" }, spec: { selector: { app: "web" } } });
     await until("it to be seen", () => c.api.drained);

@@ -1,4 +1,4 @@
-// Scores that changed between Kubernetes versions.
+// Tests the scores that changed between Kubernetes versions.
 import { expect, test } from "bun:test";
 import { clusterWith, node, pod } from "./testing.ts";
 

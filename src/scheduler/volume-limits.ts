@@ -1,4 +1,4 @@
-// How many volumes of a CSI driver a node can have (upstream's NodeVolumeLimits).
+// Checks a node's attach limit for each CSI driver (upstream's NodeVolumeLimits).
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
 import { claimOf } from "../api/rules/pod-references.ts";

@@ -117,7 +117,7 @@ test("a provisioner learns the node, and the pod is bound once the volume exists
     return annotations["volume.kubernetes.io/storage-provisioner"] ? annotations : undefined;
   });
   expect(annotated["volume.kubernetes.io/selected-node"]).toBe("b");
-  // Others are placed while it works.
+  // Other pods are scheduled during provisioning.
   await c.pod("other");
   await c.nodeOf("other");
   const { uid } = (await c.getClaim("data")).metadata;

@@ -15,13 +15,13 @@ const percentOf = (value: Share): number | undefined => {
 export const numberOf = (value: Share = 0): number =>
   typeof value === "number" ? value : (percentOf(value) ?? (/^[+-]?\d+$/.test(value) ? Number(value) : 0));
 
-/** Zero or more, as a count or a percentage. */
+/** Validates a non-negative count or percentage (upstream's ValidatePositiveIntOrPercent). */
 export function share(value: Share | undefined, field: string, errors: Errors): void {
   if (typeof value === "number") errors.nonNegative(field, value);
   else if (value !== undefined && percentOf(value) === undefined) errors.invalid(field, value, PERCENT);
 }
 
-/** Like `share`, but a percentage may not exceed 100. */
+/** Like `share`, but a percentage may not exceed 100 (upstream's IsNotMoreThan100Percent). */
 export function part(value: Share | undefined, field: string, errors: Errors): void {
   share(value, field, errors);
   if (value !== undefined && (percentOf(value) ?? 0) > 100) errors.invalid(field, value, "must not be greater than 100%");

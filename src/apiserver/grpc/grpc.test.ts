@@ -164,7 +164,7 @@ describe("a call", () => {
       fieldManager: "t",
       encoding: Encoding.PROTOBUF,
     });
-    // metadata of a written object has what only the server sets.
+    // The metadata of a written object includes the fields that only the server sets.
     expect((await refused(cluster.objects.apply({ object: first, fieldManager: "t" })))[1]).toContain("managedFields");
 
     const value = encodeMessage(builtinSchema({ apiVersion: "v1", kind: "ConfigMap" })!, {

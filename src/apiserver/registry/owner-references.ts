@@ -19,7 +19,7 @@ export function dedupeOwners({ object: { metadata }, context }: Pick<Write, "obj
   context.warn?.(`.metadata.ownerReferences contains duplicate entries${when}; ${ADVICE}; duplicate UID(s) observed: ${twice.join(", ")}`);
 }
 
-/** As upstream, a patch is deduplicated only after admission. */
+/** Deduplicates the object that the client sent. As upstream, a patch is deduplicated only after admission. */
 export function dedupeSent(write: Write): void {
   if (!write.options.isPatch) dedupeOwners(write);
 }

@@ -1,4 +1,4 @@
-// When the Job controller acts on pods that end. Time is simulated.
+// Tests how the Job controller batches pod terminations, with a simulated clock.
 import { afterEach, expect, test } from "bun:test";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -26,7 +26,7 @@ async function start(spec: Partial<batchV1.JobSpec>): Promise<void> {
 
 /** Ends the oldest active pod, and lets that many milliseconds pass. */
 async function end(phase: coreV1.PodPhase, milliseconds: number): Promise<void> {
-  // It ended long ago, so no backoff delays its replacement.
+  // The pod's finish time is long ago, so no backoff delays its replacement.
   const conditions = [{ type: "Ready", status: "False", lastTransitionTime: "2020-01-01T00:00:00Z" } as const];
   await resource(cluster.api, pods, "default").updateStatus({ ...cluster.list(pods).find(isActive)!, status: { phase, conditions } });
   await cluster.run(TASKS);

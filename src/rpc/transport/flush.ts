@@ -20,10 +20,7 @@ function turnEnds(): void {
   writeOut();
 }
 
-/**
- * For a proxy that has just read `bytes` and passed them on. If every connection kept a large
- * body until the turn ends, each would need a large buffer; this way they all use the same one.
- */
+/** A proxy calls this after forwarding `bytes`. A large body is flushed at once, so that all connections share one large buffer. */
 export function writeOutLarge(bytes: number): void {
   if (bytes >= LARGE_READ) writeOut();
 }

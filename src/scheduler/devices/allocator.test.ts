@@ -16,7 +16,7 @@ const allFeatures = { partitionable: true, taints: true, shared: true };
 
 interface Cluster {
   slices: dra.ResourceSlice[];
-  /** Names of devices. */
+  /** The names of allocated devices. */
   taken?: readonly string[];
   classes?: Record<string, dra.DeviceClassSpec>;
   features?: AllocatorContext["features"];
@@ -183,7 +183,7 @@ test("claims share a device until its capacity is used up", () => {
   expect(run({ slices }, part("1500Mi"), part("2Gi"), { requests: [exactly("r")] })).toBeUndefined();
 });
 
-test("a selector that fails is blamed on its claim or class", () => {
+test("a selector's error names its claim or class", () => {
   const broken = `device.attributes['${DRIVER}'].nope`;
   expect(() => run({ slices: [slice(four)] }, { requests: [exactly("r", selecting(broken))] })).toThrow(
     "claim ns/c0: selector #0: CEL runtime error: no such key: nope",

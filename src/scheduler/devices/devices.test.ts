@@ -1,4 +1,4 @@
-// Pods with claims, and drivers that offer devices, on the API in memory.
+// Schedules pods with ResourceClaims against an in-memory API server.
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as dra from "../../api/gen/resource/v1.ts";
@@ -130,7 +130,7 @@ test("an unused claim is deallocated if its devices are on the wrong node", asyn
   expect(await c.bound("after")).toBe("b");
 });
 
-test("pods whose claims are alike get a device each", async () => {
+test("pods with identical claims get one device each", async () => {
   await using c = await withDevices(node("a"), node("b"));
   await c.offer(slice("a", "1Gi", "1Gi"));
   await c.offer(slice("b", "1Gi"));

@@ -1,4 +1,4 @@
-// The rules of users, roles and permissions, as the state machine has them.
+// Tests the state machine's rules for users, roles and permissions.
 import { expect, test } from "bun:test";
 import { decodeCommand, encodeCommand } from "../model/codec.ts";
 import type { Command } from "../model/command.ts";

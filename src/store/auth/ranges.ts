@@ -44,7 +44,7 @@ export class KeyRanges {
 
 const reaches = (end: string | undefined, start: string) => end === undefined || end >= start;
 
-/** The keys that a permission is about. */
+/** The key range that a permission covers. */
 export function spanOfPermission({ key, end }: Permission): Span {
   if (end === "") return { start: key, end: `${key}\0` };
   return { start: key, end: end === "\0" ? undefined : end };

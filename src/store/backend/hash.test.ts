@@ -1,4 +1,4 @@
-// Hashes of random histories, side by side with Debian's etcd.
+// Compares the hashes of random histories with those of Debian's etcd.
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
