@@ -76,3 +76,13 @@ test("a corrupt archive is either read or rejected with a reason", async () => {
   }
   expect([refused > rounds(600) / 10, refused < rounds(600)]).toEqual([true, true]);
 });
+
+test.each<[string, Json, Json, string]>([
+  ["a large config", { padding: " ".repeat(16 << 20) }, {}, "is larger than 16 MiB"],
+  ["a large manifest", {}, { padding: " ".repeat(5 << 20) }, "is larger than 4 MiB"],
+  ["too many layers", { rootfs: { diff_ids: Array.from({ length: 501 }, (_, i) => digestOf(String(i))) } }, {}, "at most 500"],
+])("an archive with %s is refused, as a pull of it is", async (_, inConfig, inManifest, message) => {
+  const described = blob(JSON.stringify({ ...manifest, ...inManifest, config: blob(JSON.stringify({ ...config, ...inConfig })) }));
+  writeFileSync(join(dir, "index.json"), JSON.stringify({ manifests: [described] }));
+  await expect(readArchive(dir, dir, ["a:b"])).rejects.toThrow(message);
+});

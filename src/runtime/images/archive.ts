@@ -19,7 +19,20 @@ import { message } from "../model/errors.ts";
 import { bytesOf } from "./bytes.ts";
 import { decompressed } from "./compression.ts";
 import { resolveInside } from "./layer.ts";
-import { areStrings, type Descriptor, digestOf, hex, isIndex, isManifest, isSha256, type Manifest, parseConfig } from "./oci.ts";
+import {
+  areStrings,
+  type Descriptor,
+  digestOf,
+  hex,
+  isIndex,
+  isManifest,
+  isSha256,
+  MAX_CONFIG,
+  MAX_DEPTH,
+  MAX_MANIFEST,
+  type Manifest,
+  parseConfig,
+} from "./oci.ts";
 import { forThisMachine, noMatchingPlatform } from "./platforms.ts";
 import type { Hold, ImageRecord, ImageStore, NewImage } from "./store.ts";
 import { type TarEntry, tarEntries } from "./tar-reader.ts";
@@ -70,7 +83,7 @@ class Archive {
   }
 
   json(name: string): unknown {
-    const text = this.#read(name).toString();
+    const text = this.#read(name, MAX_MANIFEST).toString();
     try {
       return JSON.parse(text);
     } catch (error) {
@@ -79,8 +92,8 @@ class Archive {
   }
 
   /** A file's bytes, checked against its digest if it has one. For manifests and configs. */
-  bytes(name: string, digest?: string): Buffer {
-    const bytes = this.#read(name);
+  bytes(name: string, limit: number, digest?: string): Buffer {
+    const bytes = this.#read(name, limit);
     if (digest !== undefined && digestOf(bytes) !== digest)
       throw new Error(`${name} in the archive is corrupt: its digest is ${digestOf(bytes)}`);
     return bytes;
@@ -95,9 +108,10 @@ class Archive {
     return resolveInside(this.#folder, this.#links.get(nameIn(name)) ?? name);
   }
 
-  #read(name: string): Buffer {
+  #read(name: string, limit: number): Buffer {
     const path = this.#path(name);
     if (!existsSync(path) || !statSync(path).isFile()) throw new Error(`the archive has no ${name}`);
+    if (statSync(path).size > limit) throw new Error(`${name} in the archive is larger than ${limit >> 20} MiB`);
     return readFileSync(path);
   }
 }
@@ -129,8 +143,9 @@ function described(configBytes: Buffer, layers: (string | undefined)[], names: r
   return { image: { config, configBytes, manifestBytes, names }, layers };
 }
 
-function resolveManifest(archive: Archive, descriptor: Descriptor): { manifest: Manifest; bytes: Buffer } {
-  const bytes = archive.bytes(blobName(descriptor.digest), descriptor.digest);
+function resolveManifest(archive: Archive, descriptor: Descriptor, depth = 0): { manifest: Manifest; bytes: Buffer } {
+  if (depth > MAX_DEPTH) throw new Error(`the archive has indexes within indexes more than ${MAX_DEPTH} deep`);
+  const bytes = archive.bytes(blobName(descriptor.digest), MAX_MANIFEST, descriptor.digest);
   const value = JSON.parse(bytes.toString()) as unknown;
   if (isManifest(value)) return { manifest: value, bytes };
   if (!isIndex(value)) throw new Error(`${descriptor.digest} in the archive is neither a manifest nor an index`);
@@ -138,7 +153,7 @@ function resolveManifest(archive: Archive, descriptor: Descriptor): { manifest: 
   const present = value.manifests.filter(({ digest }) => isSha256(digest) && archive.has(blobName(digest)));
   const chosen = forThisMachine({ manifests: present }) ?? forThisMachine(value);
   if (chosen === undefined) throw new Error(noMatchingPlatform(value));
-  return resolveManifest(archive, chosen);
+  return resolveManifest(archive, chosen, depth + 1);
 }
 
 function manifestsIn(archive: Archive): Descriptor[] {
@@ -158,7 +173,7 @@ function ofLayout(archive: Archive, names: readonly string[]): ArchivedImage[] {
   return entries.map((entry) => {
     if (entry === undefined) throw new Error("the archive's index is empty");
     const { manifest, bytes } = resolveManifest(archive, entry);
-    const config = archive.bytes(blobName(manifest.config.digest), manifest.config.digest);
+    const config = archive.bytes(blobName(manifest.config.digest), MAX_CONFIG, manifest.config.digest);
     const own = nameOf(entry);
     const layers = manifest.layers.map((layer) => archive.layer(blobName(layer.digest)));
     return described(config, layers, names.length > 0 || own === undefined ? names : [own], bytes);
@@ -172,7 +187,7 @@ function ofDocker(archive: Archive, names: readonly string[]): ArchivedImage[] {
     if (typeof entry?.Config !== "string" || !areStrings(entry.Layers) || !areStrings(entry.RepoTags ?? []))
       throw new Error("manifest.json in the archive has an entry without a valid Config, Layers or RepoTags");
     const layers = entry.Layers.map((layer) => archive.layer(layer));
-    return described(archive.bytes(entry.Config), layers, names.length > 0 ? names : (entry.RepoTags ?? []));
+    return described(archive.bytes(entry.Config, MAX_CONFIG), layers, names.length > 0 ? names : (entry.RepoTags ?? []));
   });
 }
 

@@ -38,7 +38,9 @@ export interface Manifest {
 
 export interface ImageConfig {
   architecture: string;
+  variant?: string;
   os: string;
+  author?: string;
   created?: string;
   config?: ProcessDefaults;
   rootfs: { type: "layers"; diff_ids: string[] };
@@ -76,6 +78,14 @@ export const MediaType = {
 /** This machine as GOARCH names it. */
 export const architecture: string = process.arch === "x64" ? "amd64" : process.arch;
 
+/** Bytes of a manifest or an index, and of a config, however the image arrives. The first is containerd's limit. */
+export const MAX_MANIFEST = 4 * 1048 * 1048;
+export const MAX_CONFIG = 16 << 20;
+/** Indexes within indexes. */
+export const MAX_DEPTH = 8;
+/** overlayfs mounts no more. */
+const MAX_LAYERS = 500;
+
 type Unknown<T> = { readonly [K in keyof T]?: unknown };
 
 const isDescriptor = (value: unknown): value is Descriptor => isObject(value) && typeof (value as Unknown<Descriptor>).digest === "string";
@@ -100,7 +110,7 @@ const defaults: readonly [what: string, holds: (value: unknown) => boolean, fiel
 /**
  * Reads an image's config.
  * @param mediaType from its descriptor, which tells what it is if it is not an image's
- * @throws Error that names the invalid field
+ * @throws Error that names the invalid field, or for too many layers
  */
 export function parseConfig(bytes: Uint8Array, mediaType: string = MediaType.config): ImageConfig {
   const config = JSON.parse(Buffer.from(bytes).toString()) as Unknown<ImageConfig> | null;
@@ -117,8 +127,14 @@ export function parseConfig(bytes: Uint8Array, mediaType: string = MediaType.con
       const value = (own as Unknown<ProcessDefaults>)[field] ?? undefined;
       if (value !== undefined && !holds(value)) throw refuse(`config.${field}`, what);
     }
+  const layers = new Set((config as ImageConfig).rootfs.diff_ids).size;
+  if (layers > MAX_LAYERS) throw new Error(`the image has ${layers} layers, and a container can have at most ${MAX_LAYERS}`);
   return config as ImageConfig;
 }
+
+/** The image's history, or else one with an entry for each layer. Buildah cannot build on an image that has fewer. */
+export const historyOf = ({ history, rootfs }: ImageConfig): NonNullable<ImageConfig["history"]> =>
+  history?.length ? history : rootfs.diff_ids.map(() => ({ created: new Date(0).toISOString() }));
 
 /** "sha256:…" of bytes. */
 export const digestOf = (bytes: Uint8Array | string): string => `sha256:${hash("sha256", bytes)}`;

@@ -13,7 +13,7 @@ import { parseChallenges } from "./challenge.ts";
 import { download } from "./download.ts";
 import { DigestMismatch, ImageNotFound, UnexpectedStatus } from "./errors.ts";
 import { readAll } from "./exchange.ts";
-import { type Descriptor, isIndex, isManifest, type Manifest, parseConfig, verified } from "./oci.ts";
+import { type Descriptor, isIndex, isManifest, MAX_CONFIG, MAX_DEPTH, type Manifest, parseConfig, verified } from "./oci.ts";
 import { forThisMachine, noMatchingPlatform } from "./platforms.ts";
 import { hostsOf } from "./registry-hosts.ts";
 import { type Resolved, Session } from "./session.ts";
@@ -23,10 +23,6 @@ export type { Credentials } from "./authorizer.ts";
 
 /** Layers fetched at once. */
 const PARALLEL = 3;
-/** Bytes. */
-const MAX_CONFIG = 16 << 20;
-/** Indexes within indexes. */
-const MAX_DEPTH = 8;
 
 const LAYER_TYPE = /^application\/vnd\.(oci\.image\.layer|docker\.image\.rootfs)\./;
 

@@ -7,15 +7,13 @@ import type { Credentials } from "./authorizer.ts";
 import { Endpoint } from "./endpoint.ts";
 import { ImageNotFound, UnexpectedStatus } from "./errors.ts";
 import { exchange, type ReadReply, readAll } from "./exchange.ts";
-import { algorithmOf, type Descriptor, digestOf, isSha256, MediaType, verified } from "./oci.ts";
+import { algorithmOf, type Descriptor, digestOf, isSha256, MAX_MANIFEST, MediaType, verified } from "./oci.ts";
 import type { RegistryHost } from "./registry-hosts.ts";
 import { isTransientStatus, type RetryOptions, withRetries } from "./retry.ts";
 
 const manifestHeaders = {
   accept: [MediaType.index, MediaType.manifest, MediaType.dockerIndex, MediaType.dockerManifest, "*/*"].join(", "),
 };
-/** Bytes. The specification asks registries to accept at least 4 MiB. */
-const MAX_MANIFEST = 4 * 1048 * 1048;
 
 export interface Resolved {
   readonly digest: string;

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { ExportedImage, LayerFile } from "../build/archive.ts";
 import { hashed } from "../images/compression.ts";
-import { digestOf, hex, type ImageConfig, MediaType } from "../images/oci.ts";
+import { digestOf, hex, historyOf, type ImageConfig, MediaType } from "../images/oci.ts";
 import type { ExportOptions } from "./target.ts";
 
 const COPY_OF = "kubun: copy of ";
@@ -17,10 +17,6 @@ export function originOf(id: string, { history }: ImageConfig): string {
   const last = history?.at(-1)?.created_by;
   return last?.startsWith(COPY_OF) ? last.slice(COPY_OF.length) : id;
 }
-
-/** The image's history, or else one with an entry for each layer. Buildah cannot build on an image that has fewer. */
-export const historyOf = ({ history, rootfs }: ImageConfig): NonNullable<ImageConfig["history"]> =>
-  history?.length ? history : rootfs.diff_ids.map(() => ({ created: new Date(0).toISOString() }));
 
 async function writeBlob(tar: AsyncIterable<Uint8Array>, dir: string): Promise<LayerFile> {
   const [partial, hash] = [join(dir, randomUUID()), createHash("sha256")];
